@@ -1,3 +1,5 @@
+/** The benchmark uses this file too, so it must not import Vitest. */
+
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,7 +10,6 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stringify } from 'yaml';
 import { AssertionFailure, freePorts } from '../cluster.ts';
-import { isMissing } from '../programs/program.ts';
 import { toolPath } from '../tools.ts';
 import { waitFor } from '../wait-for.ts';
 
@@ -17,9 +18,12 @@ export const startTimeoutMs = 300_000;
 
 /** Whether a test must be skipped because a program is missing. `npm run test:kubernetes` fails instead. */
 export function isKubernetesMissing(): boolean {
-  return isMissing(
-    ['etcd', 'openssl', 'kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm'].map(toolPath),
-    'Install etcd-server from Debian, and kubernetes-server, kubernetes-client and kubernetes-helm from conda-forge. ' +
+  const programs = ['etcd', 'openssl', 'kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm'];
+  const missing = programs.filter((name) => toolPath(name) === '');
+  if (missing.length === 0 || process.env.MODE !== 'kubernetes') return missing.length > 0;
+  throw new Error(
+    `These programs are missing: ${missing.join(', ')}. ` +
+      'Install etcd-server from Debian, and kubernetes-server, kubernetes-client and kubernetes-helm from conda-forge. ' +
       'Set TEST_TOOLS to the directory of the latter (docs/testing.md).',
   );
 }
@@ -44,13 +48,15 @@ export class ApiServer {
     this.#etcdUrl = etcdUrl;
   }
 
-  static async start(): Promise<ApiServer> {
+  /** @param hasControllers if false, nothing creates EndpointSlices or default accounts, and `createNamespace` fails */
+  static async start({ hasControllers = true } = {}): Promise<ApiServer> {
     const [port, etcdPort, peerPort] = await freePorts(3);
     const server = new ApiServer(`https://127.0.0.1:${port}`, `http://127.0.0.1:${etcdPort}`);
     try {
       server.#writeCredentials();
       server.#startEtcd(`http://127.0.0.1:${peerPort}`);
       await server.startApiServer();
+      if (!hasControllers) return server;
       server.#run('kube-controller-manager', {
         kubeconfig: server.kubeconfig,
         'secure-port': '0',

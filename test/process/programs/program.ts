@@ -11,12 +11,11 @@ export const timeoutMs = 180_000;
 
 /**
  * Returns whether a test must be skipped because a file of its program is missing.
- * @throws in `npm run test:programs` and `test:kubernetes`, which have no other purpose than to run these programs
+ * @throws in `npm run test:programs`, which has no other purpose than to run these programs
  */
 export function isMissing(paths: readonly string[], howToInstall: string): boolean {
   if (paths.every((path) => existsSync(path))) return false;
-  if (['programs', 'kubernetes'].includes(process.env.MODE ?? ''))
-    throw new Error(`A program of this test is missing. ${howToInstall}`);
+  if (process.env.MODE === 'programs') throw new Error(`A program of this test is missing. ${howToInstall}`);
   return true;
 }
 
