@@ -1,0 +1,252 @@
+/** This file validates the requests about sources. Members, gateways and clients use it, and the API reference shows its schemas. */
+
+import { z } from 'zod';
+import { RegistryError } from '../errors.ts';
+import { claimId } from '../locks/lock-requests.ts';
+import type { RegistrationBody } from '../records.ts';
+import type { InstanceKey } from '../service.ts';
+import {
+  defaultSourceTimes,
+  maxChangeBytes,
+  maxItemsPerChange,
+  type OpenSourceRequest,
+  type SourceChange,
+  type SourceChangeResult,
+  type SourceInstance,
+  type SourceTimes,
+} from '../sources/sources.ts';
+import { checkJson } from './json-values.ts';
+import { instanceId, maintenanceBody, maxIdCharacters, registrationBody, serviceName } from './registration-schemas.ts';
+import { parseWith } from './validation.ts';
+
+export const maxSourceNameCharacters = 32;
+export const maxSourceTextCharacters = 200;
+
+/** Each of the three times of a source lies in this range of seconds. */
+export const sourceSeconds = { min: 1, max: 30 * 86_400 } as const;
+
+export type SourceRefusal = SourceChangeResult['refused'][number];
+
+const notAnObject = { error: 'must be a JSON object' };
+const flag = z.boolean('must be true or false').optional();
+
+function shortName(example: string): z.ZodString {
+  return z
+    .string(`must be a string such as "${example}"`)
+    .min(1, 'must not be empty')
+    .max(maxSourceNameCharacters, `must have at most ${maxSourceNameCharacters} characters`)
+    .regex(/^[a-z0-9-]+$/, `can contain only lowercase letters, digits and hyphens, such as "${example}"`);
+}
+
+export const sourceName = shortName('prod-a');
+
+const text = z
+  .string('must be a text')
+  .min(1, 'must not be empty: omit it instead')
+  .max(maxSourceTextCharacters, `must have at most ${maxSourceTextCharacters} characters`)
+  .refine((given) => !/[\p{Cc}\p{Cs}]/u.test(given), 'must be valid Unicode text without control characters')
+  .optional();
+
+function time(field: keyof SourceTimes, description: string): z.ZodOptional<z.ZodInt> {
+  const { min, max } = sourceSeconds;
+  const problem = `must be a whole number of seconds from ${min} to ${max}`;
+  const seconds = z.int(problem).min(min, problem).max(max, problem);
+  return seconds.optional().describe(`${description} The default is ${defaultSourceTimes[field]}.`);
+}
+
+/** The fields of an opening that a REST request has in its body. */
+export const openingBody = z.strictObject(
+  {
+    kind: shortName('kubernetes').describe('The kind of system that owns the instances, such as kubernetes or consul.'),
+    origin: text.describe(
+      'Identifies the owning system. While the source has instances, a request with another kind or origin is refused.',
+    ),
+    holder: text.describe(
+      "Tells people which process holds the source. The default is the name of the caller's token and its address.",
+    ),
+    holder_id: claimId.describe('A random id of the process. With it, the holder can open the source again at once.'),
+    takeover_after: time('takeover_after', 'Seconds without a change after which a standby can take over.'),
+    unknown_after: time('unknown_after', 'Age in seconds at which the instances that are up become unknown.'),
+    remove_after: time('remove_after', 'Age in seconds at which the source and its instances are removed.'),
+  },
+  notAnObject,
+);
+
+const consulText = z.string('must be a string');
+const portProblem = 'must be a whole number from 0 to 65535';
+const consulWeight = (min: number): z.ZodInt => {
+  const problem = `must be a whole number from ${min} to 65535`;
+  return z.int(problem).min(min, problem).max(65_535, problem);
+};
+
+const consulService = z.strictObject(
+  {
+    id: consulText.min(1, 'must not be empty'),
+    name: consulText.min(1, 'must not be empty'),
+    address: consulText,
+    port: z.int(portProblem).min(0, portProblem).max(65_535, portProblem),
+    tags: z.array(consulText, 'must be an array of strings'),
+    meta: z.record(z.string(), consulText, 'must be an object whose values are strings'),
+    weights: z.strictObject({ passing: consulWeight(1), warning: consulWeight(0) }, notAnObject),
+    others: z.record(z.string(), z.unknown(), notAnObject).default({}),
+  },
+  notAnObject,
+);
+
+const registered = (registrationBody as unknown as z.ZodObject<Record<keyof RegistrationBody, z.ZodType>>).shape;
+
+export const sourceInstance = z.strictObject(
+  {
+    name: registered.name,
+    id: instanceId.describe('Id of the instance. It begins with the name of the source and a hyphen.'),
+    version: registered.version,
+    interfaces: registered.interfaces,
+    metadata: registered.metadata,
+    status: z
+      .enum(['up', 'unhealthy', 'unknown'], 'must be "up", "unhealthy" or "unknown"')
+      .optional()
+      .describe('The default is up.'),
+    draining: maintenanceBody.shape.draining,
+    weight: maintenanceBody.shape.weight,
+    consul: consulService.optional().describe("What Consul's API and DNS show of an instance that comes from Consul."),
+  } satisfies Record<keyof SourceInstance, z.ZodType>,
+  notAnObject,
+) as unknown as z.ZodType<SourceInstance>;
+
+export const sourceRemoval = z.strictObject({ name: serviceName, id: instanceId }, notAnObject);
+
+const leaseProblem = 'must be the lease_id from the response that opened the source';
+
+/** Returns the schema of the fields of a change that a REST request has in its body, given the schemas of its items. */
+export function changeBodyWith<Put, Removal>(put: z.ZodType<Put>, removal: z.ZodType<Removal>) {
+  return z.strictObject(
+    {
+      lease_id: z.int(leaseProblem).positive(leaseProblem).describe('The lease from the opening of the source.'),
+      put: z
+        .array(put, 'must be an array of instances')
+        .optional()
+        .describe('Instances to add or replace. A put that changes nothing causes no event.'),
+      remove: z
+        .array(removal, 'must be an array of objects with a name and an id')
+        .optional()
+        .describe('Instances to remove. The removals apply after the puts.'),
+      in_sync: flag.describe('true: the source equals its origin after this change. This resets its age.'),
+      close: flag.describe('true: the holder gives the source up after this change, so that a standby can take over.'),
+    },
+    notAnObject,
+  );
+}
+
+const sourceKey = z.strictObject({ name: sourceName }, notAnObject);
+const opening = sourceKey.extend(openingBody.shape);
+const changeWithUncheckedItems = sourceKey.extend(changeBodyWith(z.unknown(), z.unknown()).shape);
+
+/**
+ * Validates an opening, and fills in the times that it omits.
+ * @throws RegistryError `validation_error` with the field
+ */
+export function parseOpenSource(input: unknown): OpenSourceRequest & SourceTimes {
+  const request = parseWith(opening, input, 'validation_error');
+  const {
+    takeover_after = defaultSourceTimes.takeover_after,
+    unknown_after = defaultSourceTimes.unknown_after,
+    remove_after = defaultSourceTimes.remove_after,
+  } = request;
+  const times = { takeover_after, unknown_after, remove_after };
+  if (takeover_after > unknown_after) throw wrongOrder(times, 'unknown_after', 'at least', 'takeover_after');
+  if (unknown_after >= remove_after) throw wrongOrder(times, 'remove_after', 'greater than', 'unknown_after');
+  return { ...request, ...times };
+}
+
+function wrongOrder(
+  times: SourceTimes,
+  field: keyof SourceTimes,
+  relation: string,
+  earlier: keyof SourceTimes,
+): RegistryError {
+  const message = `${field} (${times[field]} s) must be ${relation} ${earlier} (${times[earlier]} s). Change one of the two.`;
+  return new RegistryError('validation_error', message, { field });
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseSourceKey(input: unknown): { readonly name: string } {
+  return parseWith(sourceKey, input, 'validation_error');
+}
+
+export interface ParsedChange {
+  /** The change without its invalid items. */
+  readonly change: SourceChange & {
+    readonly put: readonly SourceInstance[];
+    readonly remove: readonly InstanceKey[];
+  };
+  readonly refused: readonly SourceRefusal[];
+}
+
+/**
+ * Validates a change. Each put and each removal is validated on its own, so that one bad item does not stop the others.
+ * @throws RegistryError `validation_error` or `payload_too_large` if the change as a whole is invalid
+ */
+export function parseSourceChange(input: unknown): ParsedChange {
+  const { put = [], remove = [], ...rest } = parseWith(changeWithUncheckedItems, input, 'validation_error');
+  const items = put.length + remove.length;
+  if (items > maxItemsPerChange) {
+    const message = `The change has ${items} puts and removals. The limit is ${maxItemsPerChange}. Send several smaller changes.`;
+    throw new RegistryError('validation_error', message, { field: 'put' });
+  }
+  const refused: SourceRefusal[] = [];
+  // Only items of a limited depth may be measured, because `JSON.stringify` is recursive.
+  const [puts = [], removals = []] = [put, remove].map((list) => withoutRefused(list, asJson, refused));
+  checkChangeSize([puts, removals]);
+  const change = {
+    ...rest,
+    put: withoutRefused(puts, (each) => parsePut(each, rest.name), refused),
+    remove: withoutRefused(removals, (each) => parseWith(sourceRemoval, each, 'validation_error'), refused),
+  };
+  return { change, refused };
+}
+
+/** Converts each item. An item for which `convert` throws a `RegistryError` is left out, and is added to `refused`. */
+export function withoutRefused<In, Out>(
+  items: readonly In[],
+  convert: (item: In) => Out,
+  refused: SourceRefusal[],
+): Out[] {
+  const converted: Out[] = [];
+  for (const item of items) {
+    try {
+      converted.push(convert(item));
+    } catch (error) {
+      if (!(error instanceof RegistryError)) throw error;
+      const { name, id } = (item ?? {}) as Record<string, unknown>;
+      refused.push({ name: textOf(name), id: textOf(id), error: error.code, message: error.message });
+    }
+  }
+  return converted;
+}
+
+/** A refusal repeats the key of its item, so that the holder can find the item. Only an absurdly long key is cut. */
+function textOf(value: unknown): string {
+  return typeof value === 'string' ? value.slice(0, 8 * maxIdCharacters).replace(/\p{Surrogate}/gu, '\uFFFD') : '';
+}
+
+function asJson(item: unknown): unknown {
+  checkJson(item);
+  return item;
+}
+
+function checkChangeSize(items: unknown): void {
+  const sizeBytes = Buffer.byteLength(JSON.stringify(items));
+  if (sizeBytes <= maxChangeBytes) return;
+  throw new RegistryError(
+    'payload_too_large',
+    `The change has ${sizeBytes} bytes as JSON. The limit is ${maxChangeBytes}. Send several smaller changes.`,
+    { field: 'put', details: { size_bytes: sizeBytes, limit_bytes: maxChangeBytes } },
+  );
+}
+
+function parsePut(input: unknown, source: string): SourceInstance {
+  const put = parseWith(sourceInstance, input, 'validation_error');
+  if (put.id.startsWith(`${source}-`)) return put;
+  const message = `id must begin with the name of the source and a hyphen, such as "${source}-${put.id}".`;
+  throw new RegistryError('validation_error', message, { field: 'id' });
+}
