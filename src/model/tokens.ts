@@ -18,6 +18,8 @@ export interface Rights {
   readonly read_keys?: readonly string[] | undefined;
   /** The token may read, write and delete the keys that start with one of these prefixes. */
   readonly write_keys?: readonly string[] | undefined;
+  /** The names of the sources that the token may hold and delete. Each name can have one `*`. */
+  readonly sources?: readonly string[] | undefined;
 }
 
 export interface TokenRequest extends Rights {
@@ -99,8 +101,13 @@ export function matchesPattern(pattern: string, name: string): boolean {
   );
 }
 
+/** The instances that the holder of a source puts must also be allowed by `write` and `environments`. */
+export function mayHoldSource({ admin, sources = [] }: Pick<Rights, 'admin' | 'sources'>, name: string): boolean {
+  return admin || sources.some((pattern) => matchesPattern(pattern, name));
+}
+
 /** Copies only the rights. It omits the optional rights that are not set, so that older tokens keep their stored bytes. */
-export function rightsOf({ write, admin, environments, backup, read_keys, write_keys }: Rights): Rights {
+export function rightsOf({ write, admin, environments, backup, read_keys, write_keys, sources }: Rights): Rights {
   return {
     write,
     admin,
@@ -108,15 +115,17 @@ export function rightsOf({ write, admin, environments, backup, read_keys, write_
     ...(backup && { backup }),
     ...(read_keys?.length ? { read_keys } : {}),
     ...(write_keys?.length ? { write_keys } : {}),
+    ...(sources?.length ? { sources } : {}),
   };
 }
 
 /** Formats rights for display, for example as `write billing-*, orders in staging; backup; read keys "app/"`. */
-export function rightsText({ write, admin, environments, backup, read_keys, write_keys }: Rights): string {
+export function rightsText({ write, admin, environments, backup, read_keys, write_keys, sources }: Rights): string {
   if (admin) return 'admin';
   const writes = write.length > 0 && `write ${write.join(', ')}${environments ? ` in ${environments.join(', ')}` : ''}`;
   const keys = [keysText('read', read_keys), keysText('write', write_keys)];
-  return [writes, backup && 'backup', ...keys].filter(Boolean).join('; ') || 'read';
+  const holds = sources?.length && `hold sources ${sources.join(', ')}`;
+  return [writes, backup && 'backup', ...keys, holds].filter(Boolean).join('; ') || 'read';
 }
 
 /** The prefixes are quoted, because they can contain spaces and commas. */

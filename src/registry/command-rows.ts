@@ -62,6 +62,7 @@ export interface WireBodies {
     readonly environments: readonly string[];
     readonly readKeys: readonly string[];
     readonly writeKeys: readonly string[];
+    readonly sources: readonly string[];
   };
   readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;
   readonly transactKeys?: {

@@ -190,13 +190,22 @@ const table: Table = {
   'create-token': {
     field: 'createToken',
     level: 7,
-    levelOfContent: ({ environments, backup, read_keys, write_keys }) =>
-      environments || backup || read_keys?.length || write_keys?.length ? 9 : 7,
+    levelOfContent: ({ environments, backup, read_keys, write_keys, sources }) =>
+      environments || backup || read_keys?.length || write_keys?.length || sources?.length ? 9 : 7,
     toWire({ name, hash, validMs, ...rights }) {
       // The log cannot tell an empty list from an absent list, which would allow all environments.
       if (rights.environments?.length === 0) throw new Error('The list of environments of a token must not be empty.');
       const { environments = [], read_keys: readKeys = [], write_keys: writeKeys = [], ...others } = rightsOf(rights);
-      return { name, hash, ...others, environments, readKeys, writeKeys, validMs: validMs ?? 0 };
+      return {
+        name,
+        hash,
+        ...others,
+        environments,
+        readKeys,
+        writeKeys,
+        sources: others.sources ?? [],
+        validMs: validMs ?? 0,
+      };
     },
     fromWire: ({ name, hash, validMs, environments, readKeys, writeKeys, ...rights }, requested) => ({
       type: 'create-token',

@@ -360,7 +360,7 @@ function auditEntryIn(line: string): StoredAuditEntry {
 function withRightsIn<T extends StoredToken | TokenChange>(line: string): T {
   const value = parsed<T>(line);
   const { name, write, admin, environments = [], backup = false, read_keys = [], write_keys = [] } = value;
-  const hasLists = [write, environments, read_keys, write_keys].every(Array.isArray);
+  const hasLists = [write, environments, read_keys, write_keys, value.sources ?? []].every(Array.isArray);
   if (typeof name === 'string' && hasLists && typeof admin === 'boolean' && typeof backup === 'boolean') return value;
   throw new Error('The snapshot is damaged: a token has no name or no rights.');
 }

@@ -49,7 +49,7 @@ test('a registration needs the level of its newest field, and none for a field w
   }
 });
 
-test.each(['read_keys', 'write_keys'])('a token needs level 9 only if its list %s has a prefix', (right) => {
+test.each(['read_keys', 'write_keys', 'sources'])('a token needs level 9 only if its list %s has an entry', (right) => {
   const token = { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null } as const;
   expect(levelOf({ ...token, [right]: [''] })).toBe(9);
   expect(levelOf({ ...token, [right]: [] })).toBe(7);

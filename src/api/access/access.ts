@@ -48,7 +48,8 @@ export class Access {
     this.#options = options;
     this.#isProxy = inNetworks(options.trustedProxies ?? []);
     this.#anonymousRight = options.anonymous ?? (options.authToken === null ? 'write' : 'read');
-    const rights = this.#anonymousRight === 'write' ? { write: ['*'], write_keys: [''] } : { write: [] };
+    const rights =
+      this.#anonymousRight === 'write' ? { write: ['*'], write_keys: [''], sources: ['*'] } : { write: [] };
     this.anonymous = { kind: 'anonymous', name: 'anonymous', ...rights, admin: false, expiresAtMs: null };
     this.#credentials = new Credentials(options, this.anonymous);
   }

@@ -17,7 +17,14 @@ export interface Caller {
 export type CredentialOptions = Pick<ApiOptions, 'authToken' | 'operator' | 'tokens' | 'issuers'>;
 
 const admin: Identity = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null };
-const writer: Identity = { kind: 'auth-token', name: 'auth-token', write: ['*'], admin: false, expiresAtMs: null };
+const writer: Identity = {
+  kind: 'auth-token',
+  name: 'auth-token',
+  write: ['*'],
+  sources: ['*'],
+  admin: false,
+  expiresAtMs: null,
+};
 
 /** An `Authorization` header longer than this is not cached with its connection. */
 const mostKeptCharacters = 2_048;

@@ -17,6 +17,7 @@ interface AdminRequest {
   readonly backup?: boolean;
   readonly read_keys?: readonly string[];
   readonly write_keys?: readonly string[];
+  readonly sources?: readonly string[];
   readonly environments?: readonly string[];
   readonly write_in_environments?: readonly string[];
   readonly since?: string;
@@ -36,8 +37,14 @@ function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) =
  */
 function tokenRequestOf(request: AdminRequest): object {
   const { name, admin, backup, write = [], environments = [], write_in_environments: limited = [] } = request;
-  const keys = { read_keys: request.read_keys, write_keys: request.write_keys };
-  const common = { name, admin, ...(backup && { backup }), ...keys, valid_seconds: request.valid_seconds || undefined };
+  const lists = { read_keys: request.read_keys, write_keys: request.write_keys, sources: request.sources };
+  const common = {
+    name,
+    admin,
+    ...(backup && { backup }),
+    ...lists,
+    valid_seconds: request.valid_seconds || undefined,
+  };
   if (environments.length === 0 && limited.length === 0) return { ...common, write };
   if (write.length === 0 && environments.length > 0) return { ...common, write: limited, environments };
   throw new RegistryError(

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
 import { environments } from '../../model/validation/registration-schemas.ts';
-import { keyPrefix, maxPatterns, namePattern } from '../../model/validation/token-request.ts';
+import { keyPrefix, maxPatterns, namePattern, sourcePattern } from '../../model/validation/token-request.ts';
 import {
   type ClaimPattern,
   conditionsOf,
@@ -67,6 +67,17 @@ const fields = z.strictObject({
     .optional(),
   'read-keys': keyPrefixes,
   'write-keys': keyPrefixes,
+  sources: z
+    .array(
+      z
+        .string()
+        .refine(
+          (text) => sourcePattern.safeParse(text.replace(placeholder, 'x')).success,
+          'use the name of a source with at most one *, such as "prod-a"',
+        ),
+    )
+    .max(maxPatterns)
+    .optional(),
   backup: z.boolean().optional(),
   admin: z.boolean().optional(),
   /** The rule applies only to tokens whose `exp` is at most this long after their `iat`. */
@@ -110,7 +121,7 @@ function* problemsOfClaims(rule: JwtIssuer): Generator<Problem> {
   }
   const captured = conditions.flatMap(({ alternatives }) => placeholdersIn(String(alternatives[0])));
   if (new Set(captured).size < captured.length) return yield [['claims'], 'use each {placeholder} only once'];
-  for (const field of ['write', 'read-keys', 'write-keys'] as const) {
+  for (const field of ['write', 'read-keys', 'write-keys', 'sources'] as const) {
     if (rule[field]?.flatMap(placeholdersIn).some((each) => !captured.includes(each))) {
       yield [[field], 'each {placeholder} must be in one of the claims'];
     }

@@ -20,6 +20,10 @@ export const namePattern = z
   .max(maxNameCharacters)
   .regex(/^[a-z0-9-]*\*?[a-z0-9-]*$/, 'Use the name of a service with at most one *, such as "billing-*"');
 
+export const sourcePattern = z
+  .string()
+  .regex(/^(?=.{1,33}$)[a-z0-9-]*\*?[a-z0-9-]*$/, 'Use the name of a source with at most one *, such as "prod-*"');
+
 export const environmentList = z
   .array(z.enum(environments, `Use one of ${environments.join(', ')}`))
   .min(1, 'Name at least one environment, or omit the list to allow all environments')
@@ -54,6 +58,11 @@ export const tokenRequest = z.strictObject({
   backup: z.boolean().optional().describe('Whether the token may download backups.'),
   read_keys: keyPrefixes.describe('Prefixes of the keys that the token may read. "" covers all keys.'),
   write_keys: keyPrefixes.describe('Prefixes of the keys that the token may read, write and delete.'),
+  sources: z
+    .array(sourcePattern)
+    .max(maxPatterns, `Use at most ${maxPatterns} patterns`)
+    .optional()
+    .describe('Names of the sources that the token may hold and delete. Each name can have one *.'),
   valid_seconds: z
     .int()
     .min(1)
@@ -72,10 +81,13 @@ export function parseTokenRequest(body: unknown): TokenRequest {
       { field: 'environments' },
     );
   }
-  const [environments, read_keys, write_keys] = [rights.environments, rights.read_keys, rights.write_keys].map(
-    (list) => list && [...new Set<string>(list)],
-  );
-  return { name, ...rightsOf({ ...rights, environments, read_keys, write_keys }), valid_seconds };
+  const [environments, read_keys, write_keys, sources] = [
+    rights.environments,
+    rights.read_keys,
+    rights.write_keys,
+    rights.sources,
+  ].map((list) => list && [...new Set<string>(list)]);
+  return { name, ...rightsOf({ ...rights, environments, read_keys, write_keys, sources }), valid_seconds };
 }
 
 /**

@@ -60,6 +60,7 @@ export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
     write: filled(rule.write),
     ...(rule['read-keys'] && { 'read-keys': filled(rule['read-keys']) }),
     ...(rule['write-keys'] && { 'write-keys': filled(rule['write-keys']) }),
+    ...(rule.sources && { sources: filled(rule.sources) }),
   };
 }
 
@@ -72,8 +73,10 @@ export function differingClaims(rule: JwtIssuer, claims: JWTPayload): string[] {
 
 /** @param rules the results of `applied` */
 export function rightsOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'grants'> {
-  const prefixesOf = (field: 'read-keys' | 'write-keys') => [...new Set(rules.flatMap((rule) => rule[field] ?? []))];
-  const [read_keys, write_keys] = [prefixesOf('read-keys'), prefixesOf('write-keys')];
+  const allOf = (field: 'read-keys' | 'write-keys' | 'sources') => [
+    ...new Set(rules.flatMap((rule) => rule[field] ?? [])),
+  ];
+  const [read_keys, write_keys, sources] = [allOf('read-keys'), allOf('write-keys'), allOf('sources')];
   const grants = rules
     .filter(({ write }) => write.length > 0)
     .map(({ write, environments }) => ({ write, ...(environments && { environments }) }));
@@ -83,6 +86,7 @@ export function rightsOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Righ
     ...(rules.some(({ backup }) => backup) && { backup: true }),
     ...(read_keys.length > 0 && { read_keys }),
     ...(write_keys.length > 0 && { write_keys }),
+    ...(sources.length > 0 && { sources }),
   };
   if (rights.admin || !grants.some(({ environments }) => environments)) return rights;
   const environments = [...new Set(grants.flatMap((grant) => grant.environments ?? []))];

@@ -18,6 +18,7 @@ const withRights = {
   backup: z.boolean().optional().describe('Whether the token may download backups.'),
   read_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read. "" covers all.'),
   write_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read and write.'),
+  sources: z.array(z.string()).optional().describe('Names of the sources that the token may hold and delete.'),
 };
 
 const expires_at = timestamp.nullable().describe('When the token expires. null if it never expires.');

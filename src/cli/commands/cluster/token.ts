@@ -25,6 +25,7 @@ interface CreateFlags extends OperatorFlags {
   readonly backup?: true;
   readonly readKeys?: readonly string[];
   readonly writeKeys?: readonly string[];
+  readonly source?: readonly string[];
   readonly admin?: true;
   readonly expires?: string;
 }
@@ -100,6 +101,11 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
       collect,
     )
     .option(
+      '--source <PATTERN>',
+      'allow holding and deleting the sources whose name matches, as a sync does; needs --write (can be repeated)',
+      collect,
+    )
+    .option(
       '--backup',
       'allow saving backups, which contain all registrations and keys, but no token and no cluster secret',
     )
@@ -128,7 +134,7 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
 
 /** Creates a token. Only its secret goes to standard output, so that the user can redirect it to a file. */
 async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<void> {
-  const { read, write = [], environment, backup, readKeys, writeKeys, admin = false, expires } = flags;
+  const { read, write = [], environment, backup, readKeys, writeKeys, source, admin = false, expires } = flags;
   if (environment && admin) {
     const hint = "replace --admin with --write '*'";
     throw new CommandError('an admin token cannot be limited to environments', exitCodes.usage, hint);
@@ -140,6 +146,10 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
       exitCodes.usage,
       hint,
     );
+  }
+  if (source && !admin && write.length === 0) {
+    const hint = "add --write 'PATTERN' for the services of the source, or --write '*' for all services";
+    throw new CommandError('--source alone allows no instance in the source', exitCodes.usage, hint);
   }
   if (!read && !admin && !backup && !readKeys && !writeKeys && write.length === 0) {
     throw new CommandError(
@@ -153,7 +163,8 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   // The unused rights are omitted, because a member of an earlier release rejects fields that it does not know.
   const environments = environment && [...new Set(itemsIn(environment))];
   const keys = { read_keys: readKeys, write_keys: writeKeys };
-  const body = { name, write: itemsIn(write), admin, environments, backup, ...keys, valid_seconds };
+  const sources = source && itemsIn(source);
+  const body = { name, write: itemsIn(write), admin, environments, backup, ...keys, sources, valid_seconds };
   parseTokenRequest(body);
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {
     const isUnknownField = error instanceof RegistryError && /Unrecognized key/.test(error.message);
@@ -170,9 +181,12 @@ const itemsIn = (lists: readonly string[]) => lists.flatMap((each) => each.split
 
 function hasLimitsOf(asked: Rights, created: Rights): boolean {
   const text = (list?: readonly string[]) => JSON.stringify([...new Set(list)].sort());
-  const has = (right: 'environments' | 'read_keys' | 'write_keys') => text(created[right]) === text(asked[right]);
+  const has = (right: 'environments' | 'read_keys' | 'write_keys' | 'sources') =>
+    text(created[right]) === text(asked[right]);
   const hasBackup = !asked.backup || created.backup === true;
-  return has('environments') && (created.admin || (hasBackup && has('read_keys') && has('write_keys')));
+  return (
+    has('environments') && (created.admin || (hasBackup && has('read_keys') && has('write_keys') && has('sources')))
+  );
 }
 
 /** Deletes a token that has other rights than were asked for. Its secret is never printed, so nobody can use it. */
@@ -185,8 +199,9 @@ async function withdraw(asked: TokenRequest, flags: OperatorFlags): Promise<Comm
   return tooOld(asked, outcome);
 }
 
-function tooOld({ read_keys, write_keys }: Rights, outcome: string): CommandError {
-  const options = read_keys || write_keys ? '--read-keys and --write-keys' : '--environment and --backup';
+function tooOld({ read_keys, write_keys, sources }: Rights, outcome: string): CommandError {
+  const earlierOptions = read_keys || write_keys ? '--read-keys and --write-keys' : '--environment and --backup';
+  const options = sources ? '--source' : earlierOptions;
   return new CommandError(
     `The member does not support ${options}. ${outcome}`,
     exitCodes.failure,

@@ -70,6 +70,7 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
       backup: fields.has('backup') || undefined,
       read_keys: keys === 'read' ? [''] : prefixes('read_keys'),
       write_keys: keys === 'write' ? [''] : prefixes('write_keys'),
+      sources: text('sources') === '' ? undefined : list('sources'),
       admin: right === 'admin',
       valid_seconds: Number(text('days')) * 86_400 || undefined,
     };
@@ -105,6 +106,10 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
           <label class="field">
             Environments (empty for all)
             <input name="environments" placeholder="staging, development" autocapitalize="none" />
+          </label>
+          <label class="field">
+            Sources that a sync may hold (empty for none)
+            <input name="sources" placeholder="prod-a" autocapitalize="none" />
           </label>
         </>
       )}

@@ -75,6 +75,16 @@ test('the rights on keys come from all matching rules, with their placeholders f
   expect(normalFormOf(base)).not.toContain('-keys');
 });
 
+test('the rights on sources come from all matching rules, with their placeholders filled in', async () => {
+  const rules = [
+    { claims: { groups: 'team-{team}' }, sources: ['prod-{team}'] },
+    { sources: ['lab-*'] },
+    { claims: { sub: 'other' }, sources: ['*'] },
+  ];
+  expect((await identify(rules, { groups: ['team-a', 'team-*'] })).sources).toEqual(['prod-a', 'lab-*']);
+  expect(normalFormOf(base)).not.toContain('sources');
+});
+
 test('the refusal names the nearest rule and its differing claims, but not their patterns', async () => {
   const { message } = await identify([{ claims: { a: 1, b: 2 } }, { claims: { sub: 'someone', ref: 'hidden' } }]);
   expect(message).toMatch(/"someone" match no rule in jwt-issuers\. Rule 2 comes nearest, and differs in: ref\./);
@@ -202,6 +212,8 @@ test.each([
   [{ 'write-keys': ['app/{name}/'] }, '"write-keys": each {placeholder} must be in one of the claims'],
   [{ 'write-keys': ['app/{name}'], claims: { sub: '{name}' } }, 'put a separator after'],
   [{ 'read-keys': ['app/{name}-'], claims: { sub: '{name}' } }, 'put a separator after'],
+  [{ sources: ['Prod'] }, 'use the name of a source'],
+  [{ sources: ['{other}'] }, 'must be in one of the claims'],
   [{ 'read-keys': ['app/*'] }, 'omit the *'],
   [{ admin: true, environments: ['staging'] }, 'an admin cannot be limited'],
   [{ environments: [] }, 'name at least one environment'],
