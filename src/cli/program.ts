@@ -34,6 +34,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     wait: async () => (await import('./commands/instances/wait.ts')).addWaitCommand,
     graph: async () => (await import('./commands/instances/graph.ts')).addGraphCommand,
     import: async () => (await import('./commands/instances/import.ts')).addImportCommand,
+    sync: async () => (await import('./commands/sync/sync.ts')).addSyncCommand,
     mcp: async () => (await import('./commands/mcp.ts')).addMcpCommand,
     'xds-bootstrap': async () => (await import('./commands/xds/xds-bootstrap.ts')).addXdsBootstrapCommand,
   },

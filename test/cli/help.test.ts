@@ -35,6 +35,7 @@ describe('help', () => {
       'wait',
       'graph',
       'import',
+      'sync',
       'mcp',
       'xds-bootstrap',
       'lock',

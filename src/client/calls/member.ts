@@ -7,6 +7,7 @@ import type {
   RegistryService,
   ServedOptions,
 } from '../../model/service.ts';
+import type { SourceService } from '../../model/sources/sources.ts';
 
 /**
  * One member of the registry over one protocol. Each call is a single attempt within `timeoutMs`; `RegistryCalls` repeats
@@ -19,6 +20,7 @@ import type {
 export interface Member extends Omit<RegistryService, 'watch'>, ClusterService {
   watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
   readonly locks: LockService;
+  readonly sources: SourceService;
   /** Ends its connections. */
   close(): void;
 }

@@ -36,6 +36,7 @@ import type {
   RegistryService,
   StatusOptions,
 } from '../../model/service.ts';
+import type { SourceService } from '../../model/sources/sources.ts';
 import {
   checkInstance,
   checkLeaseId,
@@ -53,6 +54,7 @@ import { jsonCopy } from './json-copy.ts';
 import { LockCalls } from './lock-calls.ts';
 import type { Member, Transport } from './member.ts';
 import type { KnownMember } from './members.ts';
+import { SourceCalls } from './source-calls.ts';
 import { warnOnce } from './warnings.ts';
 import { type WatchCallOptions, Watches } from './watches.ts';
 
@@ -76,6 +78,8 @@ const heartbeats: Rules<never> = { isWrite: true, isUnlimited: true };
 export class RegistryCalls implements RegistryService, ClusterService {
   /** The single requests for locks. `ManifestClient.withLock` also renews a lock and notices its loss. */
   readonly locks: LockService;
+  /** The single requests for sources. The syncs of the command line also renew a source and recover it. */
+  readonly sources: SourceService;
   readonly #attempts: Attempts;
   readonly #watches: Watches;
 
@@ -84,6 +88,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
     this.#attempts = new Attempts(transport, addresses, settings);
     this.#watches = new Watches(this.#attempts);
     this.locks = new LockCalls(this.#attempts);
+    this.sources = new SourceCalls(this.#attempts);
   }
 
   /** The gateway sends calls of its own with the same retries. @internal */

@@ -20,6 +20,7 @@ import type {
   ReadResponse,
   ServiceSummary,
 } from '../../model/service.ts';
+import type { OpenSourceRequest, SourceChange, SourceRecord } from '../../model/sources/sources.ts';
 import type { CaSource, Member, Transport } from '../calls/member.ts';
 import { eventsIn } from './events.ts';
 import { MemberUrl } from './member-url.ts';
@@ -189,6 +190,25 @@ function restMember(given: string, ca: CaSource): Member {
       list: (query, options) => get(options, { path: '/v1/locks', query: definedIn(query), returns: ['locks'] }),
     },
 
+    sources: {
+      async open(request, options) {
+        const { name, ...body } = request as OpenSourceRequest;
+        return call(options, { method: 'PUT', path: sourcePathOf(name), body, returns: ['source'] });
+      },
+      async change(change, options) {
+        const { name, ...body } = change as SourceChange;
+        return call(options, { method: 'POST', path: `${sourcePathOf(name)}/changes`, body, returns: ['refused'] });
+      },
+      delete: async (source, options) =>
+        call(options, { method: 'DELETE', path: sourcePathOf((source as SourceRecord).name), returns: ['removed'] }),
+      list: (options) =>
+        get(
+          options,
+          { path: '/v1/sources', returns: ['sources'] },
+          ({ body }) => (body as { readonly sources: readonly SourceRecord[] }).sources,
+        ),
+    },
+
     status(options) {
       const query = new URLSearchParams(options?.stateHash ? { hash: 'true' } : {});
       return call(options, { method: 'GET', path: '/v1/cluster', query, returns: ['members'] });
@@ -240,6 +260,10 @@ function pathOf(...parts: readonly string[]): string {
 
 function claimPathOf({ name, claim_id }: ClaimKey): string {
   return `/v1/locks/${segmentsOf(name, 'claims', claim_id)}`;
+}
+
+function sourcePathOf(name: string): string {
+  return `/v1/sources/${segmentsOf(name)}`;
 }
 
 function definedIn(parameters: object): URLSearchParams {

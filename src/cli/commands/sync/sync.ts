@@ -1,0 +1,25 @@
+import type { Command } from 'commander';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+
+/** Each function adds the subcommand for one kind of origin. */
+const subcommands: readonly ((sync: Command, io: CommandIo) => void)[] = [];
+
+export function addSyncCommand(program: Command, io: CommandIo): void {
+  const sync = program
+    .command('sync')
+    .summary('keep the services of Kubernetes or Consul in the registry')
+    .description(
+      'Follows another system, and keeps its instances in a source of the registry. The instances stay when the ' +
+        'command stops. A second process with the same --source waits as a standby.',
+    )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest sync kubernetes --source prod-a
+  $ chora-manifest sync consul http://consul.internal:8500 --source consul
+${exitCodesHelp}`,
+    );
+  for (const add of subcommands) add(sync, io);
+}

@@ -1,0 +1,132 @@
+import { hostname } from 'node:os';
+import { type Command, Option } from 'commander';
+import type { Logger } from 'pino';
+import { version } from '../../base/runtime/version.ts';
+import type { ManifestClient } from '../../client/index.ts';
+import { SourceHolder, type SourceHolderEvent, type SourceHolderOptions } from '../../client/sources/source-holder.ts';
+import { createLogger, readableLine } from '../../config/logger.ts';
+import { defaultSourceTimes, type SourceTimes } from '../../model/sources/sources.ts';
+import { type AddressFlags, addAddressOptions, lastingClientFor } from '../options/connection-options.ts';
+import { durationMsOf, once } from '../options/flag-values.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { watchStopSignals } from '../terminal/stop-signals.ts';
+
+/** The options that all syncs have. */
+export interface SyncFlags extends AddressFlags {
+  readonly source: string;
+  readonly takeoverAfter: string;
+  readonly unknownAfter: string;
+  readonly removeAfter: string;
+  readonly timeout: string;
+  readonly logLevel: string;
+}
+
+export interface SyncContext {
+  readonly client: ManifestClient;
+  /** The events of the holder are already logged. */
+  readonly holder: SourceHolder;
+  readonly logger: Logger;
+  /** This signal is aborted when the sync must stop. */
+  readonly signal: AbortSignal;
+}
+
+export interface Sync extends Pick<SourceHolderOptions, 'kind' | 'origin'> {
+  /**
+   * Follows the origin and reports its instances to the holder, until the signal is aborted.
+   * @throws CommandError to end the command. The instances of the source stay
+   */
+  follow(context: SyncContext): Promise<void>;
+}
+
+const logLevels = ['debug', 'info', 'warn', 'error', 'silent'] as const;
+
+const yearMs = 365 * 86_400_000;
+
+export function addSyncOptions(command: Command): Command {
+  const { takeover_after, unknown_after, remove_after } = defaultSourceTimes;
+  command
+    .requiredOption('--source <NAME>', 'name of the source, such as prod-a; each origin needs its own name', once)
+    .option('--takeover-after <TIME>', 'time without a renewal after which a standby takes over', `${takeover_after}s`)
+    .option('--unknown-after <TIME>', 'time without a sync after which instances are unknown', `${unknown_after / 60}m`)
+    .option('--remove-after <TIME>', 'time without a sync after which instances are removed', `${remove_after / 3_600}h`)
+    .addOption(new Option('--log-level <LEVEL>', 'least severe level to log').choices(logLevels).default('info'));
+  return addAddressOptions(command).option('--timeout <TIME>', 'time limit for a response, such as 500ms or 10s', '10s');
+}
+
+/** Runs a sync until a signal stops it, and then gives the source up. */
+export async function runSync(flags: SyncFlags, io: CommandIo, sync: Sync): Promise<void> {
+  const { kind, origin } = sync;
+  const options = { name: checkedName(flags.source), kind, origin, holder: holderName(), ...timesOf(flags) };
+  using client = await lastingClientFor(flags);
+  const write = (line: string) => io.write(io.isTerminal ? readableLine(line) : line);
+  const logger = createLogger(flags.logLevel, { source: flags.source }, { write });
+  const holder = new SourceHolder(client.calls, options);
+  holder.subscribe((event) => log(event, logger));
+  const signals = watchStopSignals(io.signals);
+  const stopping = new AbortController();
+  logger.info({ version, pid: process.pid, kind }, 'starting');
+  client.calls.discover();
+  const following = (async () => sync.follow({ client, holder, logger, signal: stopping.signal }))();
+  try {
+    const reason = await Promise.race([signals.first, following, holder.ended]);
+    logger.info({ reason }, 'stopping; the instances stay in the registry');
+  } finally {
+    stopping.abort();
+    await Promise.race([Promise.allSettled([holder.stop(), following]), signals.again]);
+  }
+}
+
+/** The registry checks the name too, but only after the origin has been read. */
+function checkedName(name: string): string {
+  if (/^[a-z0-9-]{1,32}$/.test(name)) return name;
+  const message = `--source must have at most 32 lowercase letters, digits and hyphens, such as prod-a, not "${name}"`;
+  throw new CommandError(message, exitCodes.usage);
+}
+
+function timesOf(flags: SyncFlags): SourceTimes {
+  const secondsOf = (text: string, flag: string) => {
+    const seconds = durationMsOf(text, flag, yearMs) / 1_000;
+    if (Number.isInteger(seconds)) return seconds;
+    throw new CommandError(`${flag} must be whole seconds, not "${text}"`, exitCodes.usage);
+  };
+  return {
+    takeover_after: secondsOf(flags.takeoverAfter, '--takeover-after'),
+    unknown_after: secondsOf(flags.unknownAfter, '--unknown-after'),
+    remove_after: secondsOf(flags.removeAfter, '--remove-after'),
+  };
+}
+
+function holderName(): string {
+  return `${hostname().slice(0, 80)} (pid ${process.pid})`;
+}
+
+function log(event: SourceHolderEvent, logger: Logger): void {
+  switch (event.type) {
+    case 'holding':
+      logger.info(event.isHolder ? 'this process holds the source' : 'this process no longer holds the source');
+      break;
+    case 'standby':
+      logger.info({ holder: event.source.holder }, 'another process holds the source; waiting as a standby');
+      break;
+    case 'synced':
+      logger.info({ instances: event.instances, refused: event.refused }, 'the source is in sync');
+      break;
+    case 'changed':
+      logger.debug({ put: event.put, removed: event.removed }, 'sent a change');
+      break;
+    case 'refused': {
+      const { name, id, error, message } = event.refusal;
+      logger.warn({ service: name, id, error }, `the registry refused an instance: ${message}`);
+      break;
+    }
+    case 'failed':
+      logger.warn({ error: event.error.code }, `cannot update the source, and will try again: ${event.error.message}`);
+      break;
+    case 'recovered':
+      logger.info('the registry accepts requests again');
+      break;
+    default:
+      event satisfies never;
+  }
+}

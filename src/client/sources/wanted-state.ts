@@ -1,0 +1,64 @@
+import type { InstanceKey } from '../../model/service.ts';
+import type { SourceInstance } from '../../model/sources/sources.ts';
+
+export interface WantedInstance {
+  readonly instance: SourceInstance;
+  /** The instance as JSON. An instance with the same text needs no second put. */
+  readonly json: string;
+}
+
+export function keyOf({ name, id }: InstanceKey): string {
+  return `${name}/${id}`;
+}
+
+/**
+ * The instances that the origin of a source has, in groups that can be replaced one at a time. An instance that moves
+ * can be in two groups for a moment. It stays wanted until the last of them drops it.
+ */
+export class WantedState {
+  readonly #groups = new Map<string, ReadonlySet<string>>();
+  /** For each instance, what each of its groups reports. The group that reported it first has priority. */
+  readonly #reports = new Map<string, Map<string, WantedInstance>>();
+
+  get size(): number {
+    return this.#reports.size;
+  }
+
+  get(key: string): WantedInstance | undefined {
+    return this.#reports.get(key)?.values().next().value;
+  }
+
+  keys(): Iterable<string> {
+    return this.#reports.keys();
+  }
+
+  /** @returns the keys of all instances that may have changed */
+  replaceAll(instances: Iterable<SourceInstance>, groupOf: (instance: SourceInstance) => string): readonly string[] {
+    const groups = new Map<string, SourceInstance[]>([...this.#groups.keys()].map((group) => [group, []]));
+    for (const instance of instances) {
+      const group = groupOf(instance);
+      if (!groups.get(group)?.push(instance)) groups.set(group, [instance]);
+    }
+    return [...groups].flatMap(([group, members]) => this.replaceGroup(group, members));
+  }
+
+  /** @returns the keys of all instances that may have changed */
+  replaceGroup(group: string, instances: Iterable<SourceInstance>): readonly string[] {
+    const keys = new Set<string>();
+    for (const instance of instances) {
+      const key = keyOf(instance);
+      const reports = this.#reports.get(key) ?? new Map<string, WantedInstance>();
+      this.#reports.set(key, reports.set(group, { instance, json: JSON.stringify(instance) }));
+      keys.add(key);
+    }
+    const dropped = [...(this.#groups.get(group) ?? [])].filter((key) => !keys.has(key));
+    for (const key of dropped) {
+      const reports = this.#reports.get(key);
+      reports?.delete(group);
+      if (reports?.size === 0) this.#reports.delete(key);
+    }
+    if (keys.size > 0) this.#groups.set(group, keys);
+    else this.#groups.delete(group);
+    return [...keys, ...dropped];
+  }
+}
