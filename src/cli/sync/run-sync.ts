@@ -1,11 +1,14 @@
+import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
 import { version } from '../../base/runtime/version.ts';
+import { errorText } from '../../base/text/error-text.ts';
 import type { ManifestClient } from '../../client/index.ts';
 import { SourceHolder, type SourceHolderEvent, type SourceHolderOptions } from '../../client/sources/source-holder.ts';
 import { createLogger, readableLine } from '../../config/logger.ts';
 import { defaultSourceTimes, type SourceTimes } from '../../model/sources/sources.ts';
+import { parseOpenSource } from '../../model/validation/source-requests.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../options/connection-options.ts';
 import { durationMsOf, once } from '../options/flag-values.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
@@ -49,15 +52,23 @@ export function addSyncOptions(command: Command): Command {
     .requiredOption('--source <NAME>', 'name of the source, such as prod-a; each origin needs its own name', once)
     .option('--takeover-after <TIME>', 'time without a renewal after which a standby takes over', `${takeover_after}s`)
     .option('--unknown-after <TIME>', 'time without a sync after which instances are unknown', `${unknown_after / 60}m`)
-    .option('--remove-after <TIME>', 'time without a sync after which instances are removed', `${remove_after / 3_600}h`)
+    .option(
+      '--remove-after <TIME>',
+      'time without a sync after which instances are removed',
+      `${remove_after / 3_600}h`,
+    )
     .addOption(new Option('--log-level <LEVEL>', 'least severe level to log').choices(logLevels).default('info'));
-  return addAddressOptions(command).option('--timeout <TIME>', 'time limit for a response, such as 500ms or 10s', '10s');
+  return addAddressOptions(command).option(
+    '--timeout <TIME>',
+    'time limit for a response, such as 500ms or 10s',
+    '10s',
+  );
 }
 
 /** Runs a sync until a signal stops it, and then gives the source up. */
 export async function runSync(flags: SyncFlags, io: CommandIo, sync: Sync): Promise<void> {
   const { kind, origin } = sync;
-  const options = { name: checkedName(flags.source), kind, origin, holder: holderName(), ...timesOf(flags) };
+  const options = { ...checkedSettings(flags, kind), origin };
   using client = await lastingClientFor(flags);
   const write = (line: string) => io.write(io.isTerminal ? readableLine(line) : line);
   const logger = createLogger(flags.logLevel, { source: flags.source }, { write });
@@ -77,11 +88,16 @@ export async function runSync(flags: SyncFlags, io: CommandIo, sync: Sync): Prom
   }
 }
 
-/** The registry checks the name too, but only after the origin has been read. */
-function checkedName(name: string): string {
-  if (/^[a-z0-9-]{1,32}$/.test(name)) return name;
-  const message = `--source must have at most 32 lowercase letters, digits and hyphens, such as prod-a, not "${name}"`;
-  throw new CommandError(message, exitCodes.usage);
+/** The registry validates these values too, but only after the origin has been read. */
+function checkedSettings(flags: SyncFlags, kind: string): SourceHolderOptions {
+  const settings = { name: flags.source, kind, holder: holderName(), ...timesOf(flags) };
+  try {
+    parseOpenSource({ ...settings, holder_id: randomUUID() });
+    return settings;
+  } catch (error) {
+    const message = errorText(error).replace(/^name\b/, '--source');
+    throw new CommandError(message.replaceAll(/(\w+)_after\b/g, '--$1-after'), exitCodes.usage);
+  }
 }
 
 function timesOf(flags: SyncFlags): SourceTimes {

@@ -8,6 +8,7 @@ import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import { locksServiceName } from '../../wire/locks.ts';
 import { clusterServiceName, gatewayServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { schema } from '../../wire/schema.ts';
+import { sourcesServiceName } from '../../wire/sources.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { longestTimerMs, systemEnvironment } from '../calls/environment.ts';
@@ -44,7 +45,13 @@ const channelOptions: ClientOptions = {
   'grpc.use_local_subchannel_pool': 1,
 };
 
-const serviceNames = [registryServiceName, clusterServiceName, gatewayServiceName, locksServiceName];
+const serviceNames = [
+  registryServiceName,
+  clusterServiceName,
+  gatewayServiceName,
+  locksServiceName,
+  sourcesServiceName,
+];
 
 const methods = Object.fromEntries(serviceNames.flatMap((name) => Object.entries(serviceOf(name))));
 

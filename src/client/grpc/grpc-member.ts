@@ -30,6 +30,7 @@ import {
   toQueryRequest,
   toReadRequest,
 } from '../../wire/query-messages.ts';
+import { fromListSourcesResponse, fromOpenSourceResponse, toListSourcesRequest } from '../../wire/sources.ts';
 import { toWatchRequest } from '../../wire/watch-messages.ts';
 import { fromWhyResponse, toWhyRequest } from '../../wire/why-messages.ts';
 import type { Member, Transport } from '../calls/member.ts';
@@ -115,6 +116,14 @@ export function grpcMember(channel: Channel): Member {
       revoke: async (lock, options) => (await call<RevokeLockResponse>('RevokeLock', lock, options)).lock,
       list: async (query, options = {}) =>
         fromListLocksResponse(await call('ListLocks', toListLocksRequest(query, options), options)),
+    },
+
+    sources: {
+      open: async (request, options) => fromOpenSourceResponse(await call('OpenSource', request, options)),
+      change: async (change, options) => call('ChangeSource', change, options),
+      delete: async (source, options) => call('DeleteSource', source, options),
+      list: async (options = {}) =>
+        fromListSourcesResponse(await call('ListSources', toListSourcesRequest(options), options)),
     },
 
     status: async (options) => fromStatusResponse(await call('Status', { state_hash: options?.stateHash }, options)),
