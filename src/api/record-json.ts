@@ -20,7 +20,9 @@ function recordJson(record: InstanceRecord): string {
   const { status, last_heartbeat, registered_at, revision, lease_id, draining, weight, permanent, checks } = record;
   const maintenance = `${draining ? ',"draining":true' : ''}${weight === undefined ? '' : `,"weight":${weight}`}`;
   const health = `${permanent ? ',"permanent":true' : ''}${checks ? `,"checks":${JSON.stringify(checks)}` : ''}`;
-  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${maintenance}${health}${record.candidate ? candidacyJson(record) : ''}}`;
+  // The instance of a source is never a candidate.
+  const role = record.candidate ? candidacyJson(record) : record.source ? `,"source":"${record.source}"` : '';
+  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${maintenance}${health}${role}}`;
 }
 
 function candidacyJson({ confirms_handover, leader, leader_token }: InstanceRecord): string {

@@ -12,6 +12,7 @@ const errorCodes = [
   'method_not_allowed',
   'service_not_found',
   'lease_mismatch',
+  'source_conflict',
   'service_gone',
   'payload_too_large',
   'unsupported_media_type',

@@ -11,6 +11,7 @@ import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
 import type { LeaseCommand, LeaseResult } from './leases/lease-commands.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
 import type { ChangeType, MaintenanceUpdate, Registration, RegistrationResult, Status, Ttl } from './records.ts';
+import type { SourceCommand, SourceResult } from './sources/source-commands.ts';
 import type { Rights, StoredToken } from './tokens.ts';
 
 /** The times that the leader adds to every command that it proposes. */
@@ -223,6 +224,7 @@ export type Command =
   | RecordAuditCommand
   | TransactKeysCommand
   | LeaseCommand
+  | SourceCommand
   | InstanceCommand
   | HeartbeatsCommand
   | ReportChecksCommand
@@ -246,6 +248,7 @@ export type CommandResult =
   | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
   | KeysResult
   | LeaseResult
+  | SourceResult
   | { readonly type: 'resignation'; readonly resigned: boolean }
   | { readonly type: 'check-set' }
   | { readonly type: 'done' }
@@ -257,6 +260,7 @@ export type CommandResult =
  */
 export type Refusal = { readonly type: 'refused' } & (
   | { readonly code: 'service_not_found' }
+  | { readonly code: 'owned_by_source'; readonly details: { readonly source: string } }
   | { readonly code: 'forbidden'; readonly details: Crossing }
   | { readonly code: 'lease_mismatch'; readonly details: { readonly current_lease_id: number } }
   | {

@@ -78,10 +78,14 @@ export interface Registration {
    */
   readonly origin?: CheckOrigin | undefined;
   readonly compat?: Compat | undefined;
+  /** The name of the source that owns the instance. Such an instance needs no heartbeats. */
+  readonly source?: string | undefined;
+  /** The drain and the weight that the source last reported, unless they are the defaults. An operator can override them. */
+  readonly reported?: { readonly draining?: boolean | undefined; readonly weight?: number | undefined } | undefined;
 }
 
 /** One instance, as every read shows it. */
-export interface InstanceRecord extends Omit<Registration, 'origin' | 'compat'> {
+export interface InstanceRecord extends Omit<Registration, 'origin' | 'compat' | 'reported'> {
   readonly checks?: readonly CheckRecord[] | undefined;
   readonly status: Status;
   /** The time of the last heartbeat in RFC 3339 format, in UTC with milliseconds. */

@@ -128,6 +128,8 @@ export interface InstanceFilter {
   readonly instance_id?: string | undefined;
   /** If true, only leaders match. If false, only the other instances match. */
   readonly leader?: boolean | undefined;
+  /** The name of the source that owns the instance. */
+  readonly source?: string | undefined;
   /** Prefix of the service name. */
   readonly name?: string | undefined;
   /** Names of services: instances of any of them match. */

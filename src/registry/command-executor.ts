@@ -35,6 +35,7 @@ import {
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
 import { refusalAtBoundary } from './environment-boundary.ts';
+import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { AuditJournal } from './journal/audit-journal.ts';
 import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
 import { KeyStore } from './keys/key-store.ts';
@@ -48,11 +49,13 @@ import {
   firstLevel,
   keysLevel,
   locksLevel,
+  sourcesLevel,
 } from './levels.ts';
 import { Elections } from './locks/elections.ts';
 import { Locks } from './locks/locks.ts';
 import { maintenanceAfter, withWeightOf } from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
+import { SourceTable } from './sources/source-table.ts';
 import { TokenTable } from './token-table.ts';
 
 /**
@@ -60,21 +63,6 @@ import { TokenTable } from './token-table.ts';
  * clock.
  */
 const sliceInstances = 200;
-
-/**
- * Returns the number at which the revisions and lease ids of a new cluster start: 100 for each millisecond from 1970 to
- * its founding. No cluster averages 100,000 changes a second, so it never reaches the numbers of a cluster that was
- * founded later. The registry can thus recognise a revision, an ETag or a lease id from an earlier cluster. The modulo
- * keeps the numbers below 2^53 even if the clock is wrong.
- */
-export function revisionAtFounding(wallMs: number): number {
-  return (wallMs * 100) % 2 ** 52;
-}
-
-/**
- * The wall clocks of two members are assumed to differ by at most this much when a lease id is compared with a time.
- */
-const maxClockDifferenceMs = 1_000;
 
 /** A read-only view of the counters and clocks of the state machine. */
 export type Position = Readonly<
@@ -107,6 +95,7 @@ export class CommandExecutor {
   readonly keys = new KeyStore(() => this.foundingRevision);
   readonly locks: Locks;
   readonly elections: Elections;
+  readonly sources: SourceTable;
   /** The revisions of the last changes. They are tracked only from `checksLevel` on, and `null` below that level. */
   changes: LastChanges | null = null;
   /** Who requested the command that is being applied. The events of the command record this. */
@@ -122,6 +111,7 @@ export class CommandExecutor {
     this.locks = new Locks(this, this.keys, catalog);
     this.#tombstones = tombstones;
     this.#supportedLevel = supportedLevel;
+    this.sources = new SourceTable({ counters: this, catalog, tombstones, record: this.#record.bind(this) });
     this.elections = new Elections(catalog, {
       entryIndex: () => this.entryIndex,
       leaseMs: () => this.leaseMs,
@@ -150,7 +140,7 @@ export class CommandExecutor {
   *execute(command: Command, lastWriteMs: number): Sliced<CommandResult> {
     this.#reason = undefined;
     this.#actor = 'actor' in command ? command.actor : undefined;
-    const refusal = refusalAtBoundary(command, this.#catalog);
+    const refusal = refusalAtBoundary(command, this.#catalog) ?? this.sources.refusalOf(command);
     if (refusal) return refusal;
     switch (command.type) {
       case 'register':
@@ -189,6 +179,10 @@ export class CommandExecutor {
       case 'create-session':
       case 'destroy-session':
         return this.featureLevel >= locksLevel ? yield* this.locks.execute(command) : { type: 'done' };
+      case 'open-source':
+      case 'change-source':
+      case 'delete-source':
+        return this.featureLevel >= sourcesLevel ? yield* this.sources.execute(command) : { type: 'done' };
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':
@@ -274,6 +268,7 @@ export class CommandExecutor {
       const entry = this.#catalog.entryOfLease(leaseId);
       if (!entry) return this.locks.renew(leaseId);
       const { registration, checks } = entry.instance;
+      if (registration.source) return null;
       if (!checks && entry.instance.status !== 'up') this.#renewAs('up', handOut(entry), renewal);
       else this.#catalog.renew(entry, renewal);
       const position = checks ? positionOfTtl(registration) : -1;
@@ -360,6 +355,7 @@ export class CommandExecutor {
     // The command is ignored if it comes from the leader of another term, whose knowledge may be out of date (lease
     // expiry after pause).
     if (term !== this.term) return { type: 'done' };
+    yield* this.sources.expiring(items);
     for (const item of items) {
       if (this.locks.leases.get(item.leaseId)) yield* this.locks.expiring(item);
       else this.#expireOne(item);
@@ -373,6 +369,7 @@ export class CommandExecutor {
     const instance = this.#catalog.byLease(leaseId);
     // The expiry is void if a heartbeat was applied after the leader decided on it.
     if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;
+    if (instance.registration.source) return;
     if (to === 'removed') this.#remove(instance, 'expired');
     else if (instance.checks) this.#setResult(instance, positionOfTtl(instance.registration), heartbeatsMissing);
     else if (instance.status === 'up') {
@@ -402,6 +399,7 @@ export class CommandExecutor {
       yield* this.locks.pausing();
       yield* this.elections.endingAll();
     }
+    if (coldStart || this.term === 0) yield* this.sources.restarting(this.#reason);
     if (coldStart) {
       // Another cluster may have run while this one was down. New lease ids must be greater than all of its ids.
       this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
@@ -410,7 +408,7 @@ export class CommandExecutor {
       for (const before of this.#catalog.all()) {
         const renewal = this.#renewal(before.lastHeartbeatMs);
         if (before.checks) this.#forgetResults(before, renewal);
-        else if (before.status === 'unknown' || before.registration.permanent) {
+        else if (before.status === 'unknown' || before.registration.permanent || before.registration.source) {
           this.#catalog.replace(before, renewed(before, renewal));
         } else this.#renewAs('unknown', before, renewal);
         if (++count % sliceInstances === 0) yield;

@@ -15,6 +15,7 @@ import type {
 import type { MaintenanceUpdate } from '../model/records.ts';
 import type { WireOperation } from './keys/key-encoding.ts';
 import type { WireLock, WireSession } from './locks/lease-encoding.ts';
+import type { WireSourceBodies } from './sources/source-rows.ts';
 
 /** The leader creates these commands itself, and accepts none of them from another member. */
 type LeaderCommand = Extract<
@@ -26,7 +27,7 @@ type LeaderCommand = Extract<
 export type ClientCommand = Exclude<Command, LeaderCommand>;
 
 /** The fields of the `oneof body` in `proto/internal/command.proto`, as protobuf decodes them. */
-export interface WireBodies {
+export interface WireBodies extends WireSourceBodies {
   readonly register?: {
     readonly registrationJson: Buffer;
     readonly validateDependencies: boolean;

@@ -5,6 +5,7 @@ import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
 import { checkOperations } from '../model/keys/transactions.ts';
 import type { Command, NotedMember, OpenTermCommand, SetMaintenanceCommand } from '../model/machine.ts';
+import { checkSourcedRegistration } from '../model/sources/source-puts.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { rightsOf } from '../model/tokens.ts';
@@ -19,6 +20,7 @@ import type { Row, Table, WireBodies } from './command-rows.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 import { operationFromWire } from './keys/key-encoding.ts';
 import { leaseRows } from './locks/lease-rows.ts';
+import { sourceRows } from './sources/source-rows.ts';
 
 /** One heartbeat command renews at most this many leases. */
 export const maxLeasesPerCommand = 8_192;
@@ -53,7 +55,11 @@ const table: Table = {
       actor,
       ...(within && { within }),
     }),
-    check: ({ registration }) => checkRegistration(registration, registrationToJson(registration)),
+    // An update of a source's instance enters the log, so that the state machine refuses it with the name of the source.
+    check: ({ registration }) =>
+      registration.source === undefined && registration.reported === undefined
+        ? checkRegistration(registration, registrationToJson(registration))
+        : checkSourcedRegistration(registration),
   },
   heartbeats: {
     field: 'heartbeats',
@@ -253,6 +259,7 @@ const table: Table = {
     check: ({ operations }) => checkOperations(operations),
   },
   ...leaseRows,
+  ...sourceRows,
   'record-audit': {
     field: 'recordAudit',
     level: 9,

@@ -10,7 +10,7 @@ export { maxHashesPerCommand, maxLeasesPerCommand, maxReportsPerCommand } from '
 /** The size limit of a client's command without its stamp. The largest heartbeat command takes about 64 KiB. */
 export const maxCommandBytes = 128 * 1024;
 
-/** A transaction of keys may be larger: its values take up to 512 KiB, and its keys up to 128 KiB. */
+/** A transaction of keys may be larger: its values take up to 512 KiB, and its keys up to 128 KiB. The change of a source has the same limit. */
 const maxKeysCommandBytes = 656 * 1024;
 
 const maxRequestIdCharacters = 64;
@@ -80,8 +80,8 @@ export function requestIdOf(bytes: Uint8Array): string {
  * @throws Error or RegistryError if the command must not enter the log
  */
 export function decodeClientCommand(requestId: string, bytes: Uint8Array): ClientCommand {
-  const isKeys = bytes.length > maxCommandBytes && bytes.length <= maxKeysCommandBytes && isTransactionOfKeys(bytes);
-  if (bytes.length > maxCommandBytes && !isKeys)
+  const isLarge = bytes.length > maxCommandBytes && bytes.length <= maxKeysCommandBytes && mayBeLarge(bytes);
+  if (bytes.length > maxCommandBytes && !isLarge)
     throw new Error(`It has ${bytes.length} bytes, more than ${maxCommandBytes}.`);
   const wire = codec.decode(bytes);
   if (requestId === '' || requestId.length > maxRequestIdCharacters || wire.requestId !== requestId) {
@@ -98,9 +98,10 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
 
 const rows = commandTypes.map(rowOf);
 
-function isTransactionOfKeys(bytes: Uint8Array): boolean {
+function mayBeLarge(bytes: Uint8Array): boolean {
   try {
-    return commandOf(codec.decode(bytes)).type === 'transact-keys';
+    const { transactKeys, changeSource } = codec.decode(bytes);
+    return Boolean(transactKeys ?? changeSource);
   } catch {
     return false;
   }

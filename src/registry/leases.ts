@@ -23,7 +23,7 @@ export function deadline(instance: Instance): Deadline {
   const { unhealthy_after, remove_after } = instance.registration.ttl;
   // An `unknown` instance never becomes unhealthy. The cluster was down, so it gets all of `remove_after` to report.
   const leastMs = unhealthy_after * 1_000;
-  if (instance.checks || instance.registration.permanent) {
+  if (instance.checks || instance.registration.permanent || instance.registration.source) {
     const position = positionOfTtl(instance.registration);
     const isRunning = position >= 0 && instance.checks?.[position]?.status !== 'critical';
     return isRunning

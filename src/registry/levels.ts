@@ -17,7 +17,7 @@ export const featureLevels: readonly string[] = [
   'standby members, read replicas, and members that rejoin with a new data directory',
   'tokens with rights',
   "health checks, permanent instances, and registrations of Consul's API",
-  "thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, the events of the registry itself, limits to environments, the right to download backups, the audit, the keys and sessions of Consul's API, locks, and elected leaders",
+  "thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, the events of the registry itself, limits to environments, the right to download backups, the audit, the keys and sessions of Consul's API, locks, elected leaders, and sources",
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
@@ -48,6 +48,8 @@ export const keysLevel = 9;
 
 /** From this level on, the state has sessions, claims and elected leaders. */
 export const locksLevel = 9;
+
+export const sourcesLevel = 9;
 
 /** Returns the lowest feature level at which every member can apply the command. */
 export function levelOf(command: Command): number {

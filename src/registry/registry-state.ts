@@ -1,6 +1,7 @@
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import type { ClusterEvent } from '../model/causes/cluster-events.ts';
 import type { ApplyOutcome, Instance, NotedMember, RegistryEvent, Stamp, Tombstone } from '../model/machine.ts';
+import { isRenewal } from '../model/sources/source-commands.ts';
 import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
 import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
@@ -16,6 +17,7 @@ import type { ReadonlySessionTable } from './locks/session-table.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import type { RegistryCapture, Sections } from './snapshot.ts';
+import type { ReadonlySourceTable } from './sources/source-table.ts';
 import type { ReadonlyTokenTable } from './token-table.ts';
 
 const none: readonly never[] = [];
@@ -59,7 +61,7 @@ export class RegistryState {
     const { header, instances, ...sections } = capture;
     const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, keys, keyDeletions, ...others } =
       sections;
-    const { leases, lockDelays, vacancies, ...unrestored } = others;
+    const { leases, lockDelays, vacancies, sources, ...unrestored } = others;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#appliedIndex = header.appliedIndex;
@@ -73,9 +75,11 @@ export class RegistryState {
     state.#executor.leaseMs = header.leaseMs;
     state.#executor.changes = header.changes ? new LastChanges(header.changes) : null;
     state.#fingerprint = new LogFingerprint(header.appliedIndex, header.fingerprint);
+    state.#executor.sources.restore(sources);
     yield* takingEach(instances, (instance) => {
       state.#catalog.add(instance);
       if (instance.registration.candidate) state.#executor.elections.restoreInstance(instance);
+      if (instance.registration.source) state.#executor.sources.restoreInstance(instance);
     });
     state.#executor.elections.restoreVacancies(vacancies);
     yield* takingEach(tombstones, (tombstone) => state.#tombstones.add(tombstone));
@@ -155,6 +159,10 @@ export class RegistryState {
     return this.#executor.locks.sessions;
   }
 
+  get sources(): ReadonlySourceTable {
+    return this.#executor.sources;
+  }
+
   /** The leases without an instance: those of claims and sessions, and the pause after a restore. */
   get bareLeases(): Pick<BareLeases, 'size' | 'get' | 'all'> {
     return this.#executor.locks.leases;
@@ -228,6 +236,7 @@ export class RegistryState {
       vacancies: this.#executor.elections.vacancies(),
       leases: [...this.bareLeases.all()],
       lockDelays: this.keys.lockDelays(),
+      sources: this.#executor.sources.stored(),
     };
     return { header, ...sections, instances: yield* this.#catalog.reading() };
   }
@@ -292,9 +301,10 @@ export class RegistryState {
     }
     const result = step.value;
     this.#appliedIndex = index;
-    // The results of heartbeats are not remembered, because renewing a lease twice does no harm. Neither is the result
+    // The results of renewals are not remembered, because renewing a lease twice does no harm. Neither is the result
     // `done`, because an update that lost a race with another change is retried under the same request id.
-    if (requestId !== null && command.type !== 'heartbeats' && result.type !== 'done') {
+    const isRenewing = command.type === 'heartbeats' || (command.type === 'change-source' && isRenewal(command));
+    if (requestId !== null && !isRenewing && result.type !== 'done') {
       const kept = result.type === 'keys' ? withoutFound(result) : result;
       this.#requests.remember({ requestId, atLeaseMs: this.#executor.leaseMs, result: kept });
     }

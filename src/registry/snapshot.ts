@@ -16,6 +16,7 @@ import { checkLevel, checksLevel, firstLevel, latestLevel } from './levels.ts';
 import { checkedVacancy, type Vacancy } from './locks/elections.ts';
 import { bareLeaseIn } from './locks/lease-encoding.ts';
 import type { RememberedRequest } from './memories.ts';
+import { sourceIn } from './sources/stored-source.ts';
 import type { TokenChange } from './token-table.ts';
 
 /*
@@ -66,6 +67,7 @@ const sections = {
   leases: { read: bareLeaseIn, isOptional: true },
   lockDelays: { read: lockDelayIn, isOptional: true },
   vacancies: { read: (line: string) => checkedVacancy(parsed<Vacancy>(line)), isOptional: true },
+  sources: { read: sourceIn, isOptional: true },
 } satisfies Record<string, { readonly read: (line: string) => unknown; readonly isOptional: boolean }>;
 
 export type SectionName = keyof typeof sections;
@@ -378,8 +380,10 @@ function requestIn(line: string): RememberedRequest {
 function isComplete(result: CommandResult): boolean {
   const areTexts = (values: unknown) => Array.isArray(values) && values.every((each) => typeof each === 'string');
   if (result.type === 'keys') return Array.isArray(stepsOf(result));
+  if (result.type === 'source-changed') return Array.isArray(result.refused);
   if (result.type === 'registered') return areTexts([result.result?.name, result.result?.id, result.result?.version]);
   if (result.type !== 'refused' || result.code === 'service_not_found') return true;
+  if (result.code === 'owned_by_source') return areTexts([result.details?.source]);
   if (result.code === 'forbidden') return areTexts([result.details?.side]);
   if (result.code === 'lease_mismatch') return Number.isSafeInteger(result.details?.current_lease_id);
   return areTexts(result.details?.missing_dependencies);

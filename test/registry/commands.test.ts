@@ -16,6 +16,7 @@ import { SeededRandom } from '../transport/random-messages.ts';
 import { sessionRequest } from './locks/lock-commands.ts';
 import { captureOf, hashOf, MachineDriver, registration, stateOf } from './machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
+import { changing, opening, putOf } from './sources/source-commands.ts';
 
 const log = new RandomLog(11);
 const random = new SeededRandom(12);
@@ -151,6 +152,15 @@ const makers: Record<Command['type'], () => Command> = {
     session: sessionRequest(random.text(), { name: random.text(), lifeMs: random.oneOf([null, 20_000]) }),
     maxBytes: random.count(),
   }),
+  'open-source': () => opening(random.text(), { holder: random.text(), origin: random.text() }),
+  'change-source': () =>
+    changing('prod', random.count(), {
+      puts: random.list(() => putOf('prod', 'a', { draining: random.boolean() })),
+      removals: random.list(() => ({ name: random.text(), id: random.text() })),
+      inSync: random.boolean(),
+      ...(random.boolean() && { environments: random.list(() => random.text()) }),
+    }),
+  'delete-source': () => ({ type: 'delete-source', name: random.text() }),
   'destroy-session': () => ({ type: 'destroy-session', id: random.text() }),
   'delete-token': () => ({ type: 'delete-token', name: random.text() }),
   'note-token-use': () => ({ type: 'note-token-use', hashes: random.list(() => random.text()) }),
@@ -207,6 +217,18 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     maxBytes: 1,
   },
   'destroy-session': { id: 'a' },
+  'open-source': opening('a'),
+  'change-source': {
+    name: 'a',
+    leaseId: 1,
+    quota: { instances: 2, bytes: 3 },
+    puts: [putOf('a', 'b')],
+    removals: [{ name: 'c', id: 'd' }],
+    inSync: true,
+    close: true,
+    environments: ['staging'],
+  },
+  'delete-source': { name: 'a', actor: 'b', environments: ['staging'] },
   'advance-clock': {},
   'raise-level': { featureLevel: 5 },
   'set-maintenance': {

@@ -11,10 +11,14 @@ import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { sample } from '../fields/samples.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 import { claimIdOf, sessionRequest } from './locks/lock-commands.ts';
-import { entry } from './machine-driver.ts';
+import { captureOf, entry } from './machine-driver.ts';
+import { changing, opening, putOf } from './sources/source-commands.ts';
 
 const names = ['billing', 'orders', 'users', 'billing-archive', '0'] as const;
 const ids = ['1', '2', '10', 'a', 'B', 'b-1'] as const;
+
+/** The ids of the source `b` overlap with those of ordinary instances. */
+const sourceNames = ['b', 'prod'] as const;
 
 const sessionIds = ['s1', 's2', 's3'] as const;
 
@@ -71,6 +75,23 @@ export class RandomLog {
     return requestId;
   }
 
+  #sourceChange(state: RegistryState) {
+    const source = this.random.oneOf(sourceNames);
+    const holder = captureOf(state).sources.find(({ name }) => name === source)?.holder;
+    const put = () =>
+      putOf(source, this.random.oneOf(['1', '2']), {
+        name: this.random.oneOf(names),
+        status: this.random.oneOf(['up', 'up', 'unhealthy'] as const),
+        draining: this.random.integer(4) === 0,
+      });
+    return changing(source, holder?.leaseId ?? 1, {
+      puts: [put(), put()],
+      removals: [{ name: this.random.oneOf(names), id: `${source}-1` }],
+      inSync: this.random.boolean(),
+      close: this.random.integer(8) === 0,
+    });
+  }
+
   #stamp(): Stamp {
     this.#wallMs += this.random.integer(600) - 100;
     this.#leaseMs = Math.max(0, this.#leaseMs + this.random.integer(600) - 100);
@@ -92,7 +113,10 @@ export class RandomLog {
       14,
       (state) => ({
         term: this.random.integer(10) === 0 ? this.#term - 1 : this.#term,
-        items: this.#someLeases(state).map((leaseId) => this.#expiry(state, leaseId)),
+        items: [
+          ...this.#someLeases(state).map((leaseId) => this.#expiry(state, leaseId)),
+          ...state.sources.dueAt(state.position.leaseMs),
+        ],
       }),
     ],
     'open-term': [
@@ -140,7 +164,8 @@ export class RandomLog {
     resign: [
       4,
       (state) => {
-        const { name, id } = this.#key();
+        const leader = this.random.boolean() ? state.catalog.select({ leader: true }, 1, 0).instances[0] : undefined;
+        const { name, id } = leader?.registration ?? this.#key();
         const listed = state.catalog.entry(name, id)?.instance.leaderToken;
         return { name, id, leaderToken: listed ?? this.random.oneOf(this.#leases) + 1 };
       },
@@ -212,6 +237,16 @@ export class RandomLog {
       }),
     ],
     'release-claim': [3, () => ({ name: this.#lock().name, claimId: claimIdOf(this.random.oneOf(ids)) })],
+    'open-source': [
+      3,
+      () =>
+        opening(this.random.oneOf(sourceNames), {
+          holderId: this.random.oneOf(ids),
+          times: { takeover_after: 3, unknown_after: 10, remove_after: 60 },
+        }),
+    ],
+    'change-source': [6, (state) => this.#sourceChange(state)],
+    'delete-source': [1, () => ({ name: this.random.oneOf(sourceNames) })],
     'revoke-lock': [2, () => this.#lock()],
     'create-session': [
       5,

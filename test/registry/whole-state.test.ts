@@ -25,6 +25,9 @@ const skipped = new Set([
   'ClaimTable.#sorted',
   // This field is another name for the catalog.
   'SessionTable.#catalog',
+  // These fields are other names for the executor and the catalog.
+  'SourceTable.#host',
+  'SourceInstances.#host',
   // These fields are other names for parts of the executor.
   'RegistryState.position',
   'RegistryState.tokens',

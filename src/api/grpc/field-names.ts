@@ -13,6 +13,7 @@ const fieldOfParameter: Readonly<
   interface: 'filter.interface_type',
   instance_id: 'filter.instance_id',
   leader: 'filter.leader',
+  source: 'filter.source',
   version: 'filter.version',
   region: 'filter.metadata.region',
   owner: 'filter.metadata.owner',

@@ -37,6 +37,7 @@ export function recordBytes(record: InstanceRecord): Uint8Array {
     const { candidate, confirms_handover, leader, leader_token } = record;
     parts.push(instance.serialize({ candidate, confirms_handover, leader, leader_token }));
   }
+  if (record.source) parts.push(instance.serialize({ source: record.source }));
   return Buffer.concat(parts);
 }
 

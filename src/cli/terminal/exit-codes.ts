@@ -78,6 +78,7 @@ const outcomes = (at: string): Readonly<Record<RegistryError['code'], Outcome>> 
   method_not_allowed: [failure, notRegistry],
   unsupported_media_type: [failure, notRegistry],
   lease_mismatch: [failure],
+  source_conflict: [failure],
   internal_error: [failure],
   client_closed: [failure],
   rate_limit_exceeded: [unavailable],

@@ -104,8 +104,9 @@ export function isProbed({ type }: Pick<Check, 'type'>): boolean {
 export function needsHeartbeats(instance: {
   readonly checks?: readonly Pick<Check, 'type'>[] | undefined;
   readonly permanent?: boolean | undefined;
+  readonly source?: string | undefined;
 }): boolean {
-  return instance.checks?.length ? !instance.checks.every(isProbed) : !instance.permanent;
+  return instance.checks?.length ? !instance.checks.every(isProbed) : !instance.permanent && !instance.source;
 }
 
 /** Returns the status of an instance that has these results. */

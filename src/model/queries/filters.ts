@@ -34,6 +34,7 @@ export function matchesRegistration(
   if (filter.services !== undefined && !filter.services.includes(name)) return false;
   if (filter.status !== undefined && filter.status !== status) return false;
   if (filter.instance_id !== undefined && filter.instance_id !== id) return false;
+  if (filter.source !== undefined && filter.source !== registration.source) return false;
   if (filter.name !== undefined && !name.startsWith(filter.name)) return false;
   if (filter.environment !== undefined && filter.environment !== metadata.environment) return false;
   if (filter.interface !== undefined && !Object.hasOwn(interfaces, filter.interface)) return false;

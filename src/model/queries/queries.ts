@@ -60,6 +60,7 @@ export function parseInstanceFilter(raw: Raw, alsoAllowed: readonly string[] = [
     interface: single(raw, 'interface'),
     instance_id: single(raw, 'instance_id'),
     leader: single(raw, 'leader'),
+    source: single(raw, 'source'),
     version: single(raw, 'version'),
     metadata: metadataOf(raw),
     services: repeated(raw, 'service', maxServices),

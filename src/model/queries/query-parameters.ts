@@ -76,6 +76,11 @@ export const filterParameters = {
     option: { flag: 'leader', value: 'true|false' },
     description: 'with true, only the elected leaders of services; with false, only the other instances',
   },
+  source: {
+    field: 'source',
+    option: { flag: 'source', value: 'NAME' },
+    description: 'only instances that this source owns',
+  },
   service: {
     field: 'services',
     option: { flag: 'service', value: 'NAME' },

@@ -60,6 +60,7 @@ export const querySchemas = {
   interface: text.min(1, 'must name an interface type such as REST'),
   instance_id: instanceId,
   leader: truth,
+  source: serviceName,
   version: z
     .string()
     .min(1, 'must be a version or a range such as "^1.2"')

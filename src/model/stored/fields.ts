@@ -94,6 +94,8 @@ export const fields: Readonly<Record<FieldName, Field>> = {
   confirms_handover: { type: 'boolean', level: 9, setBy: 'client', isOptional: true },
   leader: { type: 'boolean', level: 9, setBy: 'registry', isOptional: true },
   leader_token: { type: 'number', level: 9, setBy: 'registry', isOptional: true },
+  source: { type: 'string', level: 9, setBy: 'member', isOptional: true },
+  reported: { type: 'object', level: 9, setBy: 'member', isOptional: true, isHidden: true },
   origin: { type: 'object', level: 8, setBy: 'member', isOptional: true, isHidden: true },
   compat: { type: 'object', level: 8, setBy: 'member', isOptional: true, isHidden: true },
 } satisfies { readonly [Name in FieldName]: RowOf<Name> };
@@ -145,16 +147,18 @@ export const fixedFields = namesWhere<StoredField>(
 export const operatorFields = namesWhere<keyof Maintenance>(({ setBy }) => setBy === 'operator');
 
 /** The fields of a record that a registration cannot set. `lease_id` is not among them, because it fences a registration. */
-export const readOnlyRecordFields = namesWhere<ShownField>((field, name) => !isStored(field) && name !== 'lease_id');
+export const readOnlyRecordFields = namesWhere<ShownField>(
+  ({ setBy, isHidden }, name) => setBy !== 'client' && !isHidden && name !== 'lease_id',
+);
 
 /**
  * The fields that `changed` in an event can list, in its order. Times and the revision change with every event, and
- * `leader_token` changes with `leader`.
+ * `leader_token` changes with `leader`. The `source` of an instance never changes.
  */
 export const comparedFields: readonly ShownField[] = [
   'status',
   'lease_id',
-  ...shownFields.filter((name) => fields[name].setBy !== 'registry' && name !== 'name' && name !== 'id'),
+  ...shownFields.filter((name) => fields[name].setBy !== 'registry' && !['name', 'id', 'source'].includes(name)),
   'leader',
 ];
 

@@ -24,6 +24,8 @@ class LoggedRegistration implements Registration {
   declare readonly confirms_handover?: Registration['confirms_handover'];
   declare readonly origin?: Registration['origin'];
   declare readonly compat?: Registration['compat'];
+  declare readonly source?: Registration['source'];
+  declare readonly reported?: Registration['reported'];
   /**
    * The whole text, or its shared end if `startOf` reproduces the rest. The field is private, so that it is omitted when
    * a registration is compared, copied or printed.
@@ -44,6 +46,8 @@ class LoggedRegistration implements Registration {
     if (registration.candidate || registration.confirms_handover) {
       Object.assign(this, { candidate: registration.candidate, confirms_handover: registration.confirms_handover });
     }
+    if (registration.source)
+      Object.assign(this, { compat, source: registration.source, reported: registration.reported });
     this.#json = end && startOf(registration) === json.slice(0, -end.text.length) ? end : json;
     // The estimate needs the whole text, which is at hand now.
     if (this.#json === end) this.#memoryBytes = estimateMemory(this, json, end.metadataBytes);
@@ -106,7 +110,7 @@ export function registrationFromJson(json: string): Registration {
  */
 export function written(registration: Registration): string {
   const { name, id, version, interfaces, metadata, ttl, checks, permanent, origin, compat } = registration;
-  const { candidate, confirms_handover } = registration;
+  const { candidate, confirms_handover, source, reported } = registration;
   return JSON.stringify({
     name,
     id,
@@ -118,6 +122,8 @@ export function written(registration: Registration): string {
     confirms_handover,
     origin,
     compat,
+    source,
+    reported,
     metadata,
     ttl,
   });

@@ -125,3 +125,11 @@ function numberedIn(names: readonly string[]): number {
   const others = names.findIndex((name) => !/^(0|[1-9]\d{0,9})$/.test(name));
   return others < 0 ? names.length : others;
 }
+
+/** Share of `max-state-bytes` that is reserved for listed instances, so that services can update while the registry is full. */
+export const shareForUpdates = 1 / 8;
+
+/** @param stateBytes `max-state-bytes` */
+export function roomForNewInstances(stateBytes: number): number {
+  return stateBytes * (1 - shareForUpdates);
+}

@@ -5,7 +5,7 @@ import { open, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { decodeMembership } from '../../raft/membership.ts';
-import { revisionAtFounding } from '../../registry/command-executor.ts';
+import { revisionAtFounding } from '../../registry/founding-numbers.ts';
 import { headerOf, type SnapshotHeader, withHeader } from '../../registry/snapshot.ts';
 import { DurableStorage } from '../../storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../storage/failures.ts';

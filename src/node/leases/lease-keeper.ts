@@ -31,6 +31,9 @@ const secondLookMs = 1_000;
  */
 const lookEveryMs = 60_000;
 
+/** The sources are few, so the leader checks all of them at this interval, and keeps none in the wheel. */
+const sourcesLookMs = 250;
+
 /** A new leader adds at most this many existing leases to its wheel in one tick, which takes a few milliseconds. */
 const maxInheritedPerTick = 10_000;
 
@@ -47,6 +50,8 @@ interface Leadership {
   nowMs: number;
   stampedMs: number;
   ticks: number;
+  /** The time on the lease clock at which the sources are checked next. */
+  sourcesDueMs: number;
   readonly clockMonitor: LeaseClockMonitor;
   readonly slowPeriods: SlowPeriods;
 }
@@ -98,6 +103,7 @@ export class LeaseKeeper {
 
   /** Schedules a new lease. Every listed lease is in the wheel exactly once; renewals do not move it. */
   registered(instance: Instance): void {
+    if (instance.registration.source) return;
     if (this.#leadership?.inherited === null) schedule(this.#leadership, instance.leaseId, deadline(instance));
   }
 
@@ -148,6 +154,7 @@ export class LeaseKeeper {
     for (const leaseId of leadership.wheel.takeDue(leadership.nowMs)) this.#overdue.push(leaseId);
     // A new leader expires nothing in its first ticks, so that members can first report whether they lost heartbeats.
     if (++leadership.ticks > this.#maxContactAgeTicks) this.#expireOverdue(leadership, state);
+    if (leadership.nowMs >= leadership.sourcesDueMs) this.#expireSources(leadership, state);
     if (leadership.nowMs - leadership.stampedMs >= clockEntryMs && needsClock(state)) {
       this.#propose({ type: 'advance-clock' });
     }
@@ -176,12 +183,19 @@ export class LeaseKeeper {
       nowMs,
       stampedMs: nowMs,
       ticks: 0,
+      sourcesDueMs: nowMs,
       clockMonitor: new LeaseClockMonitor(),
       slowPeriods: new SlowPeriods(),
     };
     this.#leadership = leadership;
     this.#overdue = [];
     return leadership;
+  }
+
+  #expireSources(leadership: Leadership, state: RegistryState): void {
+    const items = state.sources.dueAt(leadership.nowMs);
+    leadership.sourcesDueMs = leadership.nowMs + (items.length > 0 ? secondLookMs : sourcesLookMs);
+    if (items.length > 0) this.#propose({ type: 'expire', term: leadership.term, items });
   }
 
   #expireOverdue(leadership: Leadership, state: RegistryState): void {
@@ -214,7 +228,7 @@ export class LeaseKeeper {
 function needsClock(state: RegistryState): boolean {
   const { requests, tombstones } = state.rememberedBytes;
   const hasLocks = state.bareLeases.size > 0 || state.keys.hasLockDelays;
-  return hasLocks || state.catalog.size > 0 || requests > 0 || tombstones > 0;
+  return hasLocks || state.sources.size > 0 || state.catalog.size > 0 || requests > 0 || tombstones > 0;
 }
 
 /**
@@ -245,7 +259,7 @@ function inherit(leadership: Leadership): void {
   for (; leadership.inherited && left > 0; left--) {
     const next = leadership.inherited.next();
     if (next.done) leadership.inherited = null;
-    else schedule(leadership, next.value.leaseId, deadline(next.value));
+    else if (!next.value.registration.source) schedule(leadership, next.value.leaseId, deadline(next.value));
   }
 }
 

@@ -256,8 +256,8 @@ export class PendingCalls {
   #hasRoom({ type }: ClientCommand, memoryBytes: number): boolean {
     const { rows, bytes } = this.#used;
     if (rows >= this.#limits.maxPendingWrites * shareOf[type]) return false;
-    // Large values of keys and large sessions must leave room for registrations.
-    if (type === 'transact-keys' || type === 'create-session')
+    // Large values of keys, large sessions and the changes of sources must leave room for registrations.
+    if (type === 'transact-keys' || type === 'create-session' || type === 'change-source')
       return rows === 0 || 2 * (bytes + memoryBytes) <= this.#limits.maxPendingBytes;
     return type !== 'register' || rows === 0 || bytes + memoryBytes <= this.#limits.maxPendingBytes;
   }

@@ -60,6 +60,9 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   'destroy-session': 0.9,
   'note-token-use': 0.8,
   register: 0.8,
+  'open-source': 0.8,
+  'change-source': 0.8,
+  'delete-source': 0.8,
   'transact-keys': 0.7,
   'claim-lock': 0.7,
   'create-session': 0.7,
@@ -246,7 +249,7 @@ export class Proposals {
     const isRegistration = command.type === 'register';
     const size = isRegistration ? this.#parts.quotas.check(command.registration, this.#reserved) : nothing;
     this.#parts.quotas.checkRate(command, size);
-    return [command, size];
+    return [command, command.type === 'change-source' ? this.#parts.quotas.sizeOfChange(command) : size];
   }
 
   /**

@@ -7,22 +7,19 @@ import { valueBytesOf } from '../../model/keys/transactions.ts';
 import type { Command } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Registration } from '../../model/records.ts';
+import { type ChangeSourceCommand, isRenewal } from '../../model/sources/source-commands.ts';
 import { memoryOf } from '../../model/stored/logged-registration.ts';
 import {
   bytesPerIndexedValue,
   estimateIndexMemory,
   estimateNewIndexMemory,
+  roomForNewInstances,
+  shareForUpdates,
 } from '../../model/stored/memory-estimate.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 
-/** Share of `max-state-bytes` that is reserved for listed instances, so that services can update while the registry is full. */
-const shareForUpdates = 1 / 8;
-
-/** @param stateBytes `max-state-bytes` */
-export function roomForNewInstances(stateBytes: number): number {
-  return stateBytes * (1 - shareForUpdates);
-}
+export { roomForNewInstances };
 
 /** The claims may take this share of `max-state-bytes` in addition to the instances, and so may the sessions. */
 const shareForLeases = 1 / 16;
@@ -98,6 +95,18 @@ export class Quotas {
   }
 
   /**
+   * Returns the most that the change of a source adds to the state. The state machine checks each put against the
+   * quotas, but the registrations that follow the change in the log must count it too.
+   */
+  sizeOfChange({ puts }: ChangeSourceCommand): Amount {
+    const { catalog } = this.#context.state;
+    return puts.reduce((total, { registration }) => {
+      const listed = catalog.registrationOf(registration.name, registration.id);
+      return sum(total, listed ? growthOf(registration, listed) : sizeOfRegistration(registration));
+    }, nothing);
+  }
+
+  /**
    * Limits the rate of writes. Every member remembers the results of recent writes and the recently removed instances,
    * so the smallest heap in the cluster limits how many of them there may be.
    * @param added what the command adds to the state
@@ -114,6 +123,8 @@ export class Quotas {
     // A deletion of keys frees more memory than its result takes.
     if (command.type === 'transact-keys' && state.keys.wouldShrink(command.operations)) return;
     if (freesLock(command, state)) return;
+    // The result of a renewal is not remembered, and a source that is not renewed becomes stale.
+    if (command.type === 'change-source' && isRenewal(command)) return;
     const { requests, tombstones } = state.rememberedBytes;
     const limit = this.#rememberedLimit;
     if (requests <= limit && this.#registeredAgain.size > 0) this.#registeredAgain.clear();
@@ -220,6 +231,11 @@ export function memoryOfCommand(command: Command): number {
     // Keys and values are in memory twice: in the command, and in its encoding.
     const { operations } = command;
     return operations.reduce((sum, { key }) => sum + bytesPerCommand + 2 * key.length, 2 * valueBytesOf(operations));
+  }
+  if (command.type === 'change-source') {
+    const ofKeys = command.removals.reduce((total, { name, id }) => total + 2 * (name.length + id.length), 0);
+    const ofPuts = command.puts.reduce((total, { registration }) => total + memoryOf(registration), 0);
+    return bytesPerCommand * (1 + command.puts.length) + ofKeys + ofPuts;
   }
   if (command.type === 'create-session') return bytesPerCommand + 2 * memoryOfSession(command.session);
   const leaseBytes = command.type === 'heartbeats' ? 8 * command.leaseIds.length : 0;

@@ -25,6 +25,7 @@ import type {
   ResignationResult,
 } from '../../model/records.ts';
 import type { InstanceKey, ServedOptions, ServedRegistry } from '../../model/service.ts';
+import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { isPlain } from '../../model/stored/fields.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
 import {
@@ -358,6 +359,8 @@ function refusal(
   switch (result.code) {
     case 'forbidden':
       return outsideEnvironments({ name, id }, result.details, environments);
+    case 'owned_by_source':
+      return ownedBySource({ name, id }, result.details.source);
     case 'service_not_found':
       return new RegistryError(result.code, `No instance '${id}' of service '${name}' is registered.`);
     case 'lease_mismatch':

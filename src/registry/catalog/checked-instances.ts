@@ -57,8 +57,9 @@ function failing({ registration, checks }: Instance): number {
   return registration.checks?.some((check, at) => isProbed(check) && checks?.[at]?.status === 'critical') ? 1 : 0;
 }
 
-function keysOf({ compat, checks }: Registration): readonly string[] {
-  if (!compat) return [];
+/** The instance of a source belongs to no agent of this cluster, so a client can register the same Consul id beside it. */
+function keysOf({ compat, checks, source }: Registration): readonly string[] {
+  if (!compat || source) return [];
   const { agent, id } = compat.consul;
   const ofChecks = checks?.map((check) => consulKey(agent, 'check', check.id)) ?? [];
   return [consulKey(agent), consulKey(agent, 'service', id), ...ofChecks];

@@ -10,7 +10,7 @@ type Index = ShardedMap<Postings<number>>;
 /** The metadata keys that are indexed. They have a defined meaning and short values. */
 const metadataKinds = ['tags', 'dependencies', 'environment', 'region', 'owner'] as const;
 
-type Kind = (typeof metadataKinds)[number] | 'interface' | 'version';
+type Kind = (typeof metadataKinds)[number] | 'interface' | 'version' | 'source';
 
 /**
  * With more distinct versions than this, a version range does not use the index, because testing them all would block
@@ -38,6 +38,7 @@ export class ValueIndexes {
     owner: new ShardedMap(),
     interface: new ShardedMap(),
     version: new ShardedMap(),
+    source: new ShardedMap(),
   };
   readonly #all = Object.values(this.#indexes);
   readonly #newPostings: () => Postings<number>;
@@ -112,6 +113,7 @@ export class ValueIndexes {
     interface: type,
     version,
     metadata,
+    source,
   }: InstanceFilter): readonly (readonly Postings<number>[])[] {
     const conditions: (readonly Postings<number>[])[] = [];
     const take = (kind: Kind, value: string | undefined) => {
@@ -123,6 +125,7 @@ export class ValueIndexes {
     take('dependencies', dependency);
     take('environment', environment);
     take('interface', type);
+    take('source', source);
     if (version !== undefined && this.#indexes.version.size <= maxVersionsAsked) conditions.push(this.#within(version));
     for (const kind of metadataKinds) if (metadata?.[kind] !== undefined) take(kind, String(metadata[kind]));
     return conditions;
@@ -140,7 +143,10 @@ export class ValueIndexes {
   }
 
   /** Calls `take` once for each indexed value of a registration. A registration never repeats a tag or a dependency. */
-  #eachValue({ interfaces, metadata, version }: Registration, take: (index: Index, value: string) => void): void {
+  #eachValue(
+    { interfaces, metadata, version, source }: Registration,
+    take: (index: Index, value: string) => void,
+  ): void {
     const indexes = this.#indexes;
     if (metadata.tags) for (const tag of metadata.tags) take(indexes.tags, tag);
     if (metadata.dependencies) for (const name of metadata.dependencies) take(indexes.dependencies, name);
@@ -149,6 +155,7 @@ export class ValueIndexes {
     if (metadata.owner !== undefined) take(indexes.owner, metadata.owner);
     for (const type in interfaces) take(indexes.interface, type);
     take(indexes.version, version);
+    if (source !== undefined) take(indexes.source, source);
   }
 }
 

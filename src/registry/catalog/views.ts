@@ -53,8 +53,8 @@ export function newRecord(instance: Instance): InstanceRecord {
     revision,
     lease_id: leaseId,
   };
-  const { permanent, checks, candidate, confirms_handover } = registration;
-  if (!maintenance && !permanent && !checks && !candidate) return record;
+  const { permanent, checks, candidate, confirms_handover, source } = registration;
+  if (!maintenance && !permanent && !checks && !candidate && !source) return record;
   const { leaderToken } = instance;
   return {
     ...record,
@@ -64,6 +64,7 @@ export function newRecord(instance: Instance): InstanceRecord {
     ...(candidate && { candidate }),
     ...(confirms_handover && { confirms_handover }),
     ...(leaderToken !== undefined && { leader: true, leader_token: leaderToken }),
+    ...(source && { source }),
   };
 }
 

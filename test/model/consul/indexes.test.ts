@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { indexOfRevision, revisionOfIndex } from '../../../src/model/consul/indexes.ts';
-import { revisionAtFounding } from '../../../src/registry/command-executor.ts';
+import { revisionAtFounding } from '../../../src/registry/founding-numbers.ts';
 
 const today = revisionAtFounding(Date.UTC(2027, 0, 1));
 

@@ -3,7 +3,7 @@ import { History } from '../../../src/history/history.ts';
 import { GraphMaker } from '../../../src/model/dependency-graph.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
-import { revisionAtFounding } from '../../../src/registry/command-executor.ts';
+import { revisionAtFounding } from '../../../src/registry/founding-numbers.ts';
 import { instancesOf } from '../../registry/instances.ts';
 import { RegistryWorld } from '../registry-world.ts';
 

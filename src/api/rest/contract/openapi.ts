@@ -315,7 +315,9 @@ const meanings: Readonly<Record<ErrorCode, string>> = {
   not_found: 'no such path, or no such claim, lock or other object, see message',
   method_not_allowed: 'the path does not support this method',
   service_not_found: 'the service or instance is not registered',
-  lease_mismatch: 'the instance was registered again and has a newer lease, see details.current_lease_id',
+  lease_mismatch:
+    'the instance was registered again and has a newer lease, see details.current_lease_id; or the lease of the source has ended',
+  source_conflict: 'the instance belongs to the source in details.source, or that source is in use',
   service_gone: 'the instance was removed at deregistered_at. Register it again',
   payload_too_large: 'the request is too large, see details',
   unsupported_media_type: 'the body must be uncompressed JSON',

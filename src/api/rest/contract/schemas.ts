@@ -111,6 +111,7 @@ const record = {
   leader_token: count
     .optional()
     .describe('Fencing token of the leader. Each election gives a higher one. Absent for other instances.'),
+  source: z.string().optional().describe('The name of the source that owns the instance. Absent for other instances.'),
 };
 const instance = fieldsOf<InstanceRecord>()(record).describe('One instance.');
 const warnings = z

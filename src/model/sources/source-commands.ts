@@ -1,0 +1,77 @@
+/** The commands of the replicated log for sources, and their results. All of them need feature level 9. */
+
+import type { Crossing } from '../access/environments.ts';
+import type { Registration, Status } from '../records.ts';
+import type { InstanceKey } from '../service.ts';
+import type { SourceRecord, SourceTimes } from './sources.ts';
+
+/** Creates a source or takes it over, unless another holder has renewed it within its `takeover_after`. */
+export interface OpenSourceCommand {
+  readonly type: 'open-source';
+  readonly name: string;
+  readonly kind: string;
+  /** The origin is empty if the holder named none. */
+  readonly origin: string;
+  readonly holder: string;
+  readonly holderId: string;
+  readonly times: SourceTimes;
+}
+
+/** `sourcePutOf` makes a put from the instance that a holder has sent. */
+export interface SourcePut {
+  readonly registration: Registration;
+  readonly status: Status;
+}
+
+/** Renews the holder's lease, applies the puts, and then applies the removals. */
+export interface ChangeSourceCommand {
+  readonly type: 'change-source';
+  readonly name: string;
+  readonly leaseId: number;
+  readonly puts: readonly SourcePut[];
+  readonly removals: readonly InstanceKey[];
+  readonly inSync: boolean;
+  readonly close: boolean;
+  /** The quotas of the whole cluster (`Quotas.limit`). One source may take half of each. */
+  readonly quota: { readonly instances: number; readonly bytes: number };
+  /** The environments to which the caller is limited. Each item that touches another environment is refused. */
+  readonly environments?: readonly string[] | undefined;
+}
+
+export interface DeleteSourceCommand {
+  readonly type: 'delete-source';
+  readonly name: string;
+  /** The environments to which the caller is limited. All instances of the source must be in them. */
+  readonly environments?: readonly string[] | undefined;
+  /** Who requested the deletion, as the history records it. */
+  readonly actor?: string | undefined;
+}
+
+export type SourceCommand = OpenSourceCommand | ChangeSourceCommand | DeleteSourceCommand;
+
+/** An item of a change that had no effect. `refusedItemError` adds the message. */
+export type RefusedItem = InstanceKey &
+  (
+    | { readonly cause: 'other-owner'; readonly owner: string | null }
+    | { readonly cause: 'outside'; readonly crossing: Crossing }
+    | { readonly cause: 'registry-full' | 'source-full'; readonly unit: 'instances' | 'bytes' }
+  );
+
+/** A command that had no effect. `sourceError` adds the message. */
+export type SourceRefusal = { readonly type: 'source-refused' } & (
+  | { readonly cause: 'lease-ended' | 'missing' | 'too-many' }
+  | { readonly cause: 'held' | 'other-origin'; readonly source: SourceRecord }
+  | { readonly cause: 'outside'; readonly instance: InstanceKey; readonly crossing: Crossing }
+);
+
+export type SourceResult =
+  /** A standby gets no lease id. */
+  | { readonly type: 'source-opened'; readonly leaseId?: number | undefined; readonly source: SourceRecord }
+  | { readonly type: 'source-changed'; readonly revision: number; readonly refused: readonly RefusedItem[] }
+  | { readonly type: 'source-deleted'; readonly removed: number }
+  | SourceRefusal;
+
+/** Whether the command only renews a lease, so that applying it twice does no harm. */
+export function isRenewal({ puts, removals, close }: ChangeSourceCommand): boolean {
+  return puts.length === 0 && removals.length === 0 && !close;
+}

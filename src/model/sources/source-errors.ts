@@ -1,0 +1,82 @@
+/** The messages for what the state machine refuses because of a source. */
+
+import { outsideEnvironments } from '../access/environments.ts';
+import { RegistryError } from '../errors.ts';
+import type { InstanceKey } from '../service.ts';
+import type { RefusedItem, SourceRefusal } from './source-commands.ts';
+import { maxSources } from './sources.ts';
+
+/** Returns the error for a writer that tries to change an instance of a source. */
+export function ownedBySource({ name, id }: InstanceKey, source: string): RegistryError {
+  return new RegistryError(
+    'source_conflict',
+    `Instance '${id}' of service '${name}' belongs to the source '${source}', and only that source can change it. Change it in the system that the source copies, or drain it here.`,
+    { details: { source } },
+  );
+}
+
+/** @param environments the environments to which the caller is limited */
+export function sourceError(name: string, refusal: SourceRefusal, environments: readonly string[] = []): RegistryError {
+  switch (refusal.cause) {
+    case 'lease-ended':
+      return new RegistryError(
+        'lease_mismatch',
+        `This lease of the source '${name}' has ended. Open the source again, and compare all its instances.`,
+        { field: 'lease_id' },
+      );
+    case 'missing':
+      return new RegistryError(
+        'not_found',
+        `There is no source '${name}'. "chora-manifest sources" lists the sources.`,
+      );
+    case 'too-many':
+      return new RegistryError(
+        'rate_limit_exceeded',
+        `The registry already has ${maxSources} sources, which is the limit. Delete a source that is no longer needed.`,
+        { retryAfterSeconds: 10 },
+      );
+    case 'held':
+      return new RegistryError(
+        'source_conflict',
+        `The source '${name}' is held by ${refusal.source.holder}. Stop that process and its standbys, and then delete the source.`,
+        { details: { source: name } },
+      );
+    case 'other-origin': {
+      const { kind, origin } = refusal.source;
+      return new RegistryError(
+        'source_conflict',
+        `The source '${name}' has the instances of another system (${origin ? `${kind}, ${origin}` : kind}). Give each system its own source name. If this system replaces the other, first run "chora-manifest sources delete ${name}".`,
+        { field: 'origin', details: { source: name } },
+      );
+    }
+    case 'outside':
+      return outsideEnvironments(refusal.instance, refusal.crossing, environments);
+  }
+}
+
+const optionOf = { instances: 'max-instances', bytes: 'max-state-bytes' } as const;
+
+/** @param environments the environments to which the caller is limited */
+export function refusedItemError(item: RefusedItem, environments: readonly string[] = []): RegistryError {
+  switch (item.cause) {
+    case 'other-owner':
+      return item.owner === null
+        ? new RegistryError(
+            'source_conflict',
+            `Instance '${item.id}' of service '${item.name}' was registered without a source, so a source cannot replace it. Deregister that instance first.`,
+          )
+        : ownedBySource(item, item.owner);
+    case 'outside':
+      return outsideEnvironments(item, item.crossing, environments);
+    case 'registry-full':
+      return new RegistryError(
+        'rate_limit_exceeded',
+        `The registry is full. Remove instances that are not needed, or raise ${optionOf[item.unit]} on all members.`,
+      );
+    case 'source-full':
+      return new RegistryError(
+        'rate_limit_exceeded',
+        `One source may take at most half of ${optionOf[item.unit]}. Copy fewer instances, or raise ${optionOf[item.unit]} on all members.`,
+      );
+  }
+}

@@ -1,0 +1,208 @@
+import type { Sliced } from '../../base/slices.ts';
+import { crossingOf } from '../../model/access/environments.ts';
+import type { Command, ExpiryItem, Instance, Refusal } from '../../model/machine.ts';
+import type {
+  ChangeSourceCommand,
+  DeleteSourceCommand,
+  OpenSourceCommand,
+  RefusedItem,
+  SourceCommand,
+  SourceResult,
+} from '../../model/sources/source-commands.ts';
+import { maxSources, type SourceRecord } from '../../model/sources/sources.ts';
+import { type SourceHost, SourceInstances } from './source-instances.ts';
+import { activeHolder, dueExpiry, recordOfSource, type StoredSource } from './stored-source.ts';
+
+interface Row {
+  source: StoredSource;
+  readonly instances: SourceInstances;
+}
+
+/**
+ * The sources and their leases. The instances of a source have no deadlines of their own: one item of an `expire`
+ * command changes all of them. Each loop yields after every instance, because one instance can take milliseconds.
+ */
+export class SourceTable {
+  readonly #host: SourceHost;
+  readonly #rows = new Map<string, Row>();
+
+  constructor(host: SourceHost) {
+    this.#host = host;
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  /** Returns the sources with the oldest first. Later entries do not change the list. */
+  stored(): StoredSource[] {
+    return Array.from(this.#rows.values(), ({ source }) => source);
+  }
+
+  /** Returns the records of all sources, sorted by name. */
+  records(): SourceRecord[] {
+    return Array.from(this.#rows.values(), (row) => this.#recordOf(row)).sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  record(name: string): SourceRecord | undefined {
+    const row = this.#rows.get(name);
+    return row && this.#recordOf(row);
+  }
+
+  /** Whether a change with this lease id would be accepted. */
+  isHeldWith(name: string, leaseId: number): boolean {
+    return this.#rows.get(name)?.source.holder?.leaseId === leaseId;
+  }
+
+  /** Returns the items for an `expire` command at this time on the lease clock. */
+  dueAt(leaseMs: number): ExpiryItem[] {
+    return this.stored().flatMap((source) => {
+      const to = dueExpiry(source, leaseMs);
+      return to ? { leaseId: source.expiryId, heartbeatIndex: source.deadlinesIndex, to } : [];
+    });
+  }
+
+  /** Refuses a command with which another writer would replace or remove the instance of a source, or create one. */
+  refusalOf(command: Command): Refusal | null {
+    if (command.type !== 'register' && command.type !== 'deregister') return null;
+    const { name, id } = command.type === 'register' ? command.registration : command;
+    const listed = this.#rows.size === 0 ? undefined : this.#host.catalog.registrationOf(name, id);
+    const source = listed?.source ?? (command.type === 'register' ? command.registration.source : undefined);
+    return source === undefined ? null : { type: 'refused', code: 'owned_by_source', details: { source } };
+  }
+
+  *execute(command: SourceCommand): Sliced<SourceResult> {
+    if (command.type === 'open-source') return this.#open(command);
+    return yield* command.type === 'change-source' ? this.#changing(command) : this.#deleting(command);
+  }
+
+  /** Applies the items of an `expire` command that name a source whose deadlines have not moved since. */
+  *expiring(items: readonly ExpiryItem[]): Sliced<void> {
+    for (const row of this.#rows.values()) {
+      const { name, expiryId, deadlinesIndex } = row.source;
+      const item = items.find(({ leaseId }) => leaseId === expiryId);
+      if (item?.heartbeatIndex !== deadlinesIndex) continue;
+      const reason = `the source ${name} was not renewed`;
+      yield* item.to === 'removed' ? this.#removing(row, 'expired', undefined, reason) : this.#distrusting(row, reason);
+    }
+  }
+
+  /** Makes all sources stale after a cold start or a restore, because their origins may have changed meanwhile. */
+  *restarting(reason: string | undefined): Sliced<void> {
+    for (const row of this.#rows.values()) yield* this.#distrusting(row, reason);
+  }
+
+  /** Fills an empty table from a snapshot. `restoreInstance` must follow for each instance of a source. */
+  restore(sources: readonly StoredSource[]): void {
+    for (const source of sources) {
+      if (this.#rows.has(source.name)) throw new Error('The snapshot is damaged: a source is a duplicate.');
+      this.#rows.set(source.name, { source, instances: new SourceInstances(source.name, this.#host) });
+    }
+  }
+
+  restoreInstance(instance: Instance): void {
+    const { name, id, source = '' } = instance.registration;
+    const row = this.#rows.get(source);
+    if (!row) throw new Error(`The snapshot is damaged: the source of '${name}/${id}' is missing.`);
+    row.instances.include(instance);
+  }
+
+  #open({ name, kind, origin, holder, holderId, times }: OpenSourceCommand): SourceResult {
+    const { counters } = this.#host;
+    const { leaseMs, entryIndex } = counters;
+    const before = this.#rows.get(name);
+    if (before) {
+      const isOther = before.source.kind !== kind || before.source.origin !== origin;
+      if (isOther && before.instances.size > 0)
+        return { type: 'source-refused', cause: 'other-origin', source: this.#recordOf(before) };
+      const rival = activeHolder(before.source, leaseMs);
+      if (rival && rival.id !== holderId) return { type: 'source-opened', source: this.#recordOf(before) };
+    } else if (this.#rows.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
+    const expiryId = before?.source.expiryId ?? counters.nextLeaseId++;
+    const leaseId = counters.nextLeaseId++;
+    const source: StoredSource = {
+      name,
+      kind,
+      origin,
+      times,
+      expiryId,
+      deadlinesIndex: entryIndex,
+      holder: { name: holder, id: holderId, leaseId, renewedAtMs: leaseMs },
+      syncedAtMs: before?.source.syncedAtMs ?? leaseMs,
+      syncedWallMs: before?.source.syncedWallMs ?? null,
+      trustedAtMs: before?.source.trustedAtMs ?? leaseMs,
+      isStale: before?.source.isStale ?? false,
+    };
+    const row = { source, instances: before?.instances ?? new SourceInstances(name, this.#host) };
+    this.#rows.set(name, row);
+    return { type: 'source-opened', leaseId, source: this.#recordOf(row) };
+  }
+
+  *#changing(command: ChangeSourceCommand): Sliced<SourceResult> {
+    const row = this.#rows.get(command.name);
+    const holder = row?.source.holder;
+    if (!row || holder?.leaseId !== command.leaseId) return { type: 'source-refused', cause: 'lease-ended' };
+    const refused: RefusedItem[] = [];
+    // The puts come first, so that a service whose instances are replaced is never empty.
+    for (const put of command.puts) {
+      const item = row.instances.put(put, command);
+      if (item) refused.push(item);
+      yield;
+    }
+    for (const key of command.removals) {
+      const item = row.instances.remove(key, command);
+      if (item) refused.push(item);
+      yield;
+    }
+    const { leaseMs, wallMs, entryIndex, revision } = this.#host.counters;
+    const synced = { deadlinesIndex: entryIndex, syncedAtMs: leaseMs, syncedWallMs: wallMs, trustedAtMs: leaseMs };
+    row.source = {
+      ...row.source,
+      holder: command.close ? null : { ...holder, renewedAtMs: leaseMs },
+      ...(command.inSync && { ...synced, isStale: false }),
+    };
+    return { type: 'source-changed', revision, refused };
+  }
+
+  *#deleting({ name, environments, actor }: DeleteSourceCommand): Sliced<SourceResult> {
+    const row = this.#rows.get(name);
+    if (!row) return { type: 'source-refused', cause: 'missing' };
+    if (activeHolder(row.source, this.#host.counters.leaseMs))
+      return { type: 'source-refused', cause: 'held', source: this.#recordOf(row) };
+    if (environments) {
+      for (const { registration } of row.instances.all()) {
+        const crossing = crossingOf(environments, registration);
+        const instance = { name: registration.name, id: registration.id };
+        if (crossing) return { type: 'source-refused', cause: 'outside', instance, crossing };
+        yield;
+      }
+    }
+    const removed = row.instances.size;
+    yield* this.#removing(row, 'deregistered', actor, `the source ${name} was deleted`);
+    return { type: 'source-deleted', removed };
+  }
+
+  /** Ends the holder's lease, so that it must compare all instances again, and makes the instances `unknown`. */
+  *#distrusting(row: Row, reason: string | undefined): Sliced<void> {
+    const deadlinesIndex = this.#host.counters.entryIndex;
+    row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs: null, isStale: true };
+    for (const instance of row.instances.all()) {
+      row.instances.makeUnknown(instance, reason);
+      yield;
+    }
+  }
+
+  *#removing(row: Row, type: 'deregistered' | 'expired', actor: string | undefined, reason: string): Sliced<void> {
+    for (const instance of row.instances.all()) {
+      row.instances.drop(instance, type, actor, reason);
+      yield;
+    }
+    this.#rows.delete(row.source.name);
+  }
+
+  #recordOf({ source, instances }: Row): SourceRecord {
+    return recordOfSource(source, instances.size, this.#host.counters.leaseMs);
+  }
+}
+
+export type ReadonlySourceTable = Pick<SourceTable, 'size' | 'records' | 'record' | 'isHeldWith' | 'dueAt'>;
