@@ -1,4 +1,21 @@
 # A cluster of three members. See docs/kubernetes.md.
+# "npm run docs:kubernetes" generates this file from the Helm chart. To change it for your cluster, edit a copy.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: "manifest"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: "manifest" }
+---
+# This account needs no role. By default, every service account may read the public keys of the API server.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: "manifest"
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -8,71 +25,52 @@ spec:
   clusterIP: None
   # Members become ready only after they have found each other.
   publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/name: manifest }
+  selector: { app.kubernetes.io/name: "manifest" }
   ports:
     - { name: rest, port: 8500 }
     - { name: grpc, port: 8502 }
     - { name: peer, port: 8503 }
 ---
-# For clients. It leads only to members that are ready.
+# Clients use this Service. It leads only to members that are ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: manifest
+  name: "manifest"
 spec:
-  selector: { app.kubernetes.io/name: manifest }
+  selector: { app.kubernetes.io/name: "manifest" }
   ports:
     - { name: rest, port: 8500 }
     - { name: grpc, port: 8502 }
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: manifest
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app.kubernetes.io/name: manifest }
----
-# This account needs no role. By default, every service account may read the public keys of the API server.
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: manifest
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: manifest
+  name: "manifest"
 spec:
   serviceName: manifest-members
+  # Changing this number does not change the membership. See "Grow or shrink" in docs/kubernetes.md.
   replicas: 3
   # The first pod is not ready before the others run.
   podManagementPolicy: Parallel
   # A rolling update ignores the disruption budget, and stops a pod also while another one is down.
   # After a change of the template, evict the pods one by one. Kubernetes refuses an eviction that the budget forbids.
   updateStrategy: { type: OnDelete }
+  persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   minReadySeconds: 10
   selector:
-    matchLabels: { app.kubernetes.io/name: manifest }
+    matchLabels: { app.kubernetes.io/name: "manifest" }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: manifest }
+      labels: { app.kubernetes.io/name: "manifest" }
     spec:
-      # Above MANIFEST_SHUTDOWN_GRACE_MS.
+      # This time must be longer than MANIFEST_SHUTDOWN_GRACE_MS.
       terminationGracePeriodSeconds: 15
       # Otherwise the member has process id 1, and cannot kill itself when its disk hangs.
       shareProcessNamespace: true
-      serviceAccountName: manifest
+      serviceAccountName: "manifest"
       # Members use this token only to request the keys for workload identity. See docs/workloads.md.
       automountServiceAccountToken: true
       enableServiceLinks: false
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: { app.kubernetes.io/name: manifest }
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -80,9 +78,15 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app.kubernetes.io/name: "manifest" }
       containers:
         - name: manifest
-          image: registry.example.com/chora-manifest:0.1.0
+          image: "registry.example.com/chora-manifest:0.1.0"
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -93,7 +97,7 @@ spec:
             # With "true", clients need TLS and a token. The probes need neither.
             - name: MANIFEST_SECURE
               value: "false"
-            # The names of the Service for clients, which the certificate must have.
+            # The certificate must have the names of the Service for clients.
             - name: MANIFEST_ALLOWED_HOSTS
               value: manifest,manifest.$(NAMESPACE),manifest.$(NAMESPACE).svc,manifest.$(NAMESPACE).svc.cluster.local
             - name: MANIFEST_NODE_ID
@@ -115,7 +119,7 @@ spec:
               value: /run/manifest/cluster-secret
             - name: MANIFEST_AUTH_TOKEN_FILE
               value: /run/manifest/token
-            # Three quarters of the memory limit.
+            # The heap gets three quarters of the memory limit.
             - name: NODE_OPTIONS
               value: --max-old-space-size=1536
           ports:
@@ -128,7 +132,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 150
-          # Never /readyz: a restart does not help a member that has no majority.
+          # This probe must not use /readyz, because a restart does not help a member that has no majority.
           livenessProbe:
             httpGet: { path: /livez, port: rest }
             timeoutSeconds: 5
@@ -137,10 +141,13 @@ spec:
             httpGet: { path: /readyz, port: rest }
             periodSeconds: 2
             timeoutSeconds: 2
-          # No CPU limit: a throttled leader loses its leadership.
+          # Set no CPU limit, because a throttled leader loses its leadership.
           resources:
-            requests: { cpu: "1", memory: 2Gi }
-            limits: { memory: 2Gi }
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: "1"
+              memory: 2Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -152,7 +159,7 @@ spec:
       volumes:
         - name: secrets
           # 288 is the mode 0440.
-          secret: { secretName: manifest, defaultMode: 288 }
+          secret: { secretName: "manifest", defaultMode: 288 }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:
@@ -161,5 +168,4 @@ spec:
     - metadata: { name: backups }
       spec:
         accessModes: [ReadWriteOnce]
-        # 24 backups of 100 MB, and as many of the earlier cluster after a restore.
         resources: { requests: { storage: 8Gi } }

@@ -15,7 +15,7 @@ export const npmPackages = ['.', 'clients/typescript'] as const;
 
 const configuration = ['package.json', 'tsconfig.json', 'tsconfig.build.json'];
 const buildScripts = ['scripts/bundle.ts', 'scripts/embed-schema.mjs', 'scripts/run-typescript.mjs'];
-const sources = ['bin', 'src', ...buildScripts, 'proto', 'docs', 'clients'];
+const sources = ['bin', 'src', ...buildScripts, 'proto', 'docs', 'deploy', 'clients'];
 const texts = ['README.md', 'LICENSE', 'CHANGELOG.md'];
 const generated: ReadonlySet<string> = new Set(['dist', 'node_modules', 'build', '__pycache__']);
 

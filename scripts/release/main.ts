@@ -16,6 +16,8 @@ const help = `Builds and checks everything that a release publishes.
 const versions = [
   ['package.json', /"version": "(.+)"/],
   ['clients/typescript/package.json', /"version": "(.+)"/],
+  ['deploy/chora-manifest/Chart.yaml', /^version: (.+)/m],
+  ['deploy/chora-manifest/Chart.yaml', /^appVersion: (.+)/m],
   ['clients/python/pyproject.toml', /^version = "(.+)"/m],
   ['clients/python/src/chora_manifest_client/_version.py', /^__version__ = "(.+)"/m],
 ] as const;

@@ -15,7 +15,7 @@ const filesBelow = (folder: string) =>
 
 const files = [
   ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'Dockerfile', 'docker-compose.cluster.yml'],
-  ...['bin', 'clients', 'docs', 'examples', 'proto', 'scripts', 'src'].flatMap(filesBelow),
+  ...['bin', 'clients', 'deploy', 'docs', 'examples', 'proto', 'scripts', 'src'].flatMap(filesBelow),
 ];
 const documents = files.filter((path) => path.endsWith('.md'));
 

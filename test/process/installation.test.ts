@@ -134,7 +134,7 @@ test('a member that joined with an invitation rejoins with an empty data directo
 
 // Only Linux has more than one loopback address by default.
 test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow each other to new addresses', async () => {
-  await run(blocksOf('kubernetes.md', 'sh')[0]);
+  await run(blocksOf('kubernetes.md', 'sh').find((block) => block.includes('kubectl apply')));
   const resources = parseAllDocuments(readFileSync(join(projectDirectory, 'docs/kubernetes.yaml'), 'utf8'));
   const { metadata, spec } = resources.map((resource) => resource.toJS()).find(({ kind }) => kind === 'StatefulSet');
   const [container] = spec.template.spec.containers;

@@ -1,15 +1,15 @@
 {{- if .Values.sync.enabled }}
 {{- $account := printf "%s-sync" .Release.Name }}
-{{- /* Roles are outside the release's namespace, so their names include it. Two releases then never share a role. */}}
+{{- /* Roles can be outside the release's namespace, so their names include it. Two releases then never share a role. */}}
 {{- $role := printf "%s:%s" .Release.Namespace $account }}
-{{- $import := .Values.sync.importNamespace }}
+{{- $imports := .Values.sync.importNamespaces | default list }}
 {{- /* The empty name stands for the whole cluster. */}}
-{{- $scopes := .Values.sync.namespaces | default (list "") }}
-{{- if $import }}{{ $scopes = append $scopes $import | uniq }}{{ end -}}
+{{- $scopes := concat (.Values.sync.namespaces | default (list "")) $imports | uniq -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $account }}
+  namespace: {{ quote .Release.Namespace }}
 {{- range $namespace := $scopes }}
 {{- $kind := empty $namespace | ternary "ClusterRole" "Role" }}
 ---
@@ -26,7 +26,7 @@ rules:
     verbs: [list, watch]
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
-    {{- if and $import (eq $namespace $import) }}
+    {{- if has $namespace $imports }}
     verbs: [list, watch, create, patch, delete]
     {{- else }}
     verbs: [list, watch]

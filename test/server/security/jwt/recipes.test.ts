@@ -68,7 +68,8 @@ describe('Kubernetes', () => {
 
   test('the StatefulSet gets the same rule, and mounts the files that the rule names', () => {
     const [rule] = rulesUnder('Kubernetes');
-    const [{ name, value }] = parse(blocksUnder('Workload identity', 'kubernetes.md')[0] ?? '');
+    expect(parse(blocksUnder('Workload identity', 'kubernetes.md')[0] ?? '').members.jwtIssuers).toEqual([rule]);
+    const [{ name, value }] = parse(blocksUnder('Without Helm', 'kubernetes.md')[0] ?? '');
     expect(JSON.parse(readOptions({ flags: {}, environment: { [name]: value } }).jwtIssuers)).toEqual([rule]);
     const resources = parseAllDocuments(read('kubernetes.yaml')).map((each) => each.toJS());
     const named = (wanted: string) => resources.find(({ kind }) => kind === wanted);

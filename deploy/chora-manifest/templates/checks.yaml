@@ -1,0 +1,59 @@
+{{- /* This file creates no object. It refuses the values whose mistakes values.schema.json cannot find or explain. */}}
+{{- $members := .Values.members }}
+{{- $sync := .Values.sync }}
+
+{{- /* Kubernetes appends 11 characters to the name of a StatefulSet, in a label of at most 63 characters. */}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .Release.Name) }}
+{{- fail (printf "The release name %q cannot name a Service and a StatefulSet. Begin with a letter, and use at most 52 lowercase letters, digits and hyphens." .Release.Name) }}
+{{- end }}
+
+{{- if not (or $members.enabled $sync.enabled) }}
+{{- fail "members.enabled and sync.enabled are both false, so the chart would install nothing. Set one of them to true." }}
+{{- end }}
+
+{{- $setBy := dict
+  "MANIFEST_SECURE" "members.secure"
+  "MANIFEST_JOIN" "members.join"
+  "MANIFEST_PEERS" "members.replicas"
+  "MANIFEST_ALLOWED_HOSTS" "members.allowedHosts"
+  "MANIFEST_JWT_ISSUERS" "members.jwtIssuers"
+  "MANIFEST_AUTH_TOKEN" "members.sharedToken"
+  "MANIFEST_AUTH_TOKEN_FILE" "members.sharedToken"
+  "MANIFEST_CLUSTER_SECRET" "members.existingSecret"
+  "MANIFEST_CLUSTER_SECRET_FILE" "members.existingSecret"
+  "NODE_OPTIONS" "members.resources.limits.memory" }}
+{{- $fixed := list "POD" "NAMESPACE" "DOMAIN" "MANIFEST_NODE_ID" "MANIFEST_REJOIN" "MANIFEST_DATA_DIR" "MANIFEST_BACKUP_DIR"
+  "MANIFEST_REST_ADDRESS" "MANIFEST_GRPC_ADDRESS" "MANIFEST_REST_PORT" "MANIFEST_GRPC_PORT" "MANIFEST_PEER_PORT" }}
+{{- range $name, $_ := $members.env }}
+{{- if hasKey $setBy $name }}
+{{- fail (printf "members.env has %s, which the chart controls. Remove it, and use %s instead." $name (get $setBy $name)) }}
+{{- else if has $name $fixed }}
+{{- fail (printf "members.env has %s, but the Services and volumes of the chart depend on its value. Remove it." $name) }}
+{{- end }}
+{{- end }}
+
+{{- if $sync.enabled }}
+{{- if not (regexMatch "^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$" $sync.source) }}
+{{- fail (printf "sync.source is %q. Give this Kubernetes cluster a name that no other sync uses, such as prod-a, with at most 32 lowercase letters, digits and hyphens." $sync.source) }}
+{{- end }}
+{{- if not (or $members.enabled $sync.url) }}
+{{- fail "sync.url is empty, and this release has no members. Set sync.url to the registry's address, such as https://10.0.0.1:8500." }}
+{{- end }}
+{{- if and $sync.url (not (regexMatch "^https?://[^ ,]+(, *https?://[^ ,]+)*$" $sync.url)) }}
+{{- fail (printf "sync.url is %q. Begin each address with http:// or https://, and put commas between the addresses." $sync.url) }}
+{{- end }}
+{{- if and $sync.tokenSecret $sync.tokenAudience }}
+{{- fail "sync.tokenSecret and sync.tokenAudience are both set, but the sync sends only one token. Remove one of them." }}
+{{- end }}
+{{- if not $sync.url }}
+{{- if and (or $members.secure $members.sharedToken) (not (or $sync.tokenSecret $sync.tokenAudience)) }}
+{{- fail "The members require a token, but the sync has none. Set sync.tokenSecret or sync.tokenAudience; see docs/kubernetes.md#the-sync." }}
+{{- end }}
+{{- if and $members.secure (not $sync.caSecret) }}
+{{- fail "The members use TLS, but the sync does not have their CA. Set sync.caSecret; see docs/kubernetes.md#the-sync." }}
+{{- end }}
+{{- if and $sync.tokenAudience (not $members.jwtIssuers) }}
+{{- fail "sync.tokenAudience is set, but the members accept no service account tokens. Add a rule for the sync to members.jwtIssuers; see docs/kubernetes.md#the-sync." }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,162 @@
+{{- if .Values.members.enabled }}
+{{- $name := .Release.Name }}
+{{- $members := .Values.members }}
+{{- $peers := list }}
+{{- range until (int $members.replicas) }}
+{{- $peers = append $peers (printf "%s-%d=%s-%d.$(DOMAIN):8503" $name . $name .) }}
+{{- end }}
+{{- $service := printf "%s.$(NAMESPACE)" $name }}
+{{- $hosts := list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain) }}
+{{- $annotations := deepCopy ($members.podAnnotations | default dict) }}
+{{- /* A changed rule changes the pod's revision, so Kubernetes shows which pods still need a restart. */}}
+{{- with $members.jwtIssuers }}{{ $_ := set $annotations "checksum/jwt-issuers" (toJson . | sha256sum) }}{{ end -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ quote $name }}
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  serviceName: {{ $name }}-members
+  # Changing this number does not change the membership. See "Grow or shrink" in docs/kubernetes.md.
+  replicas: {{ int $members.replicas }}
+  # The first pod is not ready before the others run.
+  podManagementPolicy: Parallel
+  # A rolling update ignores the disruption budget, and stops a pod also while another one is down.
+  # After a change of the template, evict the pods one by one. Kubernetes refuses an eviction that the budget forbids.
+  updateStrategy: { type: OnDelete }
+  persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
+  minReadySeconds: 10
+  selector:
+    matchLabels: {{ include "manifest.labels" $name }}
+  template:
+    metadata:
+      labels: {{ include "manifest.labels" $name }}
+      {{- with $annotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      # This time must be longer than MANIFEST_SHUTDOWN_GRACE_MS.
+      terminationGracePeriodSeconds: 15
+      # Otherwise the member has process id 1, and cannot kill itself when its disk hangs.
+      shareProcessNamespace: true
+      serviceAccountName: {{ quote $name }}
+      # Members use this token only to request the keys for workload identity. See docs/workloads.md.
+      automountServiceAccountToken: {{ or $members.mountServiceAccountToken (not (empty $members.jwtIssuers)) }}
+      {{- include "manifest.podFields" (list . $members) | nindent 6 }}
+      {{- if eq $members.antiAffinity "required" }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: {{ $members.topologyKey }}
+              labelSelector:
+                matchLabels: {{ include "manifest.labels" $name }}
+      {{- else if eq $members.antiAffinity "preferred" }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: {{ $members.topologyKey }}
+                labelSelector:
+                  matchLabels: {{ include "manifest.labels" $name }}
+      {{- end }}
+      {{- with $members.initContainers }}
+      initContainers:
+        {{- $defaults := include "manifest.image" $ | fromYaml }}
+        {{- $_ := set $defaults "securityContext" (include "manifest.containerSecurity" $ | fromYaml) }}
+        {{- $_ := set $defaults "volumeMounts" (include "manifest.memberMounts" $ | fromYamlArray) }}
+        {{- range . }}
+        - {{ mergeOverwrite (deepCopy $defaults) . | toJson }}
+        {{- end }}
+      {{- end }}
+      containers:
+        - name: manifest
+          {{- include "manifest.image" . | nindent 10 }}
+          env:
+            - name: POD
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: DOMAIN
+              value: {{ $name }}-members.$(NAMESPACE).svc.{{ .Values.clusterDomain }}
+            # With "true", clients need TLS and a token. The probes need neither.
+            - name: MANIFEST_SECURE
+              value: {{ quote $members.secure }}
+            # The certificate must have the names of the Service for clients.
+            - name: MANIFEST_ALLOWED_HOSTS
+              value: {{ concat $hosts ($members.allowedHosts | default list) | join "," }}
+            - name: MANIFEST_NODE_ID
+              value: $(POD)
+            - name: MANIFEST_PEERS
+              value: {{ join "," $peers }}
+            - name: MANIFEST_REST_ADDRESS
+              value: http://$(POD).$(DOMAIN):8500
+            - name: MANIFEST_GRPC_ADDRESS
+              value: $(POD).$(DOMAIN):8502
+            # The name of a pod is fixed, also if its volume is lost.
+            - name: MANIFEST_REJOIN
+              value: "true"
+            {{- if $members.join }}
+            - name: MANIFEST_JOIN
+              value: "true"
+            {{- end }}
+            - name: MANIFEST_DATA_DIR
+              value: /var/lib/manifest/data
+            - name: MANIFEST_BACKUP_DIR
+              value: /var/backups/manifest
+            - name: MANIFEST_CLUSTER_SECRET_FILE
+              value: /run/manifest/cluster-secret
+            {{- if $members.sharedToken }}
+            - name: MANIFEST_AUTH_TOKEN_FILE
+              value: /run/manifest/token
+            {{- end }}
+            {{- if $members.jwtIssuers }}
+            - name: MANIFEST_JWT_ISSUERS
+              valueFrom: { configMapKeyRef: { name: {{ quote $name }}, key: jwt-issuers } }
+            {{- end }}
+            # The heap gets three quarters of the memory limit.
+            - name: NODE_OPTIONS
+              value: {{ include "manifest.heapOption" (list . "members") }}
+            {{- range $variable, $value := $members.env }}
+            - name: {{ quote $variable }}
+              {{- /* Without toJson, Helm would print 2000000 as 2e+06. */}}
+              value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
+            {{- end }}
+          ports:
+            - { name: rest, containerPort: 8500 }
+            - { name: grpc, containerPort: 8502 }
+            - { name: peer, containerPort: 8503 }
+          # A member reads its snapshot before it opens its ports.
+          startupProbe:
+            httpGet: { path: /livez, port: rest }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 150
+          # This probe must not use /readyz, because a restart does not help a member that has no majority.
+          livenessProbe:
+            httpGet: { path: /livez, port: rest }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: rest }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # Set no CPU limit, because a throttled leader loses its leadership.
+          resources: {{- include "manifest.resources" $members.resources | nindent 12 }}
+          securityContext: {{- include "manifest.containerSecurity" . | nindent 12 }}
+          volumeMounts: {{- include "manifest.memberMounts" . | nindent 12 }}
+      volumes:
+        - name: secrets
+          # 288 is the mode 0440.
+          secret: { secretName: {{ $members.existingSecret | default $name | quote }}, defaultMode: 288 }
+  volumeClaimTemplates:
+    {{- range list "data" "backups" }}
+    - metadata: { name: {{ . }} }
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $members.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources: { requests: { storage: {{ get $members.storage . }} } }
+    {{- end }}
+{{- end }}

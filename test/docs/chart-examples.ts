@@ -1,0 +1,60 @@
+import { readFileSync } from 'node:fs';
+import { parse, parseAllDocuments } from 'yaml';
+
+/** Returns the text of a YAML block of the manual. */
+export function yamlUnder(heading: string, page = 'kubernetes.md', position = 0): string {
+  const sections = readFileSync(new URL(`../../docs/${page}`, import.meta.url), 'utf8').split(/^#+ /m);
+  const section = sections.find((each) => each.startsWith(`${heading}\n`)) ?? '';
+  const [, code] = [...section.matchAll(/^```yaml\n(.*?)^```$/gms)][position] ?? [];
+  if (!code) throw new Error(`${page} has no YAML block number ${position + 1} under "${heading}".`);
+  return code;
+}
+
+export const objectsIn = (text: string) => parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
+
+const placement = {
+  nodeSelector: { pool: 'system' },
+  tolerations: [{ key: 'dedicated', operator: 'Exists' }],
+  podAnnotations: { 'example.com/team': 'platform' },
+};
+
+/** These sets of values are the examples of the manual, and further sets that reach the other branches of the templates. */
+export const valueSets = {
+  'the defaults': parse(yamlUnder('Install')),
+  'workload identity': parse(yamlUnder('Workload identity')),
+  'the sync': parse(yamlUnder('The sync')),
+  'the sync with workload identity': parse(yamlUnder('The sync with workload identity')),
+  'the sync without members': parse(yamlUnder('The sync without members')),
+  'one open member': {
+    members: { replicas: 1, secure: false, antiAffinity: 'none' },
+    sync: { enabled: true, source: 'dev' },
+  },
+  'unusual values': {
+    image: { repository: 'localhost:5000/manifest', tag: '1.10', pullPolicy: 'Always', pullSecrets: ['images'] },
+    clusterDomain: 'k8s.example',
+    members: {
+      ...placement,
+      replicas: 5,
+      join: true,
+      existingSecret: 'keys',
+      sharedToken: true,
+      allowedHosts: ['registry.example.com'],
+      env: { MANIFEST_MAX_INSTANCES: 3_000_000, MANIFEST_VALIDATE_DEPENDENCIES: true, MANIFEST_LOG_LEVEL: 'debug' },
+      resources: { limits: { memory: '1.5Gi' } },
+      storage: { className: 'fast', data: '20Gi', backups: '1Ti' },
+      antiAffinity: 'preferred',
+      topologyKey: 'topology.kubernetes.io/zone',
+      initContainers: [{ name: 'restore', command: ['sh', '-c', 'true'] }],
+    },
+    sync: {
+      ...placement,
+      enabled: true,
+      source: '1',
+      replicas: 2,
+      namespaces: ['shop', '123'],
+      importNamespaces: ['shop', 'no'],
+      tokenSecret: 'keys',
+      caSecret: 'ca',
+    },
+  },
+} satisfies Record<string, object>;

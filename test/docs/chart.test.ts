@@ -1,0 +1,129 @@
+/** These tests need only Helm. `process/kubernetes/chart` gives the chart to a real API server. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { parse } from 'yaml';
+import {
+  chartDirectory,
+  helm,
+  helmPath,
+  plainManifests,
+  plainManifestsFile,
+  renderChart,
+} from '../../scripts/chart/helm.ts';
+import { hostNamesOf } from '../../src/config/addresses.ts';
+import { readOptions } from '../../src/config/options.ts';
+import { objectsIn, valueSets } from './chart-examples.ts';
+
+const read = (path: string) => readFileSync(join(chartDirectory, path), 'utf8');
+const ofKind = (text: string, wanted: string) => objectsIn(text).filter(({ kind }) => kind === wanted);
+
+/** Returns the variables of the first member, with a cluster secret in place of the files. */
+function environmentOf(text: string): Record<string, string> {
+  const [{ metadata, spec }] = ofKind(text, 'StatefulSet');
+  const environment: Record<string, string> = {
+    POD: `${metadata.name}-0`,
+    NAMESPACE: metadata.namespace,
+    MANIFEST_CLUSTER_SECRET: 'a-secret-of-a-cluster-that-only-tests-know',
+  };
+  for (const { name, value } of spec.template.spec.containers[0].env as { name: string; value?: string }[]) {
+    if (!value || name.endsWith('_FILE')) continue;
+    environment[name] = value.replaceAll(/\$\((\w+)\)/g, (_all, other) => `${environment[other]}`);
+  }
+  return environment;
+}
+
+test('the chart has the version of the package', () => {
+  const { version } = JSON.parse(read('../../package.json'));
+  expect(parse(read('Chart.yaml'))).toMatchObject({ version, appVersion: version });
+});
+
+test('kubernetes.yaml keeps the names and the immutable fields of existing installations', () => {
+  const text = readFileSync(plainManifestsFile, 'utf8');
+  expect(objectsIn(text).map(({ kind, metadata }) => [kind, metadata])).toEqual([
+    ['PodDisruptionBudget', { name: 'manifest' }],
+    ['ServiceAccount', { name: 'manifest' }],
+    ['Service', { name: 'manifest-members' }],
+    ['Service', { name: 'manifest' }],
+    ['StatefulSet', { name: 'manifest' }],
+  ]);
+  const [{ spec }] = ofKind(text, 'StatefulSet');
+  const claim = (name: string, storage: string) => ({
+    metadata: { name },
+    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage } } },
+  });
+  expect([spec.serviceName, spec.podManagementPolicy, spec.selector, spec.volumeClaimTemplates]).toEqual([
+    'manifest-members',
+    'Parallel',
+    { matchLabels: { 'app.kubernetes.io/name': 'manifest' } },
+    [claim('data', '4Gi'), claim('backups', '8Gi')],
+  ]);
+});
+
+describe.skipIf(!helmPath)('the chart (needs helm)', () => {
+  test('generates kubernetes.yaml', () => {
+    const message = 'docs/kubernetes.yaml is out of date: run "npm run docs:kubernetes"';
+    expect(readFileSync(plainManifestsFile, 'utf8'), message).toBe(plainManifests());
+  });
+
+  test.each(Object.entries(valueSets))('passes helm lint with %s', (_name, values) => {
+    expect(helm(['lint', '--strict', chartDirectory], values)).toContain('0 chart(s) failed');
+    // `helm lint` does not fail when a template refuses the values.
+    expect(ofKind(renderChart(values), 'Secret')).toEqual([]);
+  });
+
+  test('is secure by default', () => {
+    const text = renderChart({});
+    expect(readOptions({ flags: {}, environment: environmentOf(text) }).secure).toBe(true);
+    expect(text).not.toContain('MANIFEST_AUTH_TOKEN');
+    expect(text).toContain('automountServiceAccountToken: false');
+  });
+
+  test('derives the options of a member from the release and the values', () => {
+    const text = renderChart(valueSets['unusual values'], 'registry', 'infra');
+    const environment = environmentOf(text);
+    const options = readOptions({ flags: {}, environment });
+    expect(options).toMatchObject({ nodeId: 'registry-0', join: true, maxInstances: 3_000_000 });
+    expect(environment.MANIFEST_PEERS?.split(',').slice(4)).toEqual([
+      'registry-4=registry-4.registry-members.infra.svc.k8s.example:8503',
+    ]);
+    expect(environment.NODE_OPTIONS).toBe('--max-old-space-size=1152');
+    const hosts = ['registry.infra.svc.k8s.example', 'registry.example.com'];
+    expect(hostNamesOf(options)).toEqual(expect.arrayContaining(hosts));
+    expect(text).toContain(`"https://${hosts[0]}:8500"`);
+  });
+
+  test('gives the sync only Roles if it has namespaces, and lets it write only where it imports', () => {
+    const text = renderChart(valueSets['unusual values']);
+    expect(ofKind(text, 'ClusterRole')).toEqual([]);
+    expect(ofKind(text, 'Role').map(({ metadata, rules }) => `${metadata.namespace}: ${rules[1].verbs}`)).toEqual([
+      'shop: list,watch,create,patch,delete',
+      '123: list,watch',
+      'no: list,watch,create,patch,delete',
+    ]);
+  });
+
+  const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
+
+  test.each([
+    [{ members: { replica: 5 } }, /members.*replica\b/],
+    [{ members: { secure: 'false' } }, /members.secure.*boolean/],
+    [{ members: { resources: { limits: { memory: '2GB' } } } }, /limits\.memory is "2GB"\. Give at least 256Mi/],
+    [{ members: { env: { MANIFEST_SECURE: false } } }, /use members\.secure instead/],
+    [{ members: { env: { MANIFEST_REST_PORT: 80 } } }, /MANIFEST_REST_PORT, but the Services/],
+    [{ members: { enabled: false } }, /would install nothing/],
+    [{ members: { enabled: false }, ...sync({}) }, /Set sync\.url/],
+    [sync({ source: 'Prod A' }), /sync\.source is "Prod A"/],
+    [sync({ url: 'manifest:8500' }), /Begin each address with http/],
+    [sync({}), /Set sync\.tokenSecret or sync\.tokenAudience/],
+    [sync({ tokenSecret: 'a' }), /Set sync\.caSecret/],
+    [sync({ tokenSecret: 'a', tokenAudience: 'b' }), /Remove one of them/],
+    [sync({ tokenAudience: 'b', caSecret: 'c' }), /Add a rule for the sync/],
+  ])('refuses %j, and names the mistake', (values, message) => {
+    expect(() => renderChart(values)).toThrow(message);
+  });
+
+  test('refuses a release name that cannot name a Service', () => {
+    expect(() => renderChart({}, '1.registry')).toThrow('Begin with a letter');
+  });
+});
