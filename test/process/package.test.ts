@@ -77,7 +77,9 @@ test('chora-manifest has all built sources, the documentation and nothing else',
   const modules = sources.flatMap((path) =>
     ['.js', '.js.map', '.d.ts'].map((end) => `dist/${path.slice(0, -3)}${end}`),
   );
-  const others = ['deploy', 'docs', 'proto'].flatMap((folder) => filesBelow(from(folder)).map((path) => `${folder}/${path}`));
+  const others = ['deploy', 'docs', 'proto'].flatMap((folder) =>
+    filesBelow(from(folder)).map((path) => `${folder}/${path}`),
+  );
   const texts = ['CHANGELOG.md', 'LICENSE', 'README.md', 'package.json'];
   const program = 'bin/chora-manifest.js';
   const installedFiles = filesBelow(installed('chora-manifest'));
