@@ -83,7 +83,8 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     const text = renderChart(valueSets['unusual values'], 'registry', 'infra');
     const environment = environmentOf(text);
     const options = readOptions({ flags: {}, environment });
-    expect(options).toMatchObject({ nodeId: 'registry-0', join: true, maxInstances: 3_000_000 });
+    expect(options).toMatchObject({ nodeId: 'registry-0', maxInstances: 3_000_000 });
+    expect(environment.MANIFEST_JOIN).toBe('true');
     expect(environment.MANIFEST_PEERS?.split(',').slice(4)).toEqual([
       'registry-4=registry-4.registry-members.infra.svc.k8s.example:8503',
     ]);
