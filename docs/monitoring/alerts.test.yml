@@ -286,3 +286,55 @@ tests:
             value: 1
           - labels: '{instance="lock_claim_bytes"}'
             value: 1
+
+  # The source "late" is behind, and "restored" is stale although it is young. Two members report "late".
+  - interval: 1m
+    input_series:
+      - series: 'manifest_source_instances{instance="a", source="late"}'
+        values: "5x10"
+      - series: 'manifest_source_age_seconds{instance="a", source="late"}'
+        values: "200x10"
+      - series: 'manifest_source_unknown_after_seconds{instance="a", source="late"}'
+        values: "600x10"
+      - series: 'manifest_source_stale{instance="a", source="late"}'
+        values: "0x10"
+      - series: 'manifest_source_instances{instance="b", source="late"}'
+        values: "5x10"
+      - series: 'manifest_source_age_seconds{instance="b", source="late"}'
+        values: "200x10"
+      - series: 'manifest_source_unknown_after_seconds{instance="b", source="late"}'
+        values: "600x10"
+      - series: 'manifest_source_stale{instance="b", source="late"}'
+        values: "0x10"
+      - series: 'manifest_source_instances{instance="a", source="restored"}'
+        values: "5x10"
+      - series: 'manifest_source_age_seconds{instance="a", source="restored"}'
+        values: "1x10"
+      - series: 'manifest_source_unknown_after_seconds{instance="a", source="restored"}'
+        values: "600x10"
+      - series: 'manifest_source_stale{instance="a", source="restored"}'
+        values: "1x10"
+      - series: 'manifest_source_instances{instance="a", source="current"}'
+        values: "5x10"
+      - series: 'manifest_source_age_seconds{instance="a", source="current"}'
+        values: "3x10"
+      - series: 'manifest_source_unknown_after_seconds{instance="a", source="current"}'
+        values: "600x10"
+      - series: 'manifest_source_stale{instance="a", source="current"}'
+        values: "0x10"
+      - series: 'manifest_source_instances{instance="a", source="empty"}'
+        values: "0x10"
+      - series: 'manifest_source_age_seconds{instance="a", source="empty"}'
+        values: "900x10"
+      - series: 'manifest_source_unknown_after_seconds{instance="a", source="empty"}'
+        values: "600x10"
+      - series: 'manifest_source_stale{instance="a", source="empty"}'
+        values: "1x10"
+    promql_expr_test:
+      - expr: count by (source) (ALERTS{alertstate="firing", alertname="ManifestSourceBehind"})
+        eval_time: 3m
+        exp_samples:
+          - labels: '{source="late"}'
+            value: 1
+          - labels: '{source="restored"}'
+            value: 1

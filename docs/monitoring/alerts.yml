@@ -161,6 +161,18 @@ groups:
           summary: "The clock of {{ $labels.instance }} differs by {{ $value | humanizeDuration }} from the others"
           description: Leases are not affected, but displayed times are wrong while this member leads.
 
+      - alert: ManifestSourceBehind
+        expr: >
+          max by (job, cluster, source) (
+            (manifest_source_age_seconds > manifest_source_unknown_after_seconds / 4 or manifest_source_stale == 1)
+            and manifest_source_instances > 0
+          )
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The source {{ $labels.source }} does not follow its origin"
+          description: Its instances may be out of date, and become unknown after unknown_after. "chora-manifest sources" shows its holder. Start the sync, or read its log.
+
       - alert: ManifestAlmostFull
         expr: >
           manifest_registered_instances / manifest_max_instances > 0.5

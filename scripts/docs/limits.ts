@@ -8,11 +8,13 @@ import { claimTtl, maxClaims, maxClaimsPerLock, maxOwnerCharacters } from '../..
 import { maxWeight } from '../../src/model/maintenance.ts';
 import { maxLimit } from '../../src/model/queries/query-parameters.ts';
 import { maxMetadataConditions, maxServices, maxTags, maxWaitMs } from '../../src/model/queries/query-schemas.ts';
+import { maxChangeBytes, maxItemsPerChange, maxSources } from '../../src/model/sources/sources.ts';
 import {
   maxDescriptionCharacters,
   maxIdCharacters,
   maxNameCharacters,
 } from '../../src/model/validation/registration-schemas.ts';
+import { maxSourceNameCharacters } from '../../src/model/validation/source-requests.ts';
 import { maxIndexedValues, maxRecordBytes } from '../../src/model/validation/validation.ts';
 import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
 import { defaultRegistryLimits } from '../../src/registry/memories.ts';
@@ -45,6 +47,9 @@ export function limitsTable(): string {
       `a ttl of ${claimTtl.min} to ${count(claimTtl.max)} s, an owner of ${maxOwnerCharacters} characters`,
     ],
     ['claims', `${count(maxClaimsPerLock)} on one lock, ${count(maxClaims)} in the cluster`],
+    ['name of a source', `${maxSourceNameCharacters} characters`],
+    ['sources in the cluster', `${count(maxSources)}, each with at most half of the quotas for instances`],
+    ['a change of a source', `${count(maxItemsPerChange)} puts and removals, ${size(maxChangeBytes)}`],
     ['request body', size(api.bodyBytes)],
     ['a batch of heartbeats', `${count(api.heartbeatsPerRequest)} entries, ${size(api.heartbeatsBodyBytes)}`],
     ['time to send a request', time(api.receiveTimeoutMs)],

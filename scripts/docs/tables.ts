@@ -10,6 +10,7 @@ import { type Endpoint, groups } from '../../src/api/rest/contract/endpoint.ts';
 import * as lockOperations from '../../src/api/rest/contract/lock-operations.ts';
 import * as otherOperations from '../../src/api/rest/contract/other-operations.ts';
 import * as readOperations from '../../src/api/rest/contract/read-operations.ts';
+import * as sourceOperations from '../../src/api/rest/contract/source-operations.ts';
 import * as tokenOperations from '../../src/api/rest/contract/token-operations.ts';
 import * as writeOperations from '../../src/api/rest/contract/write-operations.ts';
 import { createProgram } from '../../src/cli/program.ts';
@@ -88,6 +89,7 @@ function routes(): string {
     ...otherOperations,
     ...tokenOperations,
     ...lockOperations,
+    ...sourceOperations,
   });
   const rows = Object.keys(groups)
     .flatMap((group) => operations.filter((operation) => operation.group === group))
@@ -110,6 +112,7 @@ function errors(): string {
 function metrics(): string {
   const all = new PrometheusMetrics();
   all.watchServices({ health: () => Promise.reject(new RegistryError('service_unavailable', 'No member runs.')) });
+  all.watchSources(() => []);
   all.watchMember(() => Object.fromEntries(Object.keys(memberGauges).map((name) => [name, 0])));
   const rows = all
     .describe()

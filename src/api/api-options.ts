@@ -7,6 +7,7 @@ import type { SessionService } from '../model/keys/sessions.ts';
 import type { LockService } from '../model/locks/locks.ts';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, ServedRegistry } from '../model/service.ts';
+import type { SourceService } from '../model/sources/sources.ts';
 import type { AnonymousRight, TokenService } from '../model/tokens.ts';
 import type { Identity, WorkloadIssuers } from './access/identity.ts';
 import type { Budget } from './admission/budget.ts';
@@ -19,6 +20,8 @@ export interface ApiOptions {
   readonly cluster: ClusterService;
   /** Serves the locks. Without this service, requests about locks get `not_found`. */
   readonly locks?: LockService | undefined;
+  /** Serves the sources. Without this service, requests about sources get `not_found`. */
+  readonly sources?: SourceService | undefined;
   /** The bearer token that writes require, or `null` for none. A list allows several tokens during a rotation. */
   readonly authToken: string | readonly string[] | null;
   /** The right of callers without a token. The default is `write`, or `read` if there is an `authToken`. */

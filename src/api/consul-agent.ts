@@ -1,6 +1,7 @@
 import { crossingOf, outsideEnvironments } from '../model/access/environments.ts';
 import { type CheckResult, maxChecks } from '../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
+import { copyView } from '../model/consul/copy-view.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
 import { nodeView } from '../model/consul/node-view.ts';
@@ -8,6 +9,7 @@ import { RegistryError } from '../model/errors.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Registration } from '../model/records.ts';
 import type { InstanceKey, ServedOptions } from '../model/service.ts';
+import { ownedBySource } from '../model/sources/source-errors.ts';
 import { renewOne } from './heartbeats.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
@@ -43,7 +45,10 @@ export class ConsulAgent {
 
   async deregister(id: string): Promise<void> {
     const instance = await this.#find('service', id);
-    if (instance) await this.#remove(instance);
+    if (instance) return this.#remove(instance);
+    // An unknown id is no error, but the client must not believe that it has removed the instance of a source.
+    const { value: copy } = await this.#compat.listing({ of: 'registrations' }, copyView(id), this.#options);
+    if (copy) throw ownedBySource(copy, copy.source);
   }
 
   /**
@@ -56,9 +61,13 @@ export class ConsulAgent {
     // Reads show a service of an agent at the node of its address, so the request can mean instances of other agents.
     const { value } = await this.#compat.listing({ of: 'registrations' }, nodeView(this.#agent), this.#options);
     const meant = value.filter((each) => id === '' || (kind === 'check' ? each.checkIds.includes(id) : each.id === id));
+    // A service that has moved from Consul is listed twice until its copy ends. The request then means its own instance.
+    const own = meant.filter(({ copy }) => !copy);
+    const copy = meant[0]?.copy;
+    if (copy && own.length === 0) throw ownedBySource(copy, copy.source);
     const steps: (() => Promise<void>)[] = [];
     // All rights are checked before the first removal, so that a refused request changes nothing.
-    for (const each of meant) {
+    for (const each of own) {
       if (each.agent === null) throw notOfConsul(each.id);
       const owner = new ConsulAgent(this.#services, this.#compat, each.agent, this.#options, this.#caller);
       if (!(await owner.#find('service', each.id))) continue;

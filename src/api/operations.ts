@@ -28,6 +28,7 @@ import type { AuditRule } from './access/audit-trail.ts';
 import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
 import { hashOf, newToken } from './access/secrets.ts';
+import { changeSource, deleteSource, sourcesOf } from './access/source-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { Invitation, OperatorService } from './api-options.ts';
@@ -107,6 +108,12 @@ const ofLock = <Out>(run: Work<unknown, Out>['run'], inItsLane = write): Operati
   subject: 'lock',
 });
 
+/** Defines a write to a source, for which the caller needs the right for the source's name. */
+const ofSource = <Out>(run: Work<unknown, Out>['run']): Operation<unknown, Out> => ({
+  ...write(run),
+  subject: 'source',
+});
+
 /**
  * Defines a write of Consul's API. Such a request may name only an id, so `ConsulAgent` first finds the instance, and
  * then checks that the caller may change its service.
@@ -152,6 +159,11 @@ export const operations = {
   revokeLock: ofLock((services, input, options) => locksOf(services).revoke(input, options)),
   awaitClaim: watch(awaitClaim),
   locks: read((services, query: LocksQuery, options) => locksOf(services).list(query, options)),
+
+  openSource: ofSource((services, input, options) => sourcesOf(services).open(input, options)),
+  changeSource: ofSource(changeSource),
+  deleteSource: ofSource(deleteSource),
+  sources: read((services, _, options) => sourcesOf(services).list(options)),
 
   registerConsulService: ofAgent<{ service: ServiceDefinition; keepsChecks: boolean }>(
     (agent, { service, keepsChecks }) => agent.register(service, keepsChecks),

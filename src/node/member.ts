@@ -23,6 +23,7 @@ import type { LocalKeys } from './service/local-keys.ts';
 import type { LocalRegistry } from './service/local-registry.ts';
 import type { LocalLocks } from './service/locks/local-locks.ts';
 import type { LocalSessions } from './service/locks/local-sessions.ts';
+import type { LocalSources } from './service/sources/local-sources.ts';
 import { loadData } from './start-up.ts';
 import type { LocalCluster } from './status/local-cluster.ts';
 import type { RecentClients } from './status/recent-clients.ts';
@@ -46,6 +47,7 @@ export class Member {
   readonly audit: AuditService;
   readonly keys: LocalKeys;
   readonly locks: LocalLocks;
+  readonly sources: LocalSources;
   readonly sessions: LocalSessions;
   readonly cluster: LocalCluster;
   readonly quotas: Quotas;
@@ -139,6 +141,7 @@ export class Member {
     this.audit = this.#parts.local.audit;
     this.keys = this.#parts.keys;
     this.locks = this.#parts.locks;
+    this.sources = this.#parts.sources;
     this.sessions = this.#parts.sessions;
     this.cluster = this.#parts.localCluster;
     this.quotas = this.#parts.quotas;

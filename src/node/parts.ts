@@ -29,6 +29,7 @@ import { LocalKeys } from './service/local-keys.ts';
 import { LocalRegistry } from './service/local-registry.ts';
 import { LocalLocks } from './service/locks/local-locks.ts';
 import { LocalSessions } from './service/locks/local-sessions.ts';
+import { LocalSources } from './service/sources/local-sources.ts';
 import { WatchHub } from './service/watch-hub.ts';
 import { AdviceLog } from './status/advice-log.ts';
 import { LoadMeter } from './status/load-meter.ts';
@@ -59,6 +60,7 @@ export class Parts implements StateMachine {
   readonly keys: LocalKeys;
   readonly locks: LocalLocks;
   readonly sessions: LocalSessions;
+  readonly sources: LocalSources;
   /** The calls that wait for keys, claims and sessions. */
   readonly waiters: readonly KeyWaiters[];
   readonly localCluster: LocalCluster;
@@ -112,6 +114,7 @@ export class Parts implements StateMachine {
     this.keys = new LocalKeys(context, { log, founding, pauses, levels, quotas });
     this.locks = new LocalLocks(context, { log, founding, pauses, levels, quotas });
     this.sessions = new LocalSessions(context, { log, founding, pauses, levels, quotas });
+    this.sources = new LocalSources(context, { log, founding, pauses, levels, quotas });
     this.waiters = [this.keys.waiters, this.locks.waiters, this.sessions.waiters];
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
     this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);

@@ -51,6 +51,7 @@ export async function serveGateway(
     registry: client,
     cluster: client,
     locks: client.servedLocks,
+    sources: client.servedSources,
     // The gateway checks no tokens. It forwards them, and the members check them.
     authToken: null,
     passTokenOn: true,

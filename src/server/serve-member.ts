@@ -118,6 +118,7 @@ export async function serveMember(
   };
   storeForRecovery();
   metrics.watchServices(member.cluster);
+  metrics.watchSources(() => member.sources.records);
   if (options.backupDir !== '') backups = new BackupSchedule(member, options, systemClock, logger);
   metrics.watchMember(() => ({
     ...gaugesOf(member),
@@ -153,6 +154,7 @@ export async function serveMember(
     registry: member.registry,
     cluster: member.cluster,
     locks: member.locks,
+    sources: member.sources,
     authToken: options.authTokens,
     anonymous: anonymousOf(options),
     tokens: member.registry.tokens,

@@ -68,6 +68,7 @@ export async function startTestRegistry({ authToken }: TestRegistryOptions = {})
     cluster,
     compat,
     locks: member.locks,
+    sources: member.sources,
     tokens: registry.tokens,
     audit: member.audit,
     authToken: authToken ?? null,

@@ -70,18 +70,18 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'write',
     names:
-      'claimLock deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats register registerConsulCheck registerConsulService releaseClaim renewClaim resign revokeLock setMaintenance update updateConsulCheck',
-    rest: 'claimLock deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance releaseClaim renewClaim resign revokeLock setMaintenance updateInstance',
-    grpc: 'Claim Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats Register ReleaseClaim RenewClaim Resign RevokeLock SetMaintenance Update',
+      'changeSource claimLock deleteSource deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats openSource register registerConsulCheck registerConsulService releaseClaim renewClaim resign revokeLock setMaintenance update updateConsulCheck',
+    rest: 'changeSource claimLock deleteSource deregisterInstance heartbeat heartbeatInstance heartbeats openSource registerInstance releaseClaim renewClaim resign revokeLock setMaintenance updateInstance',
+    grpc: 'ChangeSource Claim DeleteSource Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats OpenSource Register ReleaseClaim RenewClaim Resign RevokeLock SetMaintenance Update',
   },
   {
     right: 'read',
     names:
-      'awaitClaim capabilities catalog dependencies figures follow health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search stateHash status watch watchers whoAmI why',
+      'awaitClaim capabilities catalog dependencies figures follow health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search sources stateHash status watch watchers whoAmI why',
     rest:
       'awaitClaim findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
-      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances listLocks search watch whoAmI why',
-    grpc: 'AwaitClaim Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListLocks ListServices Search Status Watch Watchers WhoAmI Why',
+      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances listLocks listSources search watch whoAmI why',
+    grpc: 'AwaitClaim Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListLocks ListServices ListSources Search Status Watch Watchers WhoAmI Why',
   },
   {
     right: 'none',

@@ -11,6 +11,7 @@ import type { Endpoint } from '../../src/api/rest/contract/endpoint.ts';
 import * as lockEndpoints from '../../src/api/rest/contract/lock-operations.ts';
 import * as otherEndpoints from '../../src/api/rest/contract/other-operations.ts';
 import * as readEndpoints from '../../src/api/rest/contract/read-operations.ts';
+import * as sourceEndpoints from '../../src/api/rest/contract/source-operations.ts';
 import * as tokenEndpoints from '../../src/api/rest/contract/token-operations.ts';
 import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
 import { serviceOf } from '../../src/wire/protocol.ts';
@@ -23,6 +24,7 @@ export const endpoints: readonly Endpoint[] = Object.values({
   ...otherEndpoints,
   ...tokenEndpoints,
   ...lockEndpoints,
+  ...sourceEndpoints,
 });
 
 const unused = { registry: new FakeRegistry(), cluster: new FakeRegistry(), logger: pino({ level: 'silent' }) };
@@ -70,6 +72,8 @@ export function messageFor(method: string, target: Target): object {
     GetServices: { lookups: [{ name: target.name }] },
     ExtendLeases: { leases: [target] },
     Watchers: { service: target.name },
+    OpenSource: { name: target.name, kind: 'kubernetes', holder_id: claimId },
+    ChangeSource: { name: target.name, lease_id: 1 },
     ServerReflectionInfo: { listServices: '*' },
   };
   return messages[method] ?? { ...target, claim_id: claimId, instances: [target] };

@@ -8,6 +8,7 @@ import { createRestServer } from '../../src/api/rest/server.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
 import { fakeLocks } from './fake-locks.ts';
 import { FakeRegistry } from './fake-registry.ts';
+import { fakeSources } from './fake-sources.ts';
 
 export type TestServerSettings = Partial<
   Pick<
@@ -67,7 +68,7 @@ export function operatorFor(clusterSecrets: readonly string[] | null, asked: str
 function optionsFor(fake: FakeRegistry, metrics: PrometheusMetrics, settings: TestServerSettings): ApiOptions {
   metrics.watchServices(fake);
   const common = { registry: fake, cluster: fake, authToken: null, passTokenOn: false, logger: silent, metrics };
-  return { ...common, locks: fakeLocks(fake), operator: operatorFor(null), ...settings };
+  return { ...common, locks: fakeLocks(fake), sources: fakeSources(fake), operator: operatorFor(null), ...settings };
 }
 
 export async function startGrpc(settings: TestServerSettings = {}, fake = new FakeRegistry()): Promise<GrpcTestServer> {
@@ -102,6 +103,7 @@ export async function startInFront(
     registry: client,
     cluster: client,
     locks: client.servedLocks,
+    sources: client.servedSources,
     logger: silent,
     metrics,
     ...settings,

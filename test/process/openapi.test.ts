@@ -48,13 +48,24 @@ test('real members answer as their description says: well, badly, and without a 
   let invitation = '';
   // Only a lock with a holder can be revoked.
   await ask({ method: 'PUT', path: '/v1/locks/nightly-report/claims/the-first-holder', json: { ttl: 600 } });
+  // A change needs the real lease of its source, and only a source without a holder can be deleted.
+  const opening = { kind: 'kubernetes', holder_id: 'the-first-holder' };
+  let sourceLease = JSON.parse((await ask({ method: 'PUT', path: '/v1/sources/prod-a', json: opening })).text).lease_id;
   for (const request of documented.examples()) {
+    const closing = { lease_id: sourceLease, close: true };
+    const ofSource = request.path.endsWith('/changes') && { json: { ...Object(request.json), ...closing } };
+    if (request.method === 'DELETE' && request.path.includes('/sources/'))
+      await ask({ method: 'POST', path: `${request.path}/changes`, json: closing });
     if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
     const writeTo = request.path.endsWith('/drained/node-3') ? cluster.url(2) : url;
     // Only the id of a real invitation can be revoked.
     const path = request.path.replace(/(?<=\/invitations\/).+/, () => invitation);
-    const answer = await ask({ ...request, path, headers: admin }, request.method === 'GET' ? other : writeTo);
+    const answer = await ask(
+      { ...request, ...ofSource, path, headers: admin },
+      request.method === 'GET' ? other : writeTo,
+    );
     const { status } = answer;
+    if (request.method === 'PUT' && path.includes('/sources/')) sourceLease = JSON.parse(answer.text).lease_id;
     if (request.method === 'POST' && path.endsWith('/invitations')) invitation = JSON.parse(answer.text).id;
     expect([request.method, request.path, status < 300]).toEqual([request.method, request.path, true]);
     if (request.method === 'GET') again.push(request);

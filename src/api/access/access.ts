@@ -5,7 +5,7 @@ import { inNetworks, plainAddress } from '../../base/networks.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Source } from '../../model/service.ts';
-import type { AnonymousRight } from '../../model/tokens.ts';
+import { type AnonymousRight, mayHoldSource } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { unknownIssuerText } from './claimed-issuer.ts';
 import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf } from './credentials.ts';
@@ -16,8 +16,8 @@ import type { Identity } from './identity.ts';
 /** What a caller needs for an operation. `none` stays open whatever the configuration. */
 export type Right = 'none' | 'read' | 'write' | 'write-keys' | 'backup' | 'admin';
 
-/** The kinds of things to whose names the `write` patterns of a token apply. */
-export type Subject = 'service' | 'lock';
+/** The kinds of things that a write can name. The `write` patterns of a token apply to services and locks. */
+export type Subject = 'service' | 'lock' | 'source';
 
 /** Whether a right is one of those for operators. The audit records every operation that needs such a right. */
 export function isOperatorRight(right: Right): right is 'backup' | 'admin' {
@@ -120,7 +120,7 @@ export class Access {
         { field: 'name', value: membersService },
       );
     }
-    if (mayChange(identity, name)) return null;
+    if (subject === 'source' ? mayHoldSource(identity, name) : mayChange(identity, name)) return null;
     return lacksRight(identity, `change this ${subject}`, { field: 'name', value: name.slice(0, 100) });
   }
 

@@ -27,6 +27,15 @@ export function environmentsOf(
   return [...new Set(matching.flatMap((grant) => grant.environments ?? []))];
 }
 
+/** Returns the environments in which an identity may change at least one service, or `undefined` for all environments. */
+export function environmentsOfAnyService({ admin, grants, environments }: Identity): readonly string[] | undefined {
+  if (admin) return undefined;
+  if (!grants) return environments;
+  const writing = grants.filter(({ write }) => write.length > 0);
+  if (writing.some((grant) => !grant.environments)) return undefined;
+  return [...new Set(writing.flatMap((grant) => grant.environments ?? []))];
+}
+
 /** Returns the `name` of a request, which for a write is its service. The request is not validated yet. */
 export function nameIn(target: unknown): string | undefined {
   const name = (target as { readonly name?: unknown } | null | undefined)?.name;

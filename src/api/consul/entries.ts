@@ -73,7 +73,10 @@ function statusOfCheck(state: CheckState | undefined, instance: Instance): strin
   return state.status === 'unknown' ? traffic.unknown.consul : state.status;
 }
 
-/** A native instance without checks gets a check that shows its lease, because Fabio routes only instances that have a check. */
+/**
+ * A native instance without checks and an instance of a source get a check that shows their status. Consul's clients
+ * know no other status, and Fabio routes only instances that have a check.
+ */
 export function toServiceChecks(entry: Entry): HealthCheck[] {
   const { instance, service } = entry;
   const { registration, checks: states = [], maintenance } = instance;
@@ -98,7 +101,9 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
     const own = compat?.consul.checks[position];
     return shown(compat ? id : nativeId, type, statusOfCheck(state, instance), state?.output ?? '', own);
   });
-  if (!compat && all.length === 0) all.push(shown(`service:${service.id}`, 'ttl', traffic[instance.status].consul, ''));
+  const showsStatus = !compat || registration.source !== undefined;
+  if (showsStatus && all.length === 0)
+    all.push(shown(`service:${service.id}`, 'ttl', traffic[instance.status].consul, ''));
   const { drain } = conditionOf(instance);
   if (drain === null) return all;
   const own = { name: 'Service Maintenance Mode', notes: maintenance?.reason ?? 'An operator drains this instance.' };

@@ -105,7 +105,9 @@ const statuses: Readonly<Record<number, number>> = { 401: 403, 409: 500, 422: 40
 /** Sends an error as plain text. An unsupported endpoint gets 501, because Consul's clients take 404 for an empty result. */
 export function sendError(error: RegistryError, requestId: string, reply: RestReply): RestReply {
   const { http } = statusOf(error);
-  const status = error.code === 'not_found' ? 501 : (statuses[http] ?? http);
+  // Consul has no sources. Their refusal keeps its 409, because clients repeat a request after a 500.
+  const mapped = error.details?.source === undefined ? statuses[http] : undefined;
+  const status = error.code === 'not_found' ? 501 : (mapped ?? http);
   const text = status === 403 ? `Permission denied: ${error.message}` : error.message;
   return sendText(reply.header('x-request-id', requestId), status, text);
 }

@@ -8,6 +8,7 @@ import {
   serviceOf,
 } from '../../wire/protocol.ts';
 import { schema } from '../../wire/schema.ts';
+import { sourcesServiceName } from '../../wire/sources.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { Pipeline } from '../pipeline.ts';
 import { adminMethods } from './admin-service.ts';
@@ -19,6 +20,7 @@ import { lockMethods } from './locks-service.ts';
 import { GrpcServer } from './protocol/grpc-server.ts';
 import { reflectionServices } from './reflection.ts';
 import { clusterMethods, registryMethods } from './services.ts';
+import { sourceMethods } from './sources-service.ts';
 import { decodeMapsSparsely } from './sparse-maps.ts';
 import { xdsMethods, xdsPackage } from './xds-service.ts';
 
@@ -47,6 +49,7 @@ export function ownServices(pipeline: Pipeline): Readonly<Record<string, Transla
     [adminServiceName]: adminMethods,
     [gatewayServiceName]: gatewayMethods,
     [locksServiceName]: lockMethods,
+    [sourcesServiceName]: sourceMethods,
   };
 }
 

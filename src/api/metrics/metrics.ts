@@ -3,10 +3,12 @@ import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService } from '../../model/service.ts';
+import type { SourceRecord } from '../../model/sources/sources.ts';
 import type { MemberMetrics } from '../../node/context/member-metrics.ts';
 import type { ApiMetrics, Protocol, XdsMetrics } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';
+import { addSourceGauges } from './source-gauges.ts';
 import { SuccessWindow } from './success-window.ts';
 import { xdsMetricsIn } from './xds-metrics.ts';
 
@@ -148,6 +150,11 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
         gauge.set({ status: 'unknown' }, health.services_unknown);
       },
     });
+  }
+
+  /** Adds gauges for the size and the age of each source that `read` returns. */
+  watchSources(read: () => readonly SourceRecord[]): void {
+    addSourceGauges(this.#registry, read);
   }
 
   /** Adds a gauge `manifest_NAME` for each value that `read` returns. */

@@ -39,6 +39,7 @@ import { descriptionRoutes } from './description-routes.ts';
 import { discoveryRoutes } from './discovery.ts';
 import { lockRoutes } from './locks.ts';
 import { readRoutes } from './reads.ts';
+import { sourceRoutes } from './sources.ts';
 import { tokenRoutes } from './tokens.ts';
 import { watchRoute } from './watch.ts';
 import { serveWebUi } from './web-ui.ts';
@@ -84,6 +85,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
     ...dependencyRoutes,
     watchRoute,
     ...lockRoutes,
+    ...sourceRoutes,
     ...clusterRoutes,
     ...tokenRoutes,
     ...discoveryRoutes,

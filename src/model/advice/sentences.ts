@@ -277,6 +277,12 @@ const describe = {
     `Consul's sessions use ${percent} % of their quota, and new sessions get 429 when it is reached. Find the client that creates sessions and does not destroy them: GET /v1/session/list shows their names and nodes.`,
   'claims-almost-full': (_, percent: number) =>
     `The claims on locks use ${percent} % of their quota, and new claims get 429 when it is reached. Find the client that claims locks and does not release them: GET /v1/locks shows the owners.`,
+  'source-behind': (_, source: string, holder: string) =>
+    `The source ${source} is not in sync with its origin, so its instances may be out of date. Read the log of its holder, ${holder}.`,
+  'source-without-holder': (_, source: string) =>
+    `No process holds the source ${source}, so its instances may be out of date. Start its sync, or check that the sync reaches its origin. If the source is no longer needed, run "chora-manifest sources delete ${source}".`,
+  'source-stale': (_, source: string) =>
+    `The source ${source} is stale, so its instances have become unknown and will be removed. Start its sync, or read the log of the sync. If the source is no longer needed, run "chora-manifest sources delete ${source}".`,
   'granting-paused': (_, seconds: number) =>
     `For the first ${seconds} s after a restore, no lock is granted and no leader of a service is elected, because a holder from before the restore may still run. Claims wait or are refused until the pause ends by itself.`,
 } satisfies Record<string, (members: Ids, ...facts: never[]) => string>;

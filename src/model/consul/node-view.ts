@@ -1,6 +1,7 @@
 import { longStep, slice } from '../../base/slices.ts';
 import type { ListingView } from '../compat.ts';
 import { membersService } from '../members-service.ts';
+import type { Copy } from './copy-view.ts';
 import { nodeOf, shownService } from './shown-service.ts';
 
 /** The ids by which Consul's clients know an instance and its checks. */
@@ -9,6 +10,8 @@ export interface ServiceOfNode {
   readonly agent: string | null;
   readonly id: string;
   readonly checkIds: readonly string[];
+  /** Set if the instance belongs to a source. */
+  readonly copy?: Copy | undefined;
 }
 
 /** Finds the instances that reads show at a node. @param node the node's name in lower case */
@@ -19,10 +22,12 @@ export function nodeView(node: string): ListingView<readonly ServiceOfNode[]> {
       const found: ServiceOfNode[] = [];
       for (const instance of instances) {
         if (slice.isOver(longStep)) yield;
-        const { name, compat, checks = [] } = instance.registration;
+        const { name, id, source, compat, checks = [] } = instance.registration;
         const service = name === membersService ? null : shownService(instance);
         if (!service || nodeOf(service).name.toLowerCase() !== node) continue;
-        found.push({ agent: compat?.consul.agent ?? null, id: service.id, checkIds: checks.map(({ id }) => id) });
+        const checkIds = checks.map((check) => check.id);
+        const copy = source === undefined ? undefined : { name, id, source };
+        found.push({ agent: compat?.consul.agent ?? null, id: service.id, checkIds, copy });
       }
       return found;
     },

@@ -25,6 +25,9 @@ export const maxSourceTextCharacters = 200;
 /** Each of the three times of a source lies in this range of seconds. */
 export const sourceSeconds = { min: 1, max: 30 * 86_400 } as const;
 
+/** A request with a change may be larger than the change, because its JSON can have spaces and escapes. */
+export const maxChangeRequestBytes = 2 * maxChangeBytes;
+
 export type SourceRefusal = SourceChangeResult['refused'][number];
 
 const notAnObject = { error: 'must be a JSON object' };
@@ -79,6 +82,16 @@ const consulWeight = (min: number): z.ZodInt => {
   return z.int(problem).min(min, problem).max(65_535, problem);
 };
 
+/** Consul's reads take these fields from other parts of a put, so `others` must not replace them. */
+const ownConsulFields = ['ID', 'Service', 'Name', 'Tags', 'Address', 'Port', 'Meta', 'Weights'];
+
+const otherConsulFields = z
+  .looseObject({ Node: z.strictObject({ name: consulText, address: consulText }, notAnObject).optional() }, notAnObject)
+  .refine(
+    (others) => !ownConsulFields.some((field) => field in others),
+    `must not have any of the fields ${ownConsulFields.join(', ')}`,
+  );
+
 const consulService = z.strictObject(
   {
     id: consulText.min(1, 'must not be empty'),
@@ -88,7 +101,7 @@ const consulService = z.strictObject(
     tags: z.array(consulText, 'must be an array of strings'),
     meta: z.record(z.string(), consulText, 'must be an object whose values are strings'),
     weights: z.strictObject({ passing: consulWeight(1), warning: consulWeight(0) }, notAnObject),
-    others: z.record(z.string(), z.unknown(), notAnObject).default({}),
+    others: otherConsulFields.default({}),
   },
   notAnObject,
 );
@@ -188,11 +201,7 @@ export interface ParsedChange {
  */
 export function parseSourceChange(input: unknown): ParsedChange {
   const { put = [], remove = [], ...rest } = parseWith(changeWithUncheckedItems, input, 'validation_error');
-  const items = put.length + remove.length;
-  if (items > maxItemsPerChange) {
-    const message = `The change has ${items} puts and removals. The limit is ${maxItemsPerChange}. Send several smaller changes.`;
-    throw new RegistryError('validation_error', message, { field: 'put' });
-  }
+  checkItemCount(put.length + remove.length);
   const refused: SourceRefusal[] = [];
   // Only items of a limited depth may be measured, because `JSON.stringify` is recursive.
   const [puts = [], removals = []] = [put, remove].map((list) => withoutRefused(list, asJson, refused));
@@ -203,6 +212,13 @@ export function parseSourceChange(input: unknown): ParsedChange {
     remove: withoutRefused(removals, (each) => parseWith(sourceRemoval, each, 'validation_error'), refused),
   };
   return { change, refused };
+}
+
+/** @throws RegistryError `validation_error` if a change has too many puts and removals */
+export function checkItemCount(items: number): void {
+  if (items <= maxItemsPerChange) return;
+  const message = `The change has more than ${maxItemsPerChange} puts and removals. Send several smaller changes.`;
+  throw new RegistryError('validation_error', message, { field: 'put' });
 }
 
 /** Converts each item. An item for which `convert` throws a `RegistryError` is left out, and is added to `refused`. */

@@ -6,6 +6,7 @@ import { harmlessDelayMs } from '../../model/leases/heartbeat-delays.ts';
 import type { Instance, RenewedLease } from '../../model/machine.ts';
 import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
+import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { parseHeartbeatTarget, parseHeartbeatTargets } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
@@ -220,9 +221,11 @@ export class Heartbeats {
       if (!registration || !isWithin(environments, registration)) return null;
     }
     const leaseId = catalog.leaseIdOf(name, id);
+    const listed = leaseId === null ? undefined : catalog.entryOfLease(leaseId)?.instance.registration;
+    if (listed?.source) return null;
     if (lease_id !== undefined) return lease_id === leaseId ? leaseId : null;
     // Without a lease id, a replaced process would get the leader token of the process that has its id now.
-    return leaseId !== null && catalog.entryOfLease(leaseId)?.instance.registration.confirms_handover ? null : leaseId;
+    return listed?.confirms_handover ? null : leaseId;
   }
 
   notRenewable(
@@ -232,6 +235,7 @@ export class Heartbeats {
   ): RegistryError {
     const crossing = environments && crossingOf(environments, instance?.registration);
     if (crossing) return outsideEnvironments({ name, id }, crossing, environments);
+    if (instance?.registration.source) return ownedBySource({ name, id }, instance.registration.source);
     if (lease_id !== undefined && instance && this.#state().isLeaseOfLostData(lease_id, instance)) {
       return new RegistryError(
         'service_not_found',

@@ -50,7 +50,7 @@ export class Updates {
     const { name, id, lease_id } = update;
     while (this.#context.nowMs() < untilMs) {
       const instance = this.#context.state.catalog.find(name, id);
-      if (!instance || (lease_id !== undefined && lease_id !== instance.leaseId)) {
+      if (!instance || instance.registration.source || (lease_id !== undefined && lease_id !== instance.leaseId)) {
         throw this.#heartbeats.notRenewable(update, instance, options);
       }
       // An update that changes nothing is written too. The registry must remember its idempotency key, or a late retry

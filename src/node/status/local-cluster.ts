@@ -50,6 +50,7 @@ import { MemberReports } from './member-reports.ts';
 import { ableVoters, failuresTolerated, memberStatus, timestampOf } from './member-status.ts';
 import { quotaFindings, type Stores } from './quota-findings.ts';
 import type { RecentClients } from './recent-clients.ts';
+import { sourceFindings } from './source-findings.ts';
 
 /**
  * A disk with less free space counts as almost full. Even the log and the snapshot of a small registry need this much.
@@ -334,7 +335,8 @@ export class LocalCluster implements ClusterService, Reports {
     const leader = reports.get(raft.leaderId ?? '')?.report;
     const ofTokens = tokenFindings(this.tokenExpiriesMs, environment.clock.wallMs());
     const ofPause = state.isGrantingPaused ? [finding('granting-paused', [], restorePauseMs / 1_000)] : [];
-    const findings = diagnose(situation, [...ofTokens, ...quotaFindings(this.#parts), ...ofPause]);
+    const ofSources = sourceFindings(state.sources.records());
+    const findings = diagnose(situation, [...ofTokens, ...quotaFindings(this.#parts), ...ofSources, ...ofPause]);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
       at: this.#byLeader(environment.clock.wallMs()),

@@ -38,6 +38,7 @@ import type { ServiceLookupResult } from '../../wire/gateway-messages.ts';
 import { fromQueryResponse } from '../../wire/query-messages.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';
 import { gatewayLocks } from './gateway-locks.ts';
+import { gatewaySources } from './gateway-sources.ts';
 import { callingMembers, gatewayTransport } from './gateway-transport.ts';
 import { LeaseGuard } from './lease-guard.ts';
 import { LookupBatches } from './lookup-batches.ts';
@@ -57,6 +58,8 @@ export class GatewayCalls extends RegistryCalls {
   readonly #pauses = new PauseDetector(systemClock);
   /** The locks that the gateway serves to its own clients. */
   readonly servedLocks = gatewayLocks(this.locks, this.#pauses);
+  /** The sources that the gateway serves to its own clients. */
+  readonly servedSources = gatewaySources(this.sources, this.#pauses);
   readonly #leases = new LeaseGuard(processScheduler.backlog, systemClock, this.#callMembers);
   readonly #lookups = new LookupBatches(this.#callMembers);
   readonly #decoded = new DecodedServices(heapLimitBytes / 8);

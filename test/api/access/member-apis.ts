@@ -16,7 +16,7 @@ export const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
  */
 export async function startMemberApis(workloads: Readonly<Record<string, Partial<Identity>>> = {}) {
   const secured = await startSecured();
-  const { registry, cluster, locks } = secured.member;
+  const { registry, cluster, locks, sources } = secured.member;
   const logger = pino({ level: 'silent' });
   const identify = (name: string): Identity | null =>
     workloads[name] ? { kind: 'workload', name, write: [], admin: false, expiresAtMs: null, ...workloads[name] } : null;
@@ -24,6 +24,7 @@ export async function startMemberApis(workloads: Readonly<Record<string, Partial
     registry,
     cluster,
     locks,
+    sources,
     compat: {
       service: registry.compat,
       keys: secured.member.keys,
@@ -45,7 +46,15 @@ export async function startMemberApis(workloads: Readonly<Record<string, Partial
   const calls = new GatewayCalls([address], { timeoutMs: 5_000, discover: false });
   const servers = [
     options,
-    { registry: calls, cluster: calls, locks: calls.servedLocks, authToken: null, passTokenOn: true, logger },
+    {
+      registry: calls,
+      cluster: calls,
+      locks: calls.servedLocks,
+      sources: calls.servedSources,
+      authToken: null,
+      passTokenOn: true,
+      logger,
+    },
   ].map(createRestServer);
   for (const server of servers) await server.listen({ host, port: 0 });
   const [url = '', gateway = ''] = servers.map(

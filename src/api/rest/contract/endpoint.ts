@@ -10,6 +10,7 @@ export const groups = {
   Instances: 'Register instances, renew their leases and deregister them.',
   Discovery: 'Find services and watch for changes.',
   Locks: 'Let one client at a time do something.',
+  Sources: 'Copy the instances of another system, such as Kubernetes, into the registry.',
   Dependencies: 'See which services depend on which.',
   Operations: 'Monitor the registry.',
   Tokens: 'Decide who may do what.',

@@ -14,6 +14,7 @@ import type {
 import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../model/service.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { lockExamples } from './lock-schemas.ts';
+import { sourceExamples } from './source-schemas.ts';
 
 /** This file has the example responses, by the name of their schema. All of them describe the same example registry. */
 
@@ -369,6 +370,7 @@ export const examples = {
     ],
   },
   ...lockExamples,
+  ...sourceExamples,
   FigureHistory: history,
   Description: { openapi: '3.1.1', info: { title: 'Manifest', version: '1' } },
 } as const;

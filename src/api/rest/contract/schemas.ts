@@ -38,6 +38,7 @@ import { causeSchemas } from './cause-schemas.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
 import { count, type Fields, fieldsOf, timestamp } from './fields.ts';
 import { lockSchemas } from './lock-schemas.ts';
+import { sourceSchemas } from './source-schemas.ts';
 import { tokenSchemas } from './token-schemas.ts';
 
 const status = z.enum(['up', 'unhealthy', 'unknown']).describe('Health of the instance.');
@@ -465,6 +466,7 @@ export const schemas = {
   ...clusterSchemas,
   ...tokenSchemas,
   ...lockSchemas,
+  ...sourceSchemas,
   PrometheusTargets: z.array(
     fieldsOf<TargetGroup>()({
       targets: z.array(z.string()).describe('host:port'),

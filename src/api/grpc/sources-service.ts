@@ -1,0 +1,28 @@
+import { parseConsistency } from '../../model/queries/queries.ts';
+import { checkItemCount, maxChangeRequestBytes } from '../../model/validation/source-requests.ts';
+import { type ListSourcesRequest, toListSourcesResponse } from '../../wire/sources.ts';
+import { operations } from '../operations.ts';
+import { type Translations, unary } from './calls.ts';
+import { countFields } from './services.ts';
+
+/** A change has at most this many fields that are neither puts nor removals. */
+const mostOtherFields = 4;
+
+/** The methods of the service `manifest.v1.Sources`. */
+export const sourceMethods: Translations = {
+  OpenSource: unary(operations.openSource, (request, call) => call.run(operations.openSource, request)),
+  ChangeSource: {
+    ...unary(operations.changeSource, (request, call) => call.run(operations.changeSource, request)),
+    limitBytes: maxChangeRequestBytes,
+    // The items are counted before decoding, because a message of this size can have 500,000 empty ones.
+    check: (message: Buffer) => checkItemCount(countFields(message) - mostOtherFields),
+  },
+  DeleteSource: unary(operations.deleteSource, (request, call) => call.run(operations.deleteSource, request)),
+  ListSources: {
+    ...unary<ListSourcesRequest>(operations.sources, async ({ consistency }, call) => {
+      const freshness = { consistency: parseConsistency(consistency) };
+      return toListSourcesResponse(await call.run(operations.sources, undefined, freshness));
+    }),
+    hasNoFilter: true,
+  },
+};

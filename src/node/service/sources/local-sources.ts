@@ -1,0 +1,154 @@
+import { createHash } from 'node:crypto';
+import type { CommandResult } from '../../../model/machine.ts';
+import { defaultWeight, maxWeight } from '../../../model/maintenance.ts';
+import type { ReadResponse, ServedOptions } from '../../../model/service.ts';
+import { isRenewal, type SourceCommand, type SourcePut } from '../../../model/sources/source-commands.ts';
+import { refusedItemError, sourceError } from '../../../model/sources/source-errors.ts';
+import { sourcePutOf } from '../../../model/sources/source-puts.ts';
+import type {
+  OpenSourceResult,
+  SourceChangeResult,
+  SourceInstance,
+  SourceRecord,
+  SourceService,
+} from '../../../model/sources/sources.ts';
+import { sortedJson } from '../../../model/validation/json-values.ts';
+import {
+  maxSourceTextCharacters,
+  parseOpenSource,
+  parseSourceChange,
+  parseSourceKey,
+  withoutRefused,
+} from '../../../model/validation/source-requests.ts';
+import { parseRegistration } from '../../../model/validation/validation.ts';
+import { maxActorCharacters } from '../../../registry/commands.ts';
+import { sourcesLevel } from '../../../registry/levels.ts';
+import type { MemberContext } from '../../context/member-context.ts';
+import type { PauseDetector } from '../../leases/pause-detector.ts';
+import type { Quotas } from '../../log/quotas.ts';
+import type { ReplicatedLog } from '../../log/replicated-log.ts';
+import type { LevelKeeper } from '../../membership/level-keeper.ts';
+import { type FoundingState, Readiness } from '../readiness.ts';
+
+interface SourceParts {
+  readonly log: ReplicatedLog;
+  readonly founding: FoundingState;
+  readonly pauses: Pick<PauseDetector, 'rejectOldWrite'>;
+  readonly levels: Pick<LevelKeeper, 'check'>;
+  readonly quotas: Pick<Quotas, 'limit'>;
+}
+
+/** The sources as this member serves them. Writes go through the Raft log, and reads use the member's own state. */
+export class LocalSources implements SourceService {
+  readonly #context: MemberContext;
+  readonly #parts: SourceParts;
+  readonly #readiness: Readiness;
+
+  constructor(context: MemberContext, parts: SourceParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#readiness = new Readiness(context, parts.founding, parts.log);
+  }
+
+  /** The sources in this member's own state, which may lag behind the leader's. */
+  get records(): readonly SourceRecord[] {
+    return this.#context.state.sources.records();
+  }
+
+  async open(input: unknown, options: ServedOptions = {}): Promise<OpenSourceResult> {
+    const request = parseOpenSource(input);
+    const { name, kind, origin = '', holder = callerOf(options, maxSourceTextCharacters) ?? 'unknown' } = request;
+    const { holder_id: holderId, takeover_after, unknown_after, remove_after } = request;
+    const times = { takeover_after, unknown_after, remove_after };
+    // The idempotency key is ignored, because a remembered result could name a lease that has ended since.
+    const command = { type: 'open-source', name, kind, origin, holder, holderId, times } as const;
+    const { leaseId, source } = await this.#write(command, 'source-opened', options);
+    return leaseId === undefined ? { source } : { lease_id: leaseId, source };
+  }
+
+  async change(input: unknown, options: ServedOptions = {}): Promise<SourceChangeResult> {
+    const { change, refused: invalid } = parseSourceChange(input);
+    const { name, lease_id: leaseId, remove: removals, in_sync: inSync = false, close = false } = change;
+    const { environments } = options;
+    const refused = [...invalid];
+    const puts = withoutRefused(change.put, (each) => this.#putOf(name, each), refused);
+    const quota = this.#parts.quotas.limit;
+    const command = {
+      type: 'change-source',
+      name,
+      leaseId,
+      puts,
+      removals,
+      inSync,
+      close,
+      quota,
+      environments,
+    } as const;
+    // A remembered result would renew nothing, so a mere renewal ignores the idempotency key.
+    const requestId = isRenewal(command) ? undefined : requestIdOf(change, options);
+    const result = await this.#write(command, 'source-changed', options, requestId);
+    for (const item of result.refused) {
+      const { code: error, message } = refusedItemError(item, environments);
+      refused.push({ name: item.name, id: item.id, error, message });
+    }
+    return { revision: result.revision, refused };
+  }
+
+  async delete(input: unknown, options: ServedOptions = {}): Promise<{ readonly removed: number }> {
+    const { name } = parseSourceKey(input);
+    const write = { type: 'delete-source', name, environments: options.environments } as const;
+    const command = { ...write, actor: callerOf(options, maxActorCharacters) };
+    const { removed } = await this.#write(command, 'source-deleted', options, requestIdOf(write, options));
+    return { removed };
+  }
+
+  async list(options: ServedOptions = {}): Promise<ReadResponse<readonly SourceRecord[]>> {
+    await this.#readiness.ready(options);
+    return {
+      value: this.records,
+      revision: this.#context.state.position.revision,
+      leader: this.#context.standing.leaderId,
+      staleness_ms: this.#readiness.stalenessMs(options),
+    };
+  }
+
+  /** @throws RegistryError if the instance breaks a rule for registrations, such as the limit of their size */
+  #putOf(source: string, instance: SourceInstance): SourcePut {
+    const { name, id, version, interfaces, metadata, consul } = instance;
+    const body = { name, id, version, interfaces, metadata };
+    const registration = parseRegistration(body, this.#context.settings.ttlPolicy, () => id);
+    // Consul's reads and DNS derive their weights from the instance's weight, as for a service that registers itself.
+    const weight = instance.weight ?? (consul && Math.min(consul.weights.passing * defaultWeight, maxWeight));
+    return sourcePutOf(source, registration, { ...instance, weight });
+  }
+
+  /** @param type the type of the result that the command has unless it is refused */
+  async #write<Type extends CommandResult['type']>(
+    command: SourceCommand,
+    type: Type,
+    options: ServedOptions,
+    requestId?: string,
+  ): Promise<Extract<CommandResult, { readonly type: Type }>> {
+    if (!this.#readiness.isServing || this.#context.state.position.featureLevel < sourcesLevel) {
+      // This member checks the level itself, because a leader of an older release could not say which members to upgrade.
+      await this.#readiness.catchUp(options);
+      this.#parts.levels.check(command);
+    }
+    this.#parts.pauses.rejectOldWrite(options.arrivedMs);
+    const result = await this.#parts.log.write(command, this.#readiness.timeoutMs(options), requestId);
+    if (result.type === 'source-refused') throw sourceError(command.name, result, options.environments);
+    if (result.type === type) return result as Extract<CommandResult, { readonly type: Type }>;
+    throw new Error(`The command '${command.type}' got the unexpected result '${result.type}'.`);
+  }
+}
+
+function callerOf({ actor, client }: ServedOptions, maxCharacters: number): string | undefined {
+  return (actor || client || undefined)?.slice(0, maxCharacters);
+}
+
+/** Derives a request id that is equal on every member for the same write with the same idempotency key and limits. */
+function requestIdOf(write: object, { idempotencyKey, environments }: ServedOptions): string | undefined {
+  if (idempotencyKey === undefined) return undefined;
+  const text = sortedJson({ idempotencyKey, write, environments });
+  return createHash('sha256').update(text).digest('base64url').slice(0, 22);
+}
