@@ -1,0 +1,80 @@
+import { setMaxListeners } from 'node:events';
+import type { Command } from 'commander';
+import { type AccessFlags, findCluster, originOf } from '../../kubernetes/cluster-access.ts';
+import { Exporter } from '../../kubernetes/exporter.ts';
+import { Importer } from '../../kubernetes/importer.ts';
+import { KubernetesApi } from '../../kubernetes/kubernetes-api.ts';
+import { labels } from '../../kubernetes/objects.ts';
+import { collect, once, withoutCommas } from '../../options/flag-values.ts';
+import { addSyncOptions, runSync, type SyncContext, type SyncFlags } from '../../sync/run-sync.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+
+interface KubernetesFlags extends SyncFlags, AccessFlags {
+  readonly namespace?: readonly string[];
+  readonly importNamespace?: readonly string[];
+}
+
+export function addKubernetesSync(sync: Command, io: CommandIo): void {
+  const command = sync
+    .command('kubernetes')
+    .summary('sync labelled Services with a Kubernetes cluster, in both directions')
+    .description(
+      `Keeps the endpoints of each Service with the label ${labels.export}=NAME in the registry, as instances of the ` +
+        `service NAME. With --import-namespace, it also writes the instances of NAME into the EndpointSlices of each ` +
+        `Service with the label ${labels.import}=NAME.`,
+    )
+    .option('--namespace <NAME>', 'export only from this namespace; can be repeated (default: all namespaces)', collect)
+    .option('--import-namespace <NAME>', 'import into this namespace; can be repeated (default: no import)', collect)
+    .option('--kubeconfig <FILE>', "kubeconfig (default: KUBECONFIG, ~/.kube/config, or the pod's account)", once)
+    .option('--context <NAME>', 'context of the kubeconfig (default: its current context)', once);
+  addSyncOptions(command)
+    .addHelpText(
+      'after',
+      `
+Examples:
+  Export the labelled Services of all namespaces:
+  $ chora-manifest sync kubernetes --source prod-a
+
+  Export from one namespace, and import into it:
+  $ chora-manifest sync kubernetes --source prod-a --namespace shop --import-namespace shop
+${exitCodesHelp}`,
+    )
+    .action((flags: KubernetesFlags) => syncKubernetes(flags, io));
+}
+
+async function syncKubernetes(flags: KubernetesFlags, io: CommandIo): Promise<void> {
+  const { source } = flags;
+  const exportFrom = namespacesOf(flags.namespace, '--namespace');
+  const importInto = namespacesOf(flags.importNamespace, '--import-namespace');
+  const access = findCluster(flags);
+  using api = new KubernetesApi(access);
+  const follow = async ({ client, holder, logger: log, signal }: SyncContext) => {
+    // Each watch listens to the signal, and each namespace has up to four watches.
+    setMaxListeners(0, signal);
+    log.info({ server: access.server }, `connecting to Kubernetes with ${access.description}`);
+    const exporter = new Exporter({
+      api,
+      holder,
+      source,
+      log,
+      namespaces: exportFrom.length > 0 ? exportFrom : [null],
+    });
+    if (importInto.length === 0) return exporter.run(signal);
+    using view = client.follow({}, { signal });
+    const importer = new Importer({ api, holder, source, log, view, namespaces: importInto });
+    await Promise.all([exporter.run(signal), importer.run(signal)]);
+  };
+  await runSync(flags, io, { kind: 'kubernetes', origin: originOf(access), follow });
+}
+
+/** Kubernetes lists nothing for an impossible name, so such a name would remove instances without an error. */
+function namespacesOf(given: readonly string[] | undefined, flag: string): string[] {
+  const names = [...new Set(withoutCommas(given, flag))];
+  const wrong = names.find((name) => !/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name));
+  if (wrong === undefined) return names;
+  throw new CommandError(
+    `${flag} must be the name of a namespace, with lowercase letters, digits and hyphens, not "${wrong}"`,
+    exitCodes.usage,
+  );
+}

@@ -1,0 +1,177 @@
+/** This file turns labelled Services and their EndpointSlices into instances. It does no I/O. */
+
+import semver from 'semver';
+import { endpointText } from '../../model/endpoints.ts';
+import type { Environment } from '../../model/records.ts';
+import type { SourceInstance } from '../../model/sources/sources.ts';
+import { maxIdCharacters } from '../../model/validation/registration-schemas.ts';
+import { compareText, labelProblem, protocolOf, shortHash } from './names.ts';
+import { type EndpointSlice, keyOf, labels, manager, type Port, type Service, type SliceEndpoint } from './objects.ts';
+
+export interface ExportedService {
+  readonly service: Service;
+  readonly slices: readonly EndpointSlice[];
+}
+
+interface Health {
+  readonly isServing: boolean;
+  readonly isTerminating: boolean;
+}
+
+/** A target is a pod, an endpoint without a pod, or an address of a load balancer. */
+interface Target extends Health {
+  readonly name: string;
+  readonly host: string;
+  readonly ports: readonly Port[];
+  readonly zone?: string | undefined;
+}
+
+/**
+ * Returns the instances of one service of Manifest, and messages about what cannot be exported.
+ * @param exported all Services that are exported under `name`
+ */
+export function exportedInstances(
+  source: string,
+  name: string,
+  exported: readonly ExportedService[],
+): { instances: SourceInstance[]; problems: string[] } {
+  const instances = new Map<string, SourceInstance>();
+  const ids = new Set<string>();
+  const problems = new Set<string>();
+  // Older Services come first, so that a new Service never changes the id of an existing instance.
+  const order = ({ service }: ExportedService) => `${service.metadata.creationTimestamp} ${keyOf(service)}`;
+  for (const { service, slices } of exported.toSorted((a, b) => compareText(order(a), order(b)))) {
+    const problem = labelProblem(labels.export, name) ?? obstacleTo(service);
+    if (problem !== null) {
+      problems.add(`the Service ${keyOf(service)} is not exported: ${problem}`);
+      continue;
+    }
+    const { namespace, labels: given = {} } = service.metadata;
+    const version = versionOf(service);
+    // The registry validates the environment, and its refusal names the allowed values.
+    const environment = given[labels.environment] as Environment | undefined;
+    const pods = podsOf(service, slices);
+    for (const target of service.spec.type === 'LoadBalancer' ? balancersOf(service, pods) : pods) {
+      const interfaces = interfacesOf(target);
+      if (Object.keys(interfaces).length === 0) {
+        problems.add(
+          `the Service ${keyOf(service)} has endpoints without a port, which are not exported. ` +
+            'Give the Service a port whose targetPort all its pods have.',
+        );
+        continue;
+      }
+      const key = `${namespace}/${target.name}`;
+      const known = instances.get(key);
+      if (known) {
+        instances.set(key, { ...known, interfaces: { ...interfaces, ...known.interfaces } });
+        continue;
+      }
+      const id = idOf(source, namespace, target.name, ids);
+      ids.add(id);
+      instances.set(key, {
+        name,
+        id,
+        version,
+        interfaces,
+        metadata: {
+          kubernetes_namespace: namespace,
+          kubernetes_service: service.metadata.name,
+          ...(target.zone && { zone: target.zone }),
+          ...(environment && { environment }),
+        },
+        status: target.isServing ? 'up' : 'unhealthy',
+        draining: target.isTerminating,
+      });
+    }
+  }
+  return { instances: [...instances.values()], problems: [...problems] };
+}
+
+function obstacleTo({ metadata, spec, status }: Service): string | null {
+  if (spec.type === 'ExternalName') {
+    return 'its type is ExternalName, so it has no endpoints. Register its host with "chora-manifest register".';
+  }
+  if (spec.type !== 'LoadBalancer') return null;
+  if (metadata.labels?.[labels.import] !== undefined && !spec.selector) {
+    return `its load balancer leads to imported instances, which would form a loop. Remove the label ${labels.export}.`;
+  }
+  if (status?.loadBalancer?.ingress?.length) return null;
+  return 'its load balancer has no address yet. If this lasts, see the events in "kubectl describe service".';
+}
+
+function versionOf({ metadata }: Service): string {
+  const label = metadata.labels?.[labels.version] ?? '';
+  return /^\d/.test(label) && semver.parse(label) !== null ? label : '0.0.0';
+}
+
+/**
+ * A hash keeps ids distinct if the name had to be changed, or if the id is taken: the pod `c` in the namespace `a-b`
+ * and the pod `b-c` in the namespace `a` have the same plain id.
+ */
+function idOf(source: string, namespace: string, name: string, taken: ReadonlySet<string>): string {
+  const plain = `${source}-${namespace}-${name}`;
+  const allowed = plain.replaceAll(/[^a-zA-Z0-9-]/g, '-');
+  if (allowed === plain && plain.length <= maxIdCharacters && !taken.has(plain)) return plain;
+  const hash = shortHash(namespace, name);
+  return `${allowed.slice(0, maxIdCharacters - hash.length - 1)}-${hash}`;
+}
+
+/** A lower rank is a better state. */
+const rankOf = ({ isServing, isTerminating }: Health): number => (isServing ? 0 : 2) + Number(isTerminating);
+
+function healthOf({ conditions }: SliceEndpoint): Health {
+  return {
+    isServing: conditions?.serving ?? conditions?.ready ?? true,
+    isTerminating: conditions?.terminating ?? false,
+  };
+}
+
+/**
+ * Joins the slices by pod. With dual stack, a pod is in two slices, and the address of the Service's first family is
+ * used. While a pod moves between slices of one family, its better state is used.
+ */
+function podsOf(service: Service, slices: readonly EndpointSlice[]): Target[] {
+  const family = service.spec.ipFamilies?.[0] ?? 'IPv4';
+  const order = (slice: EndpointSlice) => `${Number(slice.addressType !== family)}${slice.metadata.name}`;
+  const pods = new Map<string, Target & { readonly addressType: string }>();
+  for (const slice of slices.toSorted((a, b) => compareText(order(a), order(b)))) {
+    if (slice.metadata.labels?.[labels.managedBy] === manager) continue;
+    const { addressType } = slice;
+    for (const endpoint of slice.endpoints ?? []) {
+      const [host] = endpoint.addresses;
+      if (host === undefined) continue;
+      const name = endpoint.targetRef?.name ?? host;
+      const pod = { name, host, addressType, ports: slice.ports ?? [], zone: endpoint.zone, ...healthOf(endpoint) };
+      const known = pods.get(name);
+      if (!known || (known.addressType === addressType && rankOf(pod) < rankOf(known))) pods.set(name, pod);
+    }
+  }
+  return [...pods.values()];
+}
+
+/** A load balancer has the state of its best pod. */
+function balancersOf({ metadata, spec, status }: Service, pods: readonly Health[]): Target[] {
+  const isServing = pods.some((pod) => pod.isServing);
+  const isTerminating = isServing && pods.every((pod) => rankOf(pod) > 0);
+  return (status?.loadBalancer?.ingress ?? []).flatMap(({ ip, hostname }) => {
+    const host = ip ?? hostname;
+    return host ? { name: `${metadata.name}.${host}`, host, ports: spec.ports ?? [], isServing, isTerminating } : [];
+  });
+}
+
+/**
+ * One port becomes `REST` and one `gRPC`, and each other port becomes an interface with the port's name. Short names
+ * come first, so that `http` is preferred to `http-metrics`.
+ */
+function interfacesOf({ host, ports }: Target): Record<string, string> {
+  const order = ({ name = '' }: Port) => `${Number(name.includes('-'))}${Number(!protocolOf({ name }))}${name}`;
+  const interfaces = new Map<string, string>();
+  for (const each of ports.toSorted((a, b) => compareText(order(a), order(b)))) {
+    const { name, port, protocol = 'TCP' } = each;
+    if (!port) continue;
+    const known = protocolOf(each);
+    const type = known && !interfaces.has(known.type) ? known.type : name || protocol;
+    interfaces.set(type, `${known?.prefix ?? `${protocol.toLowerCase()}://`}${endpointText({ host, port })}`);
+  }
+  return Object.fromEntries(interfaces);
+}

@@ -1,0 +1,32 @@
+import { errorText } from '../../base/text/error-text.ts';
+import { CommandError } from '../terminal/exit-codes.ts';
+
+export interface Log {
+  info(message: string): void;
+  warn(message: string): void;
+}
+
+/** Logs each problem once when it begins, although the sync finds it again at each comparison. */
+export class Problems {
+  readonly #log: Log;
+  readonly #byTopic = new Map<string, ReadonlySet<string>>();
+
+  constructor(log: Log) {
+    this.#log = log;
+  }
+
+  /** Replaces the problems of a topic, and logs the new ones. */
+  set(topic: string, messages: readonly string[]): void {
+    const known = this.#byTopic.get(topic);
+    const current = new Set(messages);
+    for (const message of current) if (!known?.has(message)) this.#log.warn(message);
+    if (current.size > 0) this.#byTopic.set(topic, current);
+    else this.#byTopic.delete(topic);
+  }
+}
+
+/** Returns the message of an error with its hint, as one line of the log. */
+export function withHint(error: unknown): string {
+  const hint = error instanceof CommandError ? error.hint : null;
+  return hint ? `${errorText(error)}. To fix this, ${hint}.` : errorText(error);
+}
