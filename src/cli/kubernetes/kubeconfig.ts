@@ -141,7 +141,8 @@ export function accessInKubeconfig(files: readonly string[], givenContext?: stri
       `add it under "${kind}s", or choose another context with --context`,
     );
   }
-  const [{ cluster }, { user }] = [clusterEntry, userEntry];
+  const { cluster } = clusterEntry;
+  const { user } = userEntry;
   for (const [key, [what, hint]] of Object.entries(unsupported)) {
     if (cluster[key] || user[key]) throw invalid(`${description} uses ${what} (${key}), which is not supported`, hint);
   }
