@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { parseDocument } from 'yaml';
+import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
 import { errorText } from '../../base/text/error-text.ts';
 import { decodeSavedText, placeIn } from '../../base/text/saved-text.ts';
@@ -93,12 +93,13 @@ export function readSavedFile(file: string, what: string): string {
 function parseFile(file: string): z.infer<typeof kubeconfig> {
   const content = readSavedFile(file, 'the kubeconfig');
   const hint = 'save a complete kubeconfig with: kubectl config view --minify --flatten';
-  const document = parseDocument(content, { merge: true, uniqueKeys: false });
-  const [error] = document.errors;
+  // Like kubectl, the sync reads only the first document of the file.
+  const [document] = parseAllDocuments(content, { merge: true, uniqueKeys: false });
+  const [error] = document?.errors ?? [];
   if (error) throw invalid(`the kubeconfig "${file}" is not valid YAML at ${placeIn(content, error.pos[0])}`, hint);
   let value: unknown;
   try {
-    value = document.toJS();
+    value = document?.toJS();
   } catch {
     throw invalid(`the kubeconfig "${file}" is not valid YAML: it has an alias that cannot be resolved`, hint);
   }

@@ -54,7 +54,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
 
   test('exports pods and load balancers from the given namespaces, with only Roles', async () => {
     const [shop, other] = [await Namespace.create(kubernetes, 'shop'), await Namespace.create(kubernetes, 'other')];
-    sync('roles', await shop.grantByChart('sync.namespaces={shop}'), '--namespace=shop');
+    sync('roles', await shop.grantByChart({ namespaces: ['shop'] }), '--namespace=shop');
     await other.export('web');
     await other.addPod('web-9', '192.0.2.9');
     await shop.export('web');
@@ -81,7 +81,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
 
   test('imports the addresses that Kubernetes accepts, explains the others once, and forms no loop', async () => {
     const apps = await Namespace.create(kubernetes, 'apps');
-    const kubeconfig = await apps.grantByChart('sync.namespaces={apps}', 'sync.importNamespaces={apps}');
+    const kubeconfig = await apps.grantByChart({ namespaces: ['apps'], importNamespaces: ['apps'] });
     const { output } = sync('imports', kubeconfig, '--namespace=apps', '--import-namespace=apps');
     const addresses = { a: '198.51.100.1:5432', b: '[2001:db8::1]:5433', c: '127.0.0.1:5432', d: 'db.invalid:5432' };
     for (const [id, address] of Object.entries(addresses)) await register('db', id, address);
@@ -106,7 +106,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
 
   test("changes nothing on either side when the sync, the API server or the registry's leader is killed", async () => {
     const steady = await Namespace.create(kubernetes, 'steady');
-    const kubeconfig = await steady.grantByChart('sync.importNamespaces={steady}');
+    const kubeconfig = await steady.grantByChart({ importNamespaces: ['steady'] });
     const start = () => sync('steady', kubeconfig, '--import-namespace=steady');
     const first = start();
     await steady.export('steady');
@@ -153,7 +153,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
 
   test('a standby writes no slices until the holder stops', async () => {
     const pair = await Namespace.create(kubernetes, 'pair');
-    const kubeconfig = await pair.grantByChart('sync.namespaces={pair}', 'sync.importNamespaces={pair}');
+    const kubeconfig = await pair.grantByChart({ namespaces: ['pair'], importNamespaces: ['pair'] });
     const holder = sync('pair', kubeconfig, '--namespace=pair');
     await expect.poll(holder.output).toContain('the source is in sync');
     await register('cache', 'a', '198.51.100.1:80');
@@ -172,7 +172,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
     const second = await ApiServer.start();
     onTestFinished(() => second.stop());
     const [east, west] = [await Namespace.create(kubernetes, 'both'), await Namespace.create(second, 'both')];
-    const kubeconfigs = { east: await east.grantByChart('sync.namespaces={both}'), west: await west.grantByChart() };
+    const kubeconfigs = { east: await east.grantByChart({ namespaces: ['both'] }), west: await west.grantByChart() };
     const eastern = sync('east', kubeconfigs.east, '--namespace=both');
     await east.export('both');
     await east.addPod('web-1', '192.0.2.1');
@@ -194,7 +194,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
 
   test('a wrong kubeconfig or a missing permission names the cause and the fix, and removes nothing', async () => {
     const kept = await Namespace.create(kubernetes, 'kept');
-    const kubeconfig = await kept.grantByChart('sync.namespaces={kept}');
+    const kubeconfig = await kept.grantByChart({ namespaces: ['kept'] });
     const changed = (name: string, cluster: object, user?: object) => {
       const config = parse(readFileSync(kubeconfig, 'utf8'));
       Object.assign(config.clusters[0].cluster, cluster);

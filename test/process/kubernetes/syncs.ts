@@ -1,13 +1,10 @@
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
 import { onTestFailed, onTestFinished } from 'vitest';
+import { chartDirectory, helm } from '../../../scripts/chart/helm.ts';
 import type { EndpointSlice } from '../../../src/cli/kubernetes/objects.ts';
 import { fastProgram } from '../cluster.ts';
-import { toolPath } from '../tools.ts';
 import type { ApiServer } from './api-server.ts';
-
-const chart = fileURLToPath(new URL('../../../deploy/chora-manifest', import.meta.url));
 
 /** Starts `sync kubernetes`, which is killed when the test ends. */
 export function startSync(args: readonly string[]) {
@@ -48,19 +45,11 @@ export class Namespace {
 
   /**
    * Applies the RBAC objects of the Helm chart, and returns a kubeconfig of the chart's service account.
-   * @param values are added to the values of the chart, such as `sync.namespaces={shop}`
    */
-  async grantByChart(...values: readonly string[]): Promise<string> {
-    const all = [
-      'members.enabled=false',
-      'sync.enabled=true',
-      'sync.source=any',
-      'sync.url=http://manifest:8500',
-      ...values,
-    ];
-    const args = ['template', this.name, chart, '--namespace=default', '--show-only=templates/sync/rbac.yaml'];
-    const options = { encoding: 'utf8', env: { HOME: this.#server.directory } } as const;
-    this.#server.kubectl(['apply', '-f', '-'], execFileSync(toolPath('helm'), [...args, `--set=${all}`], options));
+  async grantByChart(scope: { namespaces?: string[]; importNamespaces?: string[] } = {}): Promise<string> {
+    const sync = { enabled: true, source: 'any', url: 'http://manifest:8500', ...scope };
+    const args = ['template', this.name, chartDirectory, '--namespace=default', '--show-only=templates/sync/rbac.yaml'];
+    this.#server.kubectl(['apply', '-f', '-'], helm(args, { members: { enabled: false }, sync }));
     return this.#server.kubeconfigWith(await this.#server.tokenOf('default', `${this.name}-sync`));
   }
 
