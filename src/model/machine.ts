@@ -90,7 +90,9 @@ export interface ResignCommand extends Bounded {
   readonly type: 'resign';
   readonly name: string;
   readonly id: string;
-  readonly leaderToken: number;
+  readonly leaderToken?: number | undefined;
+  /** Names a handover in place of the token. It has no effect while an instance still has this lease. */
+  readonly leaseId?: number | undefined;
   /** Whether the leader has stopped its work. Only then does the command skip or end a handover. */
   readonly stopped?: boolean | undefined;
 }

@@ -232,8 +232,13 @@ export interface HeartbeatResult {
 export interface Resignation {
   readonly name: string;
   readonly id: string;
-  /** The fencing token of the leadership that ends. */
-  readonly leader_token: number;
+  /** The fencing token of the leadership that ends. It is required unless `lease_id` is given. */
+  readonly leader_token?: number | undefined;
+  /**
+   * Replaces `leader_token` after a deregistration, because the instance may have been elected without knowing it. It needs
+   * `stopped: true`, and has no effect while the instance still has this lease.
+   */
+  readonly lease_id?: number | undefined;
   /**
    * Confirms that the leader has stopped its work, so only its own process should send it. Without it, the successor of a
    * leader with `confirms_handover` waits for this confirmation, as after a drain.
@@ -242,7 +247,7 @@ export interface Resignation {
 }
 
 export interface ResignationResult {
-  /** False if nothing has changed: the token is outdated, or its handover waits for `stopped`. */
+  /** False if nothing has changed: the token or lease has nothing to end, or its handover waits for `stopped`. */
   readonly resigned: boolean;
 }
 

@@ -45,6 +45,7 @@ export interface WireBodies extends WireSourceBodies {
     readonly name: string;
     readonly id: string;
     readonly leaderToken: number;
+    readonly leaseId: number;
     readonly stopped?: boolean;
   };
   readonly expire?: {

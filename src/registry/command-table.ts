@@ -161,17 +161,24 @@ const table: Table = {
   resign: {
     field: 'resign',
     level: 9,
-    toWire: ({ name, id, leaderToken, stopped }) => ({ name, id, leaderToken, ...(stopped && { stopped }) }),
-    fromWire: ({ name, id, leaderToken, stopped }, requested) => ({
-      type: 'resign',
+    toWire: ({ name, id, leaderToken = 0, leaseId = 0, stopped }) => ({
       name,
       id,
       leaderToken,
+      leaseId,
+      ...(stopped && { stopped }),
+    }),
+    fromWire: ({ name, id, leaderToken, leaseId, stopped }, requested) => ({
+      type: 'resign',
+      name,
+      id,
+      ...(leaderToken > 0 && { leaderToken }),
+      ...(leaseId > 0 && { leaseId }),
       ...(stopped && { stopped }),
       ...requested,
     }),
-    check({ name, id, leaderToken }) {
-      parseResignation({ name, id, leader_token: leaderToken });
+    check({ name, id, leaderToken, leaseId, stopped }) {
+      parseResignation({ name, id, leader_token: leaderToken, lease_id: leaseId, stopped });
     },
   },
   'set-check': {

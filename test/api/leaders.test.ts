@@ -98,6 +98,8 @@ describe.each(['url', 'gateway'] as const)('over REST at the %s of a member', (b
 
   test.each([
     ['/services/billing/a/resign', {}, 'leader_token'],
+    ['/services/billing/a/resign', { lease_id: 7 }, 'lease_id'],
+    ['/services/billing/a/resign', { lease_id: 7, leader_token: 8, stopped: true }, 'lease_id'],
     ['/services/billing/a/resign', { leader_token: '7' }, 'leader_token'],
     ['/services/billing/a/resign', { leader_token: 7, stopped: 'yes' }, 'stopped'],
     ['/services', { ...candidate('billing', 'a'), candidate: false }, 'confirms_handover'],

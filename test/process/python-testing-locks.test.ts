@@ -126,6 +126,8 @@ test.each([false, true])(
       await call('GET', `/services/${name}/instances?leader=false`);
       await call('GET', `/history?service=${name}`);
       await call('POST', `${instance('c')}/resign`, {});
+      for (const stopped of [false, true])
+        await call('POST', `${instance('c')}/resign`, { lease_id: leases.get('c'), stopped });
       await call('GET', '/services?leader=maybe');
       for (const wrong of [{ candidate: false }, { permanent: true }, { candidate: 1 }]) {
         await register('e', { confirms_handover: true, ...wrong });

@@ -195,7 +195,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
   },
   heartbeats: { leaseIds: [1, 3] },
   deregister: { name: 'a', id: 'b', leaseId: 1, actor: 'x', reason: 'exit code 7', within: [] },
-  resign: { name: 'a', id: 'b', leaderToken: 3, stopped: true, actor: 'x', within: ['staging'] },
+  resign: { name: 'a', id: 'b', leaderToken: 3, leaseId: 2, stopped: true, actor: 'x', within: ['staging'] },
   expire: { term: 1, items: [{ leaseId: 2, heartbeatIndex: 3, to: 'removed' }] },
   'open-term': {
     term: 1,

@@ -1,5 +1,5 @@
 import { RegistryError } from '../../model/errors.ts';
-import type { HeartbeatTarget, RegistrationBody, WatchEvent } from '../../model/records.ts';
+import type { HeartbeatTarget, RegistrationBody, Resignation, WatchEvent } from '../../model/records.ts';
 import { isLost, isMismatch } from '../calls/call-errors.ts';
 import { sleep } from '../calls/environment.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
@@ -15,9 +15,6 @@ const failurePauseMs = 1_000;
 
 /** The time limit of a resignation. If it fails, the next heartbeat that succeeds leads to another attempt. */
 const maxResignMs = 3_000;
-
-/** The time limit of the heartbeat before a deregistration. */
-const lastBeatMs = 500;
 
 /** What a candidacy needs of the registration that it belongs to. */
 export interface Candidate {
@@ -154,20 +151,16 @@ export class Candidacy {
   }
 
   /**
-   * Asks whether the instance was elected without knowing it yet. After the deregistration, no response has the token
-   * that the handover waits for. Never rejects.
+   * Gives up all tokens after `close`. Never rejects.
+   * @param endedLeaseId the lease that a deregistration has ended. The instance may have been elected just before, with a
+   *   token that this client never saw, so the handover is also confirmed by the lease
    */
-  async learnToken(): Promise<void> {
-    const { name, id } = this.#candidate;
-    const target = { name, id, lease_id: this.#candidate.leaseId() };
-    const response = await this.#calls.leaderHeartbeat(target, { timeoutMs: lastBeatMs }).catch(() => null);
-    if (response?.leader_token !== undefined) this.#unused.add(response.leader_token);
-  }
-
-  /** Gives up all tokens after `close`. Never rejects. */
-  resignAll(): Promise<void> {
+  resignAll(endedLeaseId?: number): Promise<void> {
     for (const token of this.#unused) this.#givenUp.add(token);
-    return this.#inTurn(() => this.#resign());
+    return this.#inTurn(async () => {
+      await this.#resign();
+      if (endedLeaseId !== undefined) await this.#confirmStopped({ lease_id: endedLeaseId });
+    });
   }
 
   #inTurn(request: () => Promise<void>): Promise<void> {
@@ -241,16 +234,22 @@ export class Candidacy {
   }
 
   async #resign(): Promise<void> {
+    for (const leader_token of this.#givenUp) {
+      if (!(await this.#confirmStopped({ leader_token }))) return;
+      this.#givenUp.delete(leader_token);
+    }
+  }
+
+  /** Returns false if `lead` still runs, or if the request has failed. */
+  async #confirmStopped(leadership: Pick<Resignation, 'leader_token' | 'lease_id'>): Promise<boolean> {
+    if (this.#work) return false;
     const { name, id } = this.#candidate;
     const timeoutMs = Math.min(maxResignMs, renewalTimeoutMs(this.#candidate.ttlMs(), this.#calls.timeoutMs));
-    for (const leader_token of this.#givenUp) {
-      if (this.#work) return;
-      try {
-        await this.#calls.resign({ name, id, leader_token, stopped: true }, { timeoutMs });
-      } catch {
-        return;
-      }
-      this.#givenUp.delete(leader_token);
+    try {
+      await this.#calls.resign({ name, id, ...leadership, stopped: true }, { timeoutMs });
+      return true;
+    } catch {
+      return false;
     }
   }
 

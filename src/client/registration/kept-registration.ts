@@ -309,10 +309,7 @@ export class KeptRegistration implements AsyncDisposable {
     return this.#inTurn(async () => {
       // Nothing is sent then, so the heartbeats must continue.
       options?.signal?.throwIfAborted();
-      if (hasLatestLease && this.#candidacy) {
-        await this.#candidacy.suspend();
-        await this.#candidacy.learnToken();
-      }
+      if (hasLatestLease && this.#candidacy) await this.#candidacy.suspend();
       try {
         // The instance may have got a new lease while this call waited for its turn.
         const { calls } = this.#keeping;
@@ -321,12 +318,12 @@ export class KeptRegistration implements AsyncDisposable {
           : calls.deregister(target, options));
         // The program may end next, so the handover is confirmed before this call returns.
         this.#endHeartbeats();
-        if (this.#candidacy) await this.#candidacy.close().then(() => this.#candidacy?.resignAll());
+        if (this.#candidacy) await this.#candidacy.close().then(() => this.#candidacy?.resignAll(this.leaseId));
         return result;
       } catch (error) {
         const isGone = isLost(error) || (hasLatestLease && isMismatch(error));
         const isRejected = error instanceof RegistryError && !error.retryable && !isGone;
-        if (!isRejected) this.letGo();
+        if (!isRejected) this.letGo(isGone ? this.leaseId : undefined);
         else this.#candidacy?.resume();
         throw error;
       }
@@ -340,12 +337,13 @@ export class KeptRegistration implements AsyncDisposable {
 
   /**
    * Ends the heartbeats without a deregistration, for example because a later registration has replaced this one.
+   * @param endedLeaseId see `Candidacy.resignAll`
    * @internal
    */
-  letGo(): void {
+  letGo(endedLeaseId?: number): void {
     const candidacy = this.#isStopped ? null : this.#candidacy;
     this.#endHeartbeats();
-    void candidacy?.close().then(() => candidacy.resignAll());
+    void candidacy?.close().then(() => candidacy.resignAll(endedLeaseId));
   }
 
   #endHeartbeats(): void {
@@ -362,14 +360,13 @@ export class KeptRegistration implements AsyncDisposable {
     await Promise.all([this.#lastWrite, this.#candidacy?.close()]);
     if (wasStopped) return { outcome: 'not_listed', error: null };
     const report = await this.#leave(deregister, reason);
-    if (report.outcome !== 'failed') await this.#candidacy?.resignAll();
+    if (report.outcome !== 'failed') await this.#candidacy?.resignAll(deregister ? this.leaseId : undefined);
     return report;
   }
 
   async #leave(deregister: boolean, reason: string | undefined): Promise<StopReport> {
     if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
     if (!deregister) return { outcome: 'left', error: null };
-    if (this.#candidacy) await this.#candidacy.learnToken();
     return reportOf(deregisterAtStop(this.#keeping.calls, { ...this.#own, reason }, this.#options));
   }
 

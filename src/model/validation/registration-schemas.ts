@@ -189,7 +189,7 @@ export const deregistrationBody = z.strictObject(
   { error: objectError('must be a JSON object') },
 );
 
-const leaderTokenProblem = 'must be the leader_token from the response to a heartbeat';
+export const leaderTokenProblem = 'must be the leader_token from the response to a heartbeat';
 
 export const resignationBody = z.strictObject(
   {
@@ -198,7 +198,13 @@ export const resignationBody = z.strictObject(
     leader_token: z
       .int({ error: leaderTokenProblem })
       .positive(leaderTokenProblem)
-      .describe('Fencing token of the leadership that ends.'),
+      .optional()
+      .describe('Fencing token of the leadership that ends. It is required unless you send lease_id.'),
+    lease_id: leaseId
+      .optional()
+      .describe(
+        'Replaces leader_token after a deregistration, and needs stopped: true. It has no effect while the instance still has this lease.',
+      ),
     stopped: z
       .boolean({ error: 'must be true or false' })
       .optional()

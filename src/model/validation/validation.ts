@@ -35,6 +35,7 @@ import {
   isInstanceId,
   isName,
   isTag,
+  leaderTokenProblem,
   maintenanceBody,
   maxDescriptionCharacters,
   registrationBody,
@@ -81,7 +82,17 @@ export function parseDeregistration(input: unknown): Deregistration {
 /** @throws RegistryError `validation_error` with the field */
 export function parseResignation(input: unknown): Resignation {
   checkJson(input);
-  return parseWith(resignationBody, input, 'validation_error');
+  const resignation = parseWith(resignationBody, input, 'validation_error');
+  const { leader_token, lease_id, stopped } = resignation;
+  if (lease_id === undefined && leader_token === undefined) {
+    const message = `leader_token is required: it ${leaderTokenProblem}.`;
+    throw new RegistryError('validation_error', message, { field: 'leader_token' });
+  }
+  if (lease_id !== undefined && (leader_token !== undefined || !stopped)) {
+    const message = 'lease_id needs stopped: true, and replaces leader_token. Send only one of the two.';
+    throw new RegistryError('validation_error', message, { field: 'lease_id', value: lease_id });
+  }
+  return resignation;
 }
 
 /** An empty reason counts as no reason, because gRPC cannot tell the two apart. */

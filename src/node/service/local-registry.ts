@@ -266,8 +266,8 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async resign(input: unknown, options: WriteOptions = {}): Promise<ResignationResult> {
-    const { name, id, leader_token: leaderToken, stopped } = parseResignation(input);
-    const command = { type: 'resign', name, id, leaderToken, stopped } as const;
+    const { name, id, leader_token: leaderToken, lease_id: leaseId, stopped } = parseResignation(input);
+    const command = { type: 'resign', name, id, leaderToken, leaseId, stopped } as const;
     await this.#checkLevel(command, options);
     const result = await this.#submit(command, options);
     if (result.type !== 'resignation') throw refusal(result, command, options);

@@ -102,16 +102,18 @@ export class Elections {
   }
 
   /** Anybody can read a leader's token, so only `stopped` shows that the leader's process is no longer at work. */
-  resign({ name, id, leaderToken, stopped, within }: ResignCommand): CommandResult {
+  resign({ name, id, leaderToken, leaseId, stopped, within }: ResignCommand): CommandResult {
     const instance = this.#catalog.find(name, id);
-    if (instance?.leaderToken === leaderToken) {
+    if (leaderToken !== undefined && instance?.leaderToken === leaderToken) {
       this.#depose(instance, 'resigned', 'resigned', !stopped && instance.registration.confirms_handover === true);
       return { type: 'resignation', resigned: true };
     }
-    if (!stopped) return { type: 'resignation', resigned: false };
+    // A lease that still exists can begin another term, which a late copy of this command must not end.
+    const isLeaseInUse = leaseId !== undefined && instance?.leaseId === leaseId;
+    if (!stopped || isLeaseInUse) return { type: 'resignation', resigned: false };
     for (const key of keysOf(name)) {
       const { handover, environment } = this.#vacancies.get(key) ?? {};
-      if (handover?.token !== leaderToken || handover.id !== id) continue;
+      if (handover?.id !== id || (handover.token !== leaderToken && handover.leaseId !== leaseId)) continue;
       // The former leader may be removed or in another environment by now, so the handover's own environment counts.
       const crossing = within && crossingOf(within, { metadata: environment ? { environment } : {} });
       if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };

@@ -84,6 +84,25 @@ describe.each(protocols)('over %s', (protocol) => {
     await second.term();
   });
 
+  test.each(['stop', 'deregister'] as const)('%s hands over if the instance is elected meanwhile', async (how) => {
+    const [{ client }, { client: other }, name] = [await program(), await program(), newName()];
+    const first = await candidate(other, bodyOf(name, 'a'));
+    vi.spyOn(client.calls, 'watch').mockImplementation(() => {
+      throw new Error('The watch must not report the election.');
+    });
+    const second = await candidate(client, bodyOf(name, 'b'));
+    await candidate(other, bodyOf(name, 'c'));
+    await first.term();
+    const deregister = client.calls.deregister.bind(client.calls);
+    vi.spyOn(client.calls, 'deregister').mockImplementationOnce(async (...request) => {
+      await first.kept.stop();
+      expect(await leadersOf(other, name)).toEqual(['b']);
+      return deregister(...request);
+    });
+    await (how === 'stop' ? second.kept.stop() : client.deregister(second.kept));
+    expect([await leadersOf(other, name), second.terms]).toEqual([['c'], []]);
+  });
+
   test('a process that another one has replaced stops, and leaves the token of the new process alone', async () => {
     const [{ client }, { client: other }, name] = [await program(), await program(), newName()];
     const old = await candidate(client, bodyOf(name, 'a'), undefined, { onSuperseded: () => {} });

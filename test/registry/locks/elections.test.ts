@@ -244,6 +244,20 @@ test('a drained leader that deregisters with its lease id must still confirm', (
   expect(machine.leaders).toEqual(['b']);
 });
 
+test('a lease confirms only its own handover, and only after it has ended', () => {
+  const machine = new Candidates(confirming);
+  const [own, other] = [machine.of('a').leaseId, machine.of('b').leaseId];
+  const confirm = (id: string, leaseId: number) =>
+    machine.apply({ type: 'resign', name: 'billing', id, leaseId, stopped: true }).result;
+  const unchanged = { type: 'resignation', resigned: false };
+  expect([confirm('a', own), confirm('b', other), machine.leaders]).toEqual([unchanged, unchanged, ['a']]);
+  machine.drain('a');
+  expect(confirm('a', own)).toEqual(unchanged);
+  machine.apply({ type: 'deregister', name: 'billing', id: 'a', leaseId: own });
+  expect([confirm('a', other), confirm('b', own), machine.leaders]).toEqual([unchanged, unchanged, []]);
+  expect([confirm('a', own), machine.leaders]).toEqual([{ type: 'resignation', resigned: true }, ['b']]);
+});
+
 test('the only candidate is elected again with a new token after it resigns', () => {
   const machine = new Candidates(confirming, ['a']);
   const token = machine.tokenOf('a');

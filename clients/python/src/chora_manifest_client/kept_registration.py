@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Callable, ContextManager, Iterator, Optional
 
@@ -21,9 +21,6 @@ DEFAULT_INTERVAL_SECONDS = 10.0
 
 #: Programs that end have little time, and the lease of the instance ends by itself.
 _MAX_END_SECONDS = 3.0
-
-#: The time limit of a candidate's heartbeat before its deregistration.
-_LAST_BEAT_SECONDS = 0.5
 
 
 @dataclass(frozen=True)
@@ -188,12 +185,17 @@ class KeptRegistration:
     def leaving(self) -> Iterator[None]:
         """Stops the work of a leader before the block deregisters it, and confirms the handover if the block succeeds."""
         with self.stepping_down("it was deregistered"):
-            # The instance may be elected without knowing it yet. After the deregistration, no response has that token.
-            if self.candidacy is not None and not self._leases.calls.members.is_outage:
-                with suppress(ManifestError):
-                    self._renew(self._latest(), _LAST_BEAT_SECONDS)
-            yield
+            try:
+                yield
+            except (ServiceNotFoundError, LeaseMismatchError):
+                self._confirm_by_lease()
+                raise
             self.withdraw()
+            self._confirm_by_lease()
+
+    def _confirm_by_lease(self) -> None:
+        if self.candidacy is not None:
+            self.candidacy.confirm_by_lease()
 
     def delay_seconds(self, planned_seconds: float) -> float:
         """The time until the next heartbeat, which a candidate may need earlier than planned."""

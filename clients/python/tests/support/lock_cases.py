@@ -10,6 +10,7 @@ import time
 import unittest
 from contextlib import ExitStack
 from typing import Any, Callable, List, Tuple
+from unittest import mock
 
 from chora_manifest_client import (
     AsyncTerm,
@@ -216,6 +217,23 @@ class Base:
             self.operator.deregister(self.name, "b")
             results = [self.operator.resign(self.name, "b", token, stopped=each) for each in (False, True)]
             self.assertEqual(results, [False, True])
+
+        def test_a_candidate_that_is_elected_while_it_stops_hands_over(self) -> None:
+            first, _, second = self.two_candidates()
+            self.candidate("c")
+            leases = second.manager._client._leases
+            delete = leases._delete
+
+            def delete_after_the_election(*request: Any) -> None:
+                patch.stop()
+                first.manager.stop()
+                self.assertEqual(self.leaders(), ["b"])
+                delete(*request)
+
+            patch = mock.patch.object(leases, "_delete", delete_after_the_election)
+            patch.start()
+            second.manager.stop()
+            self.assertEqual(self.leaders(), ["c"])
 
         def test_the_only_candidate_leads_again_with_a_new_token_after_it_has_resigned(self) -> None:
             only = self.candidate("a")

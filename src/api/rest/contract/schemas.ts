@@ -251,7 +251,9 @@ export const schemas = {
   ResignationResult: fieldsOf<ResignationResult>()({
     resigned: z
       .boolean()
-      .describe('false: nothing has changed, because the token is outdated or its handover waits for stopped.'),
+      .describe(
+        'false: nothing has changed, because the token is outdated, its handover waits for stopped, or the lease still exists or has no handover.',
+      ),
   }),
   Metadata: metadata,
   Ttl: ttl,

@@ -110,7 +110,7 @@ export const resign = {
   prefixes: ['/v1', ''],
   summary: 'Step down as the leader',
   description:
-    'Ends a leadership in favour of another candidate. If no other candidate can lead, the same instance is elected again, with a new token. After a leader with confirms_handover, the next one is elected only when a request with stopped: true confirms that its work has stopped, or after unhealthy_after. The former leader can confirm even if it is no longer registered. An outdated token changes nothing.',
+    'Ends a leadership in favour of another candidate. If no other candidate can lead, the same instance is elected again, with a new token. After a leader with confirms_handover, the next one is elected only when a request with stopped: true confirms that its work has stopped, or after unhealthy_after. The former leader can confirm even if it is no longer registered, and may then send its lease_id in place of the token. An outdated token changes nothing.',
   headers: ['Idempotency-Key'],
   body: { schema: 'Resignation', required: true, example: { leader_token: 8 } },
   responses: {

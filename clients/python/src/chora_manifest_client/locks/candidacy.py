@@ -36,9 +36,13 @@ _REPLACED = "the registry has taken the leadership away"
 
 def resignation(name: str, instance_id: str, leader_token: int, stopped: bool = True) -> Request:
     """The request that steps down. With ``stopped``, it also confirms the handover."""
+    token = arguments.whole_number(leader_token, "leader_token", 1)
+    return _resignation(name, instance_id, leader_token=token, stopped=stopped)
+
+
+def _resignation(name: str, instance_id: str, **fields: object) -> Request:
     path = f"/v1/services/{arguments.service_name(name)}/{arguments.instance_id(instance_id)}/resign"
-    body = arguments.json_body({"leader_token": arguments.whole_number(leader_token, "leader_token", 1), "stopped": stopped})
-    return Request("POST", path, body=body, returns=("resigned",))
+    return Request("POST", path, body=arguments.json_body(fields), returns=("resigned",))
 
 
 class Candidacy:
@@ -235,6 +239,20 @@ class Candidacy:
             self._is_finished = True
             self._bell.put(None)
         self._confirm()
+
+    def confirm_by_lease(self) -> None:
+        """Confirms a handover after the deregistration, unless the ``lead`` function is still running.
+
+        The instance may have been elected just before it was deregistered, with a token that this client never saw.
+        """
+        lease_id = self._lease_id()
+        if self._pid != os.getpid() or self._grant is not None or lease_id is None:
+            return
+        request = _resignation(self._name, self._instance_id, lease_id=lease_id, stopped=True)
+        try:
+            self._calls.call_at_end(request, MAX_RELEASE_SECONDS)
+        except ManifestError as error:
+            _logger.warning("%s could not resign, so the next leader may have to wait for its lease: %s", self, error)
 
     def close(self) -> None:
         """The client calls this when it is closed."""

@@ -40,11 +40,11 @@ class Elections:
         waits_until = until if is_awaited and until > self._now() else None
         self._vacancies[_group_of(leader)] = _Vacancy(leader, f"{leader['id']} {loss}", waits_until, loss == "resigned")
 
-    def confirm(self, name: str, instance_id: str, token: int) -> bool:
-        """Ends the handover of the former leader that had this ``leader_token``."""
+    def confirm(self, name: str, instance_id: str, field: str, value: int) -> bool:
+        """Ends the handover of the former leader that had this value in ``field``: ``leader_token`` or ``lease_id``."""
         for vacancy in self._vacancies.values():
-            former = (vacancy.former["name"], vacancy.former["id"], vacancy.former["leader_token"])
-            if vacancy.waits_until is not None and former == (name, instance_id, token):
+            former = (vacancy.former["name"], vacancy.former["id"], vacancy.former[field])
+            if vacancy.waits_until is not None and former == (name, instance_id, value):
                 vacancy.waits_until = None
                 return True
         return False

@@ -226,7 +226,8 @@ class RestApi:
     def _resign(self, call: Call, key: Record) -> Reply:
         refuse_unknown(call.query, ())
         target = self._target(call, key, ("leader_token", "stopped"))
-        resigned = self.state.resign(target["name"], target["id"], target.get("leader_token"), target.get("stopped", False))
+        token, stopped = target.get("leader_token"), target.get("stopped", False)
+        resigned = self.state.resign(target["name"], target["id"], token, stopped, _lease_of(target))
         return Reply(200, {"resigned": resigned})
 
     def _target(self, call: Call, key: Record, more: Sequence[str] = (), parameters: Sequence[str] = ()) -> Record:

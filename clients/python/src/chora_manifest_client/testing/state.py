@@ -212,17 +212,26 @@ class State:
             yield
             self._elect()
 
-    def resign(self, name: Any, instance_id: Any, token: Any, stopped: Any = False) -> bool:
-        """Returns false if the token is neither that of the leader, nor that of a handover in progress."""
+    def resign(self, name: Any, instance_id: Any, token: Any, stopped: Any = False, lease_id: Any = None) -> bool:
+        """Returns false if the token is neither that of the leader, nor that of a handover in progress.
+
+        A lease that has ended can name its handover in place of the token.
+        """
         key = (valid_name(name), valid_id(instance_id))
-        if type(token) is not int or token < 1:
+        if lease_id is not None:
+            _check_lease_value(lease_id)
+        elif type(token) is not int or token < 1:
             raise invalid("leader_token", "must be the leader_token from the response to a heartbeat", token)
         if type(stopped) is not bool:
             raise invalid("stopped", "must be true or false", stopped)
+        if lease_id is not None and (token is not None or not stopped):
+            raise invalid("lease_id", "needs stopped: true, and replaces leader_token. Send only one of the two", lease_id)
         with self._writing():
             record = self.instances.get(key, {})
+            if lease_id is not None:
+                return record.get("lease_id") != lease_id and self._elections.confirm(*key, "lease_id", lease_id)
             if record.get("leader_token") != token:
-                return stopped and self._elections.confirm(*key, token)
+                return stopped and self._elections.confirm(*key, "leader_token", token)
             self._elections.vacate(record, "resigned", None if stopped else self._beats.get(key))
             self._change("updated", without_leadership(record), "resigned")
             return True
