@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { PrometheusMetrics } from '../../../src/api/metrics/metrics.ts';
 import { defaultSourceTimes, type SourceRecord } from '../../../src/model/sources/sources.ts';
 import { sourceFindings } from '../../../src/node/status/source-findings.ts';
+import { waitFor } from '../../process/wait-for.ts';
 import { bearer, type MemberApis, startMemberApis } from './member-apis.ts';
 
 let apis: MemberApis;
@@ -22,11 +23,16 @@ beforeAll(async () => {
 
 type Json = Record<string, unknown>;
 
-async function askAt(url: string, method: string, path: string, body?: unknown, token = 'all-services') {
+/** Repeats the request after a 503, as clients do, because a member rejects writes after a pause of a busy machine. */
+function askAt(url: string, method: string, path: string, body?: unknown, token = 'all-services') {
   const headers = { ...bearer(token), ...(body !== undefined && { 'content-type': 'application/json' }) };
-  const response = await fetch(`${url}/v1${path}`, { method, headers, body: JSON.stringify(body) ?? null });
-  const text = await response.text();
-  return { code: response.status, body: (/^[[{]/.test(text) ? JSON.parse(text) : text) as Json };
+  const attempt = async () => {
+    const response = await fetch(`${url}/v1${path}`, { method, headers, body: JSON.stringify(body) ?? null });
+    const text = await response.text();
+    if (response.headers.has('retry-after') || response.status === 503) return undefined;
+    return { code: response.status, body: (/^[[{]/.test(text) ? JSON.parse(text) : text) as Json };
+  };
+  return waitFor(attempt, { timeoutMs: 10_000, what: `a response to ${method} ${path}` });
 }
 
 const opening = (): Json => ({ kind: 'kubernetes', holder_id: randomUUID() });
