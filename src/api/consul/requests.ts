@@ -106,7 +106,7 @@ const statuses: Readonly<Record<number, number>> = { 401: 403, 409: 500, 422: 40
 export function sendError(error: RegistryError, requestId: string, reply: RestReply): RestReply {
   const { http } = statusOf(error);
   // Consul has no sources. Their refusal keeps its 409, because clients repeat a request after a 500.
-  const mapped = error.details?.source === undefined ? statuses[http] : undefined;
+  const mapped = error.code === 'source_conflict' ? undefined : statuses[http];
   const status = error.code === 'not_found' ? 501 : (mapped ?? http);
   const text = status === 403 ? `Permission denied: ${error.message}` : error.message;
   return sendText(reply.header('x-request-id', requestId), status, text);

@@ -187,7 +187,11 @@ describe.each([
       ['PUT', `${path}/heartbeat`, { lease_id }],
       ['DELETE', path, undefined],
     ] as const) {
-      expect([method, to, await ask(method, to, body)]).toMatchObject([method, to, { code: 409, body: { message } }]);
+      expect([method, to, await ask(method, to, body)]).toMatchObject([
+        method,
+        to,
+        { code: 409, body: { error: 'source_conflict', message } },
+      ]);
     }
     const batch = await ask('POST', '/heartbeats', { instances: [{ name: 'billing', id: `${name}-1` }] });
     expect(batch.body).toMatchObject({ renewed: 0, failed: [{ message }] });

@@ -35,7 +35,7 @@ export const openSource = {
     example: { kind: 'kubernetes', holder: 'sync on host-1', holder_id: '7c9e6679-7425-40de-944b-e07fc1f90ae7' },
   },
   responses: responding('The source, and your lease if you hold it.', 'OpenedSource'),
-  errors: ['not_found', 'rate_limit_exceeded'],
+  errors: ['not_found', 'rate_limit_exceeded', 'source_conflict'],
 } as const satisfies Endpoint;
 
 export const changeSource = {
@@ -70,7 +70,7 @@ export const deleteSource = {
   description: 'Removes the source and all its instances. Stop its holder first, or the response is 409.',
   headers: ['Idempotency-Key'],
   responses: responding('The source is deleted.', 'SourceDeletion'),
-  errors: ['not_found', 'lease_mismatch'],
+  errors: ['not_found', 'source_conflict'],
 } as const satisfies Endpoint;
 
 export const listSources = {

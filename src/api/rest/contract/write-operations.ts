@@ -47,7 +47,14 @@ export const registerInstance = {
       content: json('RegistrationResult'),
     },
   },
-  errors: ['validation_error', 'invalid_version', 'lease_mismatch', 'dependency_not_found', 'rate_limit_exceeded'],
+  errors: [
+    'validation_error',
+    'invalid_version',
+    'lease_mismatch',
+    'source_conflict',
+    'dependency_not_found',
+    'rate_limit_exceeded',
+  ],
 } as const satisfies Endpoint;
 
 export const updateInstance = {
@@ -73,6 +80,7 @@ export const updateInstance = {
   errors: [
     'service_not_found',
     'lease_mismatch',
+    'source_conflict',
     'service_gone',
     'invalid_version',
     'dependency_not_found',
@@ -136,7 +144,7 @@ export const heartbeatInstance = {
   headers: ['Prefer'],
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
   responses: acknowledged('The lease is renewed.', 'HeartbeatResult'),
-  errors: ['service_not_found', 'lease_mismatch', 'service_gone'],
+  errors: ['service_not_found', 'lease_mismatch', 'source_conflict', 'service_gone'],
 } as const satisfies Endpoint;
 
 export const heartbeat = {
@@ -182,5 +190,5 @@ export const deregisterInstance = {
   headers: ['Idempotency-Key', 'Prefer'],
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
   responses: acknowledged('The instance is no longer registered.', 'DeregistrationResult'),
-  errors: ['service_not_found', 'lease_mismatch'],
+  errors: ['service_not_found', 'lease_mismatch', 'source_conflict'],
 } as const satisfies Endpoint;
