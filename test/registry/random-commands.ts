@@ -261,7 +261,14 @@ export class RandomLog {
         maxBytes: 100_000,
       }),
     ],
-    'destroy-session': [3, () => ({ id: this.random.oneOf(sessionIds) })],
+    'destroy-session': [
+      3,
+      (state) => {
+        // Only the end of a session that holds a key leaves a lock delay, so such sessions are preferred.
+        const locked = state.keys.select({ key: '', isPrefix: true }).find(({ session }) => session);
+        return { id: locked?.session ?? this.random.oneOf(sessionIds) };
+      },
+    ],
     'delete-token': [2, () => ({ name: this.random.oneOf(tokenNames) })],
     'note-token-use': [2, () => ({ hashes: tokenNames.filter(() => this.random.boolean()).map(hashOfToken) })],
   };
@@ -281,7 +288,7 @@ export class RandomLog {
     const content = { key, value: Buffer.from([this.random.integer(256)]), flags: this.random.oneOf(['0', '7']) };
     const existing = state.sessions.all().find(() => this.random.integer(4) > 0);
     const session = existing?.id ?? this.random.oneOf(sessionIds);
-    if (this.random.integer(3) === 0) return { verb: 'lock', ...content, session };
+    if (existing ? this.random.boolean() : this.random.integer(8) === 0) return { verb: 'lock', ...content, session };
     if (this.random.boolean()) return { verb: 'set', ...content };
     if (this.random.integer(3) === 0) return { verb: 'delete-tree', key };
     return this.random.oneOf<KeyOperation>([

@@ -4,7 +4,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 37,
     title: 'Every cluster counts its revisions from 1',
-    file: 'src/registry/command-executor.ts',
+    file: 'src/registry/founding-numbers.ts',
     search: 'return (wallMs * 100) % 2 ** 52;',
     replacement: 'return 0;',
     caughtBy: [
