@@ -379,6 +379,7 @@ function requestIn(line: string): RememberedRequest {
 
 function isComplete(result: CommandResult): boolean {
   const areTexts = (values: unknown) => Array.isArray(values) && values.every((each) => typeof each === 'string');
+  if (typeof result.type !== 'string') return false;
   if (result.type === 'keys') return Array.isArray(stepsOf(result));
   if (result.type === 'source-changed') return Array.isArray(result.refused);
   if (result.type === 'registered') return areTexts([result.result?.name, result.result?.id, result.result?.version]);
