@@ -44,7 +44,7 @@ describeInBrowser('the page of the cluster', () => {
   it('shows the time of the values at the pointer', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url, { path: '/cluster' });
-    await page.locator('.u-over').first().hover();
+    await page.locator('.chart').first().hover();
     const time = page.locator('figcaption time').first();
     // The charts show two minutes, and the pointer is in the middle.
     const ageMs = Date.now() - Date.parse((await time.getAttribute('datetime')) ?? '');

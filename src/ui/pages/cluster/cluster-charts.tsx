@@ -1,12 +1,8 @@
 import { useSignal } from '@preact/signals';
-import { useEffect, useRef } from 'preact/hooks';
-import uPlot from 'uplot';
-import 'uplot/dist/uPlot.min.css';
 import type { FigureHistory, LoadFigure } from '../../../model/figures.ts';
-import { isLost } from '../../live/freshness.ts';
-import { isDark } from '../../parts/frame/theme.ts';
 import { clockTime } from '../../parts/time.tsx';
 import { short, size } from './cluster-units.ts';
+import { type Line, LineChart } from './line-chart.tsx';
 
 interface Charted {
   readonly figure: LoadFigure;
@@ -22,10 +18,6 @@ const charted: readonly Charted[] = [
   { figure: 'watchers', title: 'Watchers', show: short },
   { figure: 'memory_bytes', title: 'Memory', show: size },
 ];
-
-type Line = readonly (number | null)[];
-
-const height = 56;
 
 interface ChartsProps {
   readonly history: FigureHistory;
@@ -64,9 +56,9 @@ export function Charts({ history, member }: ChartsProps) {
               )}
               <b>{value === null ? '–' : show(value)}</b>
             </figcaption>
-            <Chart
-              key={lines.length}
+            <LineChart
               lines={lines}
+              pointed={pointed.value}
               onPoint={(position) => {
                 pointed.value = position;
               }}
@@ -76,60 +68,4 @@ export function Charts({ history, member }: ChartsProps) {
       })}
     </div>
   );
-}
-
-interface ChartProps {
-  /** The chart highlights the last line. */
-  readonly lines: readonly Line[];
-  readonly onPoint: (position: number | null) => void;
-}
-
-function Chart({ lines, onPoint }: ChartProps) {
-  const place = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot | null>(null);
-  const data = [(lines[0] ?? []).map((_, position) => position), ...lines] as uPlot.AlignedData;
-
-  useEffect(() => {
-    const element = place.current;
-    if (!element) return;
-    // A canvas cannot use CSS variables, so the colours come from the computed style of its parent.
-    const style = getComputedStyle(element);
-    const colours = { main: () => style.color, other: () => style.borderBottomColor };
-    const series = lines.map((_, position) => ({
-      stroke: position === lines.length - 1 ? colours.main : colours.other,
-      width: 1.5,
-      points: { show: false },
-    }));
-    const drawn = new uPlot(
-      {
-        width: element.clientWidth,
-        height,
-        padding: [4, 0, 1, 0],
-        legend: { show: false },
-        axes: [{ show: false }, { show: false }],
-        scales: {
-          x: { time: false },
-          y: { range: (_plot, _least, most) => [0, Math.max(most, 1) * 1.1] },
-        },
-        cursor: { y: false, drag: { x: false }, sync: { key: 'cluster' } },
-        hooks: { setCursor: [({ cursor }) => onPoint(cursor.idx ?? null)] },
-        series: [{}, ...series],
-      },
-      data,
-      element,
-    );
-    plot.current = drawn;
-    const resized = new ResizeObserver(() => drawn.setSize({ width: element.clientWidth, height }));
-    resized.observe(element);
-    return () => {
-      resized.disconnect();
-      drawn.destroy();
-    };
-  }, []);
-
-  useEffect(() => plot.current?.setData(data), [lines]);
-  // Repaint with the new colours, but do not rebuild the paths: before the first drawing, the scales have no values
-  // yet.
-  useEffect(() => plot.current?.redraw(false), [isDark.value, isLost.value]);
-  return <div class="chart" ref={place} />;
 }
