@@ -1,10 +1,12 @@
 import { type Sliced, slice, sorting } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
+import type { EventHistory } from '../history/event-history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { FailedRegion } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
+import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import { unhealthySince } from './service-past.ts';
 
 const maxRegions = 10;
@@ -21,6 +23,8 @@ const leastServices = 3;
  */
 const greatestShareOfOthers = 1 / 2;
 
+type FailureKind = 'unhealthy' | 'expired';
+
 interface Failures {
   unhealthy: number;
   expired: number;
@@ -35,21 +39,27 @@ interface Failures {
  */
 export class FailedRegions {
   readonly #failures = new Map<string, Failures>();
+  readonly #history: EventHistory;
+
+  constructor(history: EventHistory) {
+    this.#history = history;
+  }
 
   /** @param expired the expiries of the service's instances that were not replaced */
   *add(service: ListedService | undefined, expired: readonly RegistryEvent[]): Sliced<void> {
-    for (const { instance } of expired) {
+    let recorded: ReadonlyMap<number, number> | undefined;
+    for (const [instance, kind] of failuresOf(service, expired)) {
       if (slice.isOver()) yield;
-      this.#add(instance, 'expired');
-    }
-    if (!service?.counts.unhealthy) return;
-    for (const { instance } of service.entries()) {
-      if (slice.isOver()) yield;
-      if (instance.status === 'unhealthy') this.#add(instance, 'unhealthy');
+      if (kind === null) continue;
+      const { name, source, metadata } = instance.registration;
+      // Only the history knows when the instance of a source failed.
+      const needsHistory = source !== undefined && metadata.region !== undefined;
+      if (needsHistory) recorded ??= yield* findingFailuresBeforeRestart(name, this.#history);
+      this.#add(instance, kind, (needsHistory && recorded?.get(instance.leaseId)) || unhealthySince(instance));
     }
   }
 
-  #add(instance: Instance, kind: 'unhealthy' | 'expired'): void {
+  #add(instance: Instance, kind: FailureKind, failedMs: number): void {
     const { name, metadata } = instance.registration;
     if (metadata.region === undefined) return;
     const failures = this.#failures.get(metadata.region) ?? {
@@ -60,7 +70,7 @@ export class FailedRegions {
     };
     failures[kind]++;
     failures.services.add(name);
-    failures.timesMs.push(unhealthySince(instance));
+    failures.timesMs.push(failedMs);
     this.#failures.set(metadata.region, failures);
   }
 
@@ -95,4 +105,14 @@ export class FailedRegions {
     }
     return failed.items;
   }
+}
+
+/** Also yields the instances that have not failed, with `null`, so that the caller can pause in a large service. */
+function* failuresOf(
+  service: ListedService | undefined,
+  expired: readonly RegistryEvent[],
+): Iterable<readonly [Instance, FailureKind | null]> {
+  for (const { instance } of expired) yield [instance, 'expired'];
+  if (!service?.counts.unhealthy) return;
+  for (const { instance } of service.entries()) yield [instance, instance.status === 'unhealthy' ? 'unhealthy' : null];
 }

@@ -4,7 +4,8 @@ import { unhealthySince } from './service-past.ts';
 
 /**
  * Finds since when instances have been failing across restarts of the registry. A restart erases the results of all
- * checks, so the state of a check that fails again shows only the time after the restart.
+ * checks, so the state of a check that fails again shows only the time after the restart. The instance of a source
+ * stores no such time at all.
  * @returns the times by lease id, for the instances that have not been up since
  */
 export function* findingFailuresBeforeRestart(
@@ -13,8 +14,11 @@ export function* findingFailuresBeforeRestart(
 ): Sliced<ReadonlyMap<number, number>> {
   const sinceMs = new Map<number, number>();
   const recovered = new Set<number>();
-  for (const { instance, previous } of history.ofService(service)) {
+  for (const { instance, previous, atMs } of history.ofService(service)) {
     if (slice.isOver()) yield;
+    const hasFailed = instance.status !== 'up' && (previous === null || previous.status === 'up');
+    if (instance.registration.source && hasFailed && !sinceMs.has(instance.leaseId))
+      sinceMs.set(instance.leaseId, atMs);
     if (!instance.checks || recovered.has(instance.leaseId)) continue;
     if (previous?.status === 'up' || instance.status === 'up') recovered.add(instance.leaseId);
     else if (previous?.status === 'unhealthy' && instance.status === 'unknown') {

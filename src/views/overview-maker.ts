@@ -114,7 +114,7 @@ export function* makingOverview(
   // `servicesToCheck` can yield a service twice, for example if the service changes between two slices.
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
-  const regions = new FailedRegions();
+  const regions = new FailedRegions(history);
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
   for (const service of servicesToCheck(catalog, failing, needs)) {

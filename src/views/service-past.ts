@@ -132,7 +132,7 @@ function isShortLife(event: RegistryEvent): boolean {
  * was due.
  */
 function endMsOf({ type, instance, atMs }: RegistryEvent): number {
-  if (type === 'deregistered') return atMs;
+  if (type === 'deregistered' || instance.registration.source) return atMs;
   if (instance.checks) return unhealthySince(instance);
   const { lastHeartbeatMs, registration } = instance;
   return hasSentHeartbeat(instance) ? lastHeartbeatMs : lastHeartbeatMs + registration.ttl.heartbeat_interval * 1_000;
@@ -326,20 +326,24 @@ function namesOf({ registration: { id, interfaces } }: Instance): readonly strin
 
 /**
  * Returns when an instance's checks made it unhealthy, or otherwise when it becomes unhealthy without a further
- * heartbeat. The time is by the leader's clock.
+ * heartbeat. The time is by the leader's clock. Only the history knows when the instance of a source became unhealthy,
+ * so the result for such an instance is the earliest possible time.
  */
 export function unhealthySince({ lastHeartbeatMs, registration, checks }: Instance): number {
+  if (registration.source) return lastHeartbeatMs;
   const failedMs = checks?.flatMap(({ status, sinceMs }) => (status === 'critical' ? sinceMs : [])) ?? [];
   if (failedMs.length > 0) return Math.min(...failedMs);
   return lastHeartbeatMs + registration.ttl.unhealthy_after * 1_000;
 }
 
 /**
- * Returns whether an instance has sent a heartbeat since its registration. It is also true for permanent instances and
- * instances with checks.
+ * Returns whether an instance has sent a heartbeat since its registration. It is also true for permanent instances,
+ * instances with checks and instances of a source.
  */
 function hasSentHeartbeat({ registeredAtMs, lastHeartbeatMs, registration }: Instance): boolean {
-  return lastHeartbeatMs !== registeredAtMs || registration.checks !== undefined || registration.permanent === true;
+  return (
+    lastHeartbeatMs !== registeredAtMs || Boolean(registration.checks || registration.permanent || registration.source)
+  );
 }
 
 /**

@@ -18,6 +18,7 @@ export interface WhyQuery {
  * - `deregistration`: somebody deregistered the instances.
  * - `heartbeats`: the heartbeats stopped.
  * - `registry`: the registry itself restarted, was restored, or had no leader.
+ * - `source`: the source of the instances reported them as unhealthy, removed them, or was not renewed.
  */
 export const causes = [
   'crash',
@@ -28,6 +29,7 @@ export const causes = [
   'deregistration',
   'heartbeats',
   'registry',
+  'source',
 ] as const;
 
 export type Cause = (typeof causes)[number];

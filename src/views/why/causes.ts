@@ -14,6 +14,8 @@ const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
   stop: 'deregistration',
   restart: 'registry',
   unchecked: undefined,
+  reported: 'source',
+  unconfirmed: 'source',
 };
 
 export interface OwnCause {
@@ -27,6 +29,7 @@ export function ownCauseOf(outage: Outage, clusterEvents: readonly ClusterEvent[
   const { loss, losses } = outage;
   const { kind, release, instance } = loss;
   if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
+  if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   if (gap) return { cause: 'registry', clause: `${gapClauseOf(gap)}, and ${clauseOf(loss)}` };
   // The new version is not the cause if instances of another version failed in the same way, after its release
@@ -55,6 +58,8 @@ function restartClauseOf(loss: Loss): string {
   const { event, removal, instance } = loss;
   const restart = registryClauseOf(event);
   if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss)}`;
+  const { source } = instance.registration;
+  if (source !== undefined) return `${restart}, and the source ${source} was not renewed after that`;
   return `${restart}, and instance ${instance.registration.id} sent no heartbeat after that`;
 }
 

@@ -6,8 +6,19 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
  * - `stop`: it was deregistered, and nothing indicates a crash.
  * - `restart`: a restart of the registry made its status `unknown`.
  * - `unchecked`: one of its checks has no result.
+ * - `reported`: its source reported it as unhealthy.
+ * - `unconfirmed`: its source was not renewed, or reported its status as unknown.
  */
-export type LossKind = 'crash' | 'check' | 'heartbeats' | 'drain' | 'stop' | 'restart' | 'unchecked';
+export type LossKind =
+  | 'crash'
+  | 'check'
+  | 'heartbeats'
+  | 'drain'
+  | 'stop'
+  | 'restart'
+  | 'unchecked'
+  | 'reported'
+  | 'unconfirmed';
 
 /** The first registration of a version that replaces another version. */
 export interface Release {
@@ -45,7 +56,18 @@ export function isServing(instance: Instance | null | undefined): boolean {
 
 /** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
 export function isFailureKind(kind: LossKind | null): boolean {
-  return kind === 'crash' || kind === 'check' || kind === 'heartbeats';
+  return kind === 'crash' || kind === 'check' || kind === 'heartbeats' || kind === 'reported';
+}
+
+/** Returns whether the registry only lacks knowledge about the instance, which may well be running. */
+export function isUnknownKind(kind: LossKind): boolean {
+  return kind === 'restart' || kind === 'unchecked' || kind === 'unconfirmed';
+}
+
+/** Returns whether the registry made this change because the holder of the instance's source had stopped renewing it. */
+export function isSourceExpiry({ type, instance, reason }: RegistryEvent): boolean {
+  const { source } = instance.registration;
+  return source !== undefined && (type === 'expired' || reason === `the source ${source} was not renewed`);
 }
 
 /** Returns the first critical check. A `ttl` check that has only run out is a matter of heartbeats, and is omitted. */
@@ -60,9 +82,12 @@ export function failingCheckOf({ registration, checks = [] }: Instance) {
 
 /** Returns why a listed instance does not serve, or `null` if it serves. */
 export function kindOfState(instance: Instance): LossKind | null {
+  const hasSource = instance.registration.source !== undefined;
+  if (instance.status === 'unhealthy' && hasSource) return 'reported';
   if (instance.status === 'unhealthy') return failingCheckOf(instance) ? 'check' : 'heartbeats';
   if (instance.maintenance?.draining) return 'drain';
   if (instance.status === 'up') return null;
+  if (hasSource) return 'unconfirmed';
   return instance.checks ? 'unchecked' : 'restart';
 }
 
@@ -70,8 +95,11 @@ export function kindOfState(instance: Instance): LossKind | null {
 export function kindOfChange(event: RegistryEvent): LossKind | null {
   const { type, instance } = event;
   if (type === 'deregistered') return isCrash(event) ? 'crash' : 'stop';
+  if (isSourceExpiry(event)) return 'unconfirmed';
   if (type === 'expired') return failingCheckOf(instance) ? 'check' : 'heartbeats';
   const kind = kindOfState(instance);
+  // A status that the source has reported has the source as its actor.
+  if (kind === 'unconfirmed' && type === 'status' && !event.actor) return 'restart';
   // Only a restart erases the results of all checks. A member that cannot probe a check says why in the output.
   const isErased = instance.checks?.every(({ status, output }) => status === 'unknown' && output === '');
   return kind === 'unchecked' && type === 'status' && isErased ? 'restart' : kind;

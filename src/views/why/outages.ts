@@ -2,7 +2,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { expiredMs } from '../service-past.ts';
-import { earliestMsOf, isFailureKind, type Loss } from './losses.ts';
+import { earliestMsOf, isFailureKind, isUnknownKind, type Loss } from './losses.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
 
 /** Failures belong to one crash loop if the service was up for at most this long between them. */
@@ -134,7 +134,7 @@ function* findingLatest(timeline: Timeline, nowMs: number): Sliced<Found | undef
 
 /** Returns whether the status of an instance was only unknown for a while, as after each restart of the registry. */
 export function isPassing(loss: Loss): boolean {
-  return (loss.kind === 'restart' || loss.kind === 'unchecked') && !hasLeft(loss);
+  return isUnknownKind(loss.kind) && !hasLeft(loss);
 }
 
 /** A removed instance is missed for an hour, as in the overview. After that, the service counts as scaled down. */

@@ -2,7 +2,7 @@ import { shortLine } from '../../base/text/printable.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { failingCheckOf, isCrash, type Loss, type Release } from './losses.ts';
+import { failingCheckOf, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
 const maxQuotedCharacters = 200;
 const maxNames = 5;
@@ -41,6 +41,7 @@ function withReason(reason: string | undefined): string {
 /** Describes why an instance stopped serving, as a clause that begins in lower case. */
 export function clauseOf({ kind, instance, event }: Loss): string {
   const subject = `instance ${instance.registration.id}`;
+  const { source } = instance.registration;
   switch (kind) {
     case 'crash':
       return `${subject} crashed with ${shortLine(event?.reason ?? '', maxQuotedCharacters)}`;
@@ -59,6 +60,13 @@ export function clauseOf({ kind, instance, event }: Loss): string {
       return event ? removalClauseOf(event) : `${subject} was removed`;
     case 'restart':
       return `the status of ${subject} became unknown`;
+    case 'reported':
+      return `the source ${source} reported ${subject} as unhealthy`;
+    case 'unconfirmed':
+      if (event?.type === 'expired') return removalClauseOf(event);
+      return event && isSourceExpiry(event)
+        ? `the source ${source} was not renewed, so the status of ${subject} became unknown`
+        : `the source ${source} had not confirmed the status of ${subject}`;
     case 'unchecked': {
       const output = instance.checks?.find(({ status }) => status === 'unknown')?.output;
       return `a check of ${subject} had no result${output ? `: ${quoted(output)}` : ''}`;
@@ -69,6 +77,13 @@ export function clauseOf({ kind, instance, event }: Loss): string {
 export function removalClauseOf(event: RegistryEvent): string {
   const { type, instance, reason } = event;
   const subject = `instance ${instance.registration.id}`;
+  const { source } = instance.registration;
+  if (isSourceExpiry(event)) return `${subject} was removed, because the source ${source} was not renewed`;
+  if (source !== undefined && type === 'deregistered') {
+    return event.actor === `source ${source}`
+      ? `the source ${source} removed ${subject}`
+      : `${subject} was removed when the source ${source} was deleted${byWhom(event)}`;
+  }
   if (type === 'expired') {
     return `${subject} was removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
   }

@@ -65,6 +65,8 @@ export function summaryOf(story: Story): { readonly cause: Cause | undefined; re
   if (away && away.at === formatTimestamp(loss.event?.atMs ?? 0)) sentences.push(sentence(gapClauseOf(away)));
   if (cause === 'heartbeats' && !region && !crash)
     sentences.push('The history does not show why the heartbeats stopped.');
+  if (cause === 'source' && story.lasts && loss.kind === 'unconfirmed')
+    sentences.push('The instance itself may still run. "chora-manifest sources" shows the state of its source.');
   if (loop)
     sentences.push(
       `It failed ${loop.failures} times in a row, most recently at ${timeOf(loop.latest.event?.atMs ?? 0)}.`,

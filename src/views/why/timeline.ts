@@ -4,6 +4,7 @@ import {
   isFailureKind,
   isRemoval,
   isServing,
+  isUnknownKind,
   kindOfChange,
   kindOfState,
   type Loss,
@@ -136,12 +137,12 @@ export class Timeline {
     const open = this.#open.get(instance.registration.id);
     // A new instance that waits for its first check has not failed.
     if (!open) return hasServed || kind !== 'unchecked' ? this.#begin(kind, instance, event) : undefined;
-    if (kind === 'restart' || kind === 'unchecked') return undefined;
+    if (isUnknownKind(kind)) return undefined;
     const isNewProcess = previous === null || previous.registration.version !== instance.registration.version;
     const isUndrained = open.kind === 'drain' && !instance.maintenance?.draining;
     const isDrainLeft = kind === 'drain' && instance.status === 'up' && open.kind !== 'drain';
     // An instance that stays silent after a restart may have lost the registry, so the restart remains the cause.
-    const saysMore = open.kind === 'unchecked' || (open.kind === 'restart' && kind !== 'heartbeats');
+    const saysMore = isUnknownKind(open.kind) && !(open.kind === 'restart' && kind === 'heartbeats');
     if (!isNewProcess && !isUndrained && !isDrainLeft && !saysMore && !hasLeft(open)) return undefined;
     this.#end(open, event);
     return this.#begin(kind, instance, event);
@@ -195,7 +196,7 @@ export function hasLeft({ removal, event }: Loss): boolean {
 /** Returns whether a loss during a downtime is its real cause, such as a replacement that fails after a planned stop. */
 function explainsBetter(later: Loss, { loss, begin }: Downtime): boolean {
   if (loss.kind === 'unchecked') return true;
-  if (loss.kind === 'restart') return loss.end === later.event;
+  if (loss.kind === 'restart' || loss.kind === 'unconfirmed') return loss.end === later.event;
   const isSoon = begin !== undefined && (later.event?.atMs ?? 0) - begin.atMs <= shortlyMs;
   return !isFailureKind(loss.kind) && isFailureKind(later.kind) && isSoon;
 }

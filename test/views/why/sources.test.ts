@@ -1,0 +1,113 @@
+import { beforeEach, expect, test } from 'vitest';
+import { inOneGo } from '../../../src/base/slices.ts';
+import type { Cause } from '../../../src/model/causes/explanation.ts';
+import type { ChangeSourceCommand } from '../../../src/model/sources/source-commands.ts';
+import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
+import { defaultSourceTimes, type SourceInstance } from '../../../src/model/sources/sources.ts';
+import { makingOverview } from '../../../src/views/overview-maker.ts';
+import { registration } from '../../registry/machine-driver.ts';
+import { Incidents } from './incidents.ts';
+
+let stage: Incidents;
+let leaseId: number;
+
+function open(): void {
+  const holder = { kind: 'kubernetes', origin: '', holder: 'sync', holderId: 'one', times: defaultSourceTimes };
+  leaseId = Object(stage.apply({ type: 'open-source', name: 'prod', ...holder }).result).leaseId;
+}
+
+function change(items: Partial<ChangeSourceCommand>): void {
+  const rest = { inSync: true, close: false, quota: { instances: 100, bytes: 1e9 } };
+  stage.apply({ type: 'change-source', name: 'prod', leaseId, puts: [], removals: [], ...rest, ...items });
+}
+
+function put(report: Pick<SourceInstance, 'status' | 'draining'> = {}, id = 'prod-1'): void {
+  change({ puts: [sourcePutOf('prod', registration('db', id), report)] });
+}
+
+function stayAway(seconds: number): void {
+  stage.pass(seconds * 1_000);
+  stage.apply({ type: 'expire', term: stage.state.position.term, items: stage.state.sources.dueAt(stage.leaseMs) }, '');
+}
+
+async function expectWhy(cause: Cause, words: string): Promise<void> {
+  const explanation = await stage.why('db');
+  expect(explanation.summary).toContain(words);
+  expect(explanation.cause).toBe(cause);
+  expect(JSON.stringify(explanation)).not.toContain('heartbeat');
+}
+
+const overview = () => inOneGo(makingOverview(stage.state.catalog, stage.state.position, stage.history.recent)).value;
+
+beforeEach(() => {
+  stage = new Incidents();
+  open();
+  put();
+  stage.pass(3_600_000);
+  put();
+});
+
+test('names the source that reported an instance as unhealthy, removed it or drained it', async () => {
+  put({ status: 'unhealthy' });
+  await expectWhy('source', 'because the source prod reported instance prod-1 as unhealthy.');
+  put();
+  stage.pass(3_600_000);
+  change({ removals: [{ name: 'db', id: 'prod-1' }] });
+  await expectWhy('source', 'because the source prod removed instance prod-1.');
+  put();
+  stage.pass(3_600_000);
+  put({ draining: true });
+  await expectWhy('drain', 'was drained by source prod');
+});
+
+test('says that the source was not renewed, and not that the instance failed', async () => {
+  stayAway(601);
+  await expectWhy('source', 'db has been unknown since');
+  await expectWhy('source', 'the source prod was not renewed, so the status of instance prod-1 became unknown.');
+  stayAway(86_400);
+  expect(stage.state.catalog.find('db', 'prod-1')).toBeUndefined();
+  await expectWhy('source', 'the source prod was not renewed');
+});
+
+test('names a restart of the registry, and the source that did not return after it', async () => {
+  stage.newTerm(true);
+  await expectWhy('registry', 'the registry restarted');
+  stayAway(86_401);
+  await expectWhy('registry', 'and the source prod was not renewed after that');
+});
+
+test('names the failure that a source reports after its return', async () => {
+  stayAway(601);
+  open();
+  put({ status: 'unhealthy' });
+  await expectWhy('source', 'reported instance prod-1 as unhealthy');
+});
+
+test('names who deleted a source', async () => {
+  change({ close: true });
+  stage.apply({ type: 'delete-source', name: 'prod', actor: 'ops' });
+  await expectWhy('source', 'when the source prod was deleted by ops');
+});
+
+test('the overview dates a problem to the report of the source, and announces no removal', () => {
+  put({}, 'prod-2');
+  put({ status: 'unhealthy' });
+  const since = stage.now;
+  stage.pass(120_000);
+  expect(overview().problems).toMatchObject([{ kind: 'unhealthy', since, removal_at: null }]);
+});
+
+test('the overview dates the failure of a region to the reports of the source', () => {
+  const report = (region: string, status: 'up' | 'unhealthy') =>
+    change({
+      puts: ['a', 'b', 'c'].map((name) =>
+        sourcePutOf('prod', registration(name, `prod-${region}`, { region }), { status }),
+      ),
+    });
+  for (const region of ['east', 'west']) report(region, 'up');
+  stage.pass(120_000);
+  report('east', 'unhealthy');
+  const since = stage.now;
+  stage.pass(120_000);
+  expect(overview().failed_regions).toMatchObject([{ region: 'east', since }]);
+});
