@@ -16,14 +16,15 @@ class FilterQuery(unittest.TestCase):
         filters: Dict[str, Any] = dict(
             service=["s", "t"], name="s", status="up", tag=["a", "b"], dependency="d", environment="production",
             interface="REST", version="^1.2", instance_id="s-1", metadata={"zone": 3, "new": True, "none": None, "half": 0.5},
-            region="eu", owner="me", leader=True,
+            region="eu", owner="me", leader=True, source="prod-a",
         )  # fmt: skip
         self.assertEqual(set(filters), set(Filters.__annotations__))
         self.assertEqual(
             filter_query(filters),
             (
                 ("status", "up"), ("tag", "a"), ("tag", "b"), ("dependency", "d"), ("environment", "production"),
-                ("interface", "REST"), ("version", "^1.2"), ("instance_id", "s-1"), ("name", "s"), ("service", "s"),
+                ("interface", "REST"), ("version", "^1.2"), ("instance_id", "s-1"), ("source", "prod-a"),
+                ("name", "s"), ("service", "s"),
                 ("service", "t"), ("leader", "true"), ("metadata.half", "0.5"), ("metadata.new", "true"),
                 ("metadata.none", "null"), ("metadata.owner", "me"), ("metadata.region", "eu"), ("metadata.zone", "3"),
             ),

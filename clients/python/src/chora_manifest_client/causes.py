@@ -83,8 +83,8 @@ class _ExplanationBase(TypedDict):
 class Explanation(_ExplanationBase, total=False):
     """Explains an outage of a service from the history.
 
-    ``cause`` is ``crash``, ``release``, ``check``, ``dependency``, ``drain``, ``deregistration``, ``heartbeats`` or
-    ``registry``. A later release can add causes.
+    ``cause`` is ``crash``, ``release``, ``check``, ``dependency``, ``drain``, ``deregistration``, ``heartbeats``,
+    ``source`` or ``registry``. A later release can add causes.
     """
 
     #: The cause is absent if there was no outage, or if the history has no cause.

@@ -25,6 +25,7 @@ class InstanceFilters(TypedDict, total=False):
         version: a version, or a range such as ``"^1.2"`` or ``">=2 <4"``.
         instance_id: only the instance with this id.
         leader: with ``True``, only the instances that are the elected leader of their service and environment.
+        source: only the instances that the source with this name owns.
         metadata: keys and their values. If the metadata has a list, one of its items must be equal.
         region, owner: short for these keys of the metadata.
     """
@@ -37,6 +38,7 @@ class InstanceFilters(TypedDict, total=False):
     version: Optional[str]
     instance_id: Optional[str]
     leader: Optional[bool]
+    source: Optional[str]
     metadata: Optional[Mapping[str, MetadataValue]]
     region: Optional[str]
     owner: Optional[str]
@@ -54,7 +56,7 @@ class Filters(InstanceFilters, total=False):
     service: Union[str, Iterable[str], None]
 
 
-_PLAIN = ("status", "tag", "dependency", "environment", "interface", "version", "instance_id", "name", "service")
+_PLAIN = ("status", "tag", "dependency", "environment", "interface", "version", "instance_id", "source", "name", "service")
 _METADATA = ("region", "owner")
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 

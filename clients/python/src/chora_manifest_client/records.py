@@ -93,6 +93,8 @@ class ServiceRecord(_ServiceRecordBase, total=False):
     leader: bool
     #: The fencing token of the leader. Other instances have none.
     leader_token: int
+    #: The name of the source that owns the instance, such as a Kubernetes cluster. Absent for other instances.
+    source: str
 
 
 class Maintenance(TypedDict):

@@ -29,7 +29,7 @@ from .watches import watch
 
 _FILTERS = (
     "status", "tag", "environment", "dependency", "interface", "instance_id", "version", "region", "owner", "leader",
-    "metadata.KEY",
+    "source", "metadata.KEY",
 )  # fmt: skip
 _OF_ALL = ("service", "name")
 _OF_SERVICES = ("status", "tag", "interface", "environment", "version", "region", "owner")
@@ -39,6 +39,7 @@ _POLL = ("index", "wait")
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
     "lease_id", "draining", "weight", "permanent", "checks", "candidate", "confirms_handover", "leader", "leader_token",
+    "source",
 )  # fmt: skip
 #: Only a new registration changes these fields.
 _FIXED = ("ttl", "checks", "permanent", "candidate", "confirms_handover")
@@ -699,6 +700,7 @@ def _filter(query: Query, service: Optional[str] = None) -> Filter:
     if version is not None and (not version or not is_range(version)):
         raise invalid("version", 'must be a version such as "1.2.3" or a range such as "^1.2"', version, code)
     dependency, instance_id = one_in(query, "dependency"), one_in(query, "instance_id")
+    source = one_in(query, "source")
     named = [valid_name(name, "service", code) for name in query.get("service", [])]
     if "metadata." in query:
         raise invalid("metadata.", "must name a key of the metadata", code=code)
@@ -713,6 +715,7 @@ def _filter(query: Query, service: Optional[str] = None) -> Filter:
         instance_id=None if instance_id is None else valid_id(instance_id, "instance_id", code),
         version=version,
         leader=_is_true(query, "leader") if "leader" in query else None,
+        source=None if source is None else valid_name(source, "source", code),
         metadata=metadata,
         name="" if prefix is None else valid_name(prefix, "name", code),
         services=(service,) if service else tuple(named) or None,

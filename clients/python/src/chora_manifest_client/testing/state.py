@@ -105,6 +105,7 @@ class Filter:
     name: str = ""
     services: Optional[Tuple[str, ...]] = None
     leader: Optional[bool] = None
+    source: Optional[str] = None
 
     def matches(self, record: Record) -> bool:
         metadata = record["metadata"]
@@ -113,6 +114,7 @@ class Filter:
             and record["name"].startswith(self.name)
             and self.status in (None, record["status"])
             and self.leader in (None, "leader" in record)
+            and self.source in (None, record.get("source"))
             and self.instance_id in (None, record["id"])
             and self.environment in (None, metadata.get("environment"))
             and (self.interface is None or self.interface in record["interfaces"])
