@@ -24,6 +24,7 @@ export function changeOf(change: PastChange): Result {
     changed: record.changed,
     ...(keys.length > 0 && listOf('changed_keys', keys, cutName)),
     ...(record.changed?.includes('draining') && { draining: record.draining === true }),
+    source: record.source,
     ...(record.changed?.includes('leader') && { leader: record.leader === true }),
     ...(record.changed?.includes('weight') && { weight: record.weight ?? defaultWeight }),
     actor: cutName(actor ?? undefined),

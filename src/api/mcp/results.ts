@@ -41,7 +41,7 @@ export function failingCheckOf({ checks }: Pick<WatchedRecord, 'checks'>): strin
 }
 
 export function instanceOf(record: InstanceRecord): Result {
-  const { id, version, status, draining, candidate, leader, interfaces, metadata, checks } = record;
+  const { id, version, status, draining, candidate, leader, interfaces, metadata, checks, source } = record;
   const addresses = Object.entries(interfaces).slice(0, maxItems);
   return {
     id,
@@ -50,6 +50,7 @@ export function instanceOf(record: InstanceRecord): Result {
     draining,
     // A candidate that does not lead has `leader: false`, so an agent can also see that a service has no leader.
     leader: candidate ? leader === true : undefined,
+    source,
     environment: metadata.environment,
     region: cutName(metadata.region),
     interfaces: Object.fromEntries(addresses.map(([type, at]) => [cutName(type), cut(at, maxAddressCharacters)])),

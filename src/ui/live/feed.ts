@@ -457,7 +457,9 @@ export class Feed {
     // Without a leader, use a stale read, so that the page shows the member's last known state.
     const consistency = this.#hasNoLeader ? 'stale' : undefined;
     const [owner, call] =
-      method === 'locks' ? [this.#calls.locks, this.#calls.locks.list] : [this.#calls, this.#calls[method]];
+      method === 'locks' || method === 'sources'
+        ? [this.#calls[method], this.#calls[method].list]
+        : [this.#calls, this.#calls[method]];
     const read = call as (...args: unknown[]) => Promise<ReadResponse<unknown> | object>;
     // The client resolves some queries without a request, and their result has no revision, so remember the known one.
     const leastRevision = this.#revision;

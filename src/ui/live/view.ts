@@ -16,6 +16,7 @@ import type {
   InstancePage,
   ListQuery,
 } from '../../model/service.ts';
+import type { SourceRecord } from '../../model/sources/sources.ts';
 import type { Portion } from './packing.ts';
 import type { Refusal } from './refusal.ts';
 
@@ -35,6 +36,7 @@ export interface Views {
   capabilities: { readonly args: readonly [query: CapabilityQuery]; readonly value: readonly InstanceRecord[] };
   why: { readonly args: readonly [query: WhyQuery]; readonly value: Explanation };
   locks: { readonly args: readonly [query: LocksQuery]; readonly value: LocksPage };
+  sources: { readonly args: readonly []; readonly value: readonly SourceRecord[] };
   watchersAtMembers: { readonly args: readonly [service: string]; readonly value: WatchersAtMembers };
   dependencies: { readonly args: readonly []; readonly value: DependencyGraph };
 }

@@ -6,6 +6,7 @@ import { unservedText } from '../../../model/advice/unserved.ts';
 import { roleOf } from '../../../model/member-role.ts';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
+import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { lacksMajority, lastResort } from '../../cluster/checks.ts';
 import {
   bestOf,
@@ -50,13 +51,29 @@ const columns: readonly Column<MemberStatus>[] = [
   { title: 'REST', value: (member) => member.rest_address || '?' },
 ];
 
+const sourceColours = { current: null, behind: 'yellow', stale: 'red' } as const;
+
+const sourceColumns: readonly Column<SourceRecord>[] = [
+  { title: 'SOURCE', value: ({ name }) => name },
+  { title: 'KIND', value: ({ kind }) => kind },
+  { title: 'STATE', value: ({ state }) => state, colour: ({ state }) => sourceColours[state] },
+  { title: 'INSTANCES', value: ({ instances }) => String(instances) },
+  { title: 'IN SYNC', value: ({ age, synced_at }) => (synced_at === null ? 'never' : `${renderDuration(age)} ago`) },
+  { title: 'HOLDER', value: ({ holder }) => holder ?? '-' },
+];
+
 /** The command prints at most this many problems, although the overview can contain more. */
 const maxProblems = 10;
 
 const maxDependents = 3;
 
-/** Formats the state of the cluster in one sentence, its members, and the services that need attention. */
-function renderStatus(status: ClusterStatus, overview: Overview | null, colour: boolean): string {
+/** Formats the state of the cluster in one sentence, its members, the services that need attention, and the sources. */
+function renderStatus(
+  status: ClusterStatus,
+  overview: Overview | null,
+  sources: readonly SourceRecord[],
+  colour: boolean,
+): string {
   const outside = whyOutside(status);
   if (outside !== null) return `${paint(printable(outside), 'red', colour)}\n\n${printable(status.advice ?? '')}\n`;
   const running = status.members.filter(({ reachable, role }) => reachable && role !== 'waiting').length;
@@ -72,7 +89,7 @@ function renderStatus(status: ClusterStatus, overview: Overview | null, colour: 
   const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
   const services = overview ? `\n${renderOverview(overview, colour)}${renderGap(overview)}` : '';
   const level = `feature level ${status.feature_level}`;
-  return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderNextStep(status)}`;
+  return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderSources(sources, colour)}${renderNextStep(status)}`;
 }
 
 /**
@@ -99,6 +116,10 @@ function renderNextStep(status: ClusterStatus): string {
   if (status.leader === null) return '';
   const step = problemTextOf(status) === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
   return step === '' || step.startsWith(nothingToDo) ? '' : `\nNext step: ${printable(step)}\n`;
+}
+
+function renderSources(sources: readonly SourceRecord[], colour: boolean): string {
+  return sources.length === 0 ? '' : `\n${renderTable(sourceColumns, sources, colour)}\n`;
 }
 
 function renderOverview(overview: Overview, colour: boolean): string {
@@ -160,8 +181,8 @@ export function addStatusCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('status'))
     .summary('show the members of the cluster and the services that need attention')
     .description(
-      'Shows the members of the cluster, its leader, how far each member has replicated the log, and the services that need ' +
-        'attention. JSON and YAML output has only the status of the cluster. Sends the request to ' +
+      'Shows the members of the cluster, its leader, how far each member has replicated the log, the services that need ' +
+        'attention, and the size and age of each source. JSON and YAML output has only the status of the cluster. Sends the request to ' +
         'all addresses in --url, shows the response of a member that has a leader, and warns about members that do not respond, ' +
         'report another leader or have a problem of their own. "chora-manifest why NAME" explains why a service is down.',
     )
@@ -185,8 +206,10 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
   const status = bestOf(views, flags.url);
   const data = await renderData(status, flags.output);
   const shown = views.find((view) => view.status === status);
-  const overview = data === null && status.leader !== null && shown ? await overviewOf(shown) : null;
-  io.write(data ?? renderStatus(status, overview, io.colour));
+  // Without a leader the lease clock stops, so the state of services and the age of sources would be misleading.
+  const asked = data === null && status.leader !== null ? shown : undefined;
+  const [overview, sources] = asked ? await Promise.all([overviewOf(asked), sourcesOf(asked)]) : [null, []];
+  io.write(data ?? renderStatus(status, overview, sources, io.colour));
   for (const view of views) {
     const difference = differenceOf(view, status);
     const warning = difference ?? (view.status && view !== shown ? reminderOf(view.status) : null);
@@ -226,5 +249,14 @@ async function overviewOf({ member, options }: View): Promise<Overview | null> {
     return (await member.overview({ ...options, consistency: 'stale' })).value;
   } catch {
     return null;
+  }
+}
+
+/** Returns no sources if the member does not respond or its release has none. */
+async function sourcesOf({ member, options }: View): Promise<readonly SourceRecord[]> {
+  try {
+    return (await member.sources.list({ ...options, consistency: 'stale' })).value;
+  } catch {
+    return [];
   }
 }

@@ -24,6 +24,7 @@ import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
 import { memberCommands } from './member-commands.ts';
 import { OtherMembers } from './other-members.tsx';
+import { Sources } from './sources.tsx';
 import './cluster.css';
 
 /** The headline highlights an election that happened within this time. */
@@ -43,6 +44,7 @@ const Cluster: Page = ({ query }) => {
       <div class="members">
         <Members members={status.members} />
       </div>
+      <Sources />
       {figures && (
         <section class="load">
           <div class="heading">

@@ -8,14 +8,17 @@ import { linkTo } from '../../route.ts';
 
 const maxNames = 10;
 
-/** Lists the instances whose status is unknown, because they wait for a heartbeat or for the result of a probe. */
+/** Lists the instances whose status is unknown, because they wait for a heartbeat, a probe or their source. */
 export function Unreported() {
   const { value: unreported } = useView('list', [{ status: 'unknown', limit: maxNames }]);
   const { instances = [], total = 0 } = unreported ?? {};
   const others = total - instances.length;
   const hasProbes = instances.some(({ checks }) => checks?.some(isProbed));
-  const hasHeartbeats = !hasProbes || instances.some(needsHeartbeats);
-  const awaited = [hasHeartbeats && 'heartbeats', hasProbes && 'check results'].filter(Boolean).join(' or ');
+  const hasSources = instances.some(({ source }) => source !== undefined);
+  const hasHeartbeats = !(hasProbes || hasSources) || instances.some(needsHeartbeats);
+  const awaited = [hasHeartbeats && 'heartbeats', hasProbes && 'check results', hasSources && 'a sync']
+    .filter(Boolean)
+    .join(' or ');
   return (
     <>
       <Icon name="unknown" isNamed={false} />
@@ -45,6 +48,12 @@ export function Unreported() {
             'After a restart of all members or a minute without a cluster leader, an instance is unknown until its next heartbeat. Unless it is permanent, it is removed if it sends none. '}
           {hasProbes &&
             'A check has no result until its next probe, or while no member can probe it. That removes no instance. '}
+          {hasSources && (
+            <>
+              An instance of a <a href={linkTo('cluster')}>source</a> is unknown until the sync of that source reports
+              its status.{' '}
+            </>
+          )}
           Clients can still discover unknown instances.
         </p>
       </div>

@@ -35,7 +35,9 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
       {last ? (
         <>
           It was {isExpired ? 'removed' : 'deregistered'} <Since time={last.at} suffix=" ago" />
-          {check ? (
+          {last.record.source ? (
+            `, ${isExpired ? `because its source ${last.record.source} was not renewed` : `through its source ${last.record.source}`}`
+          ) : check ? (
             <>
               , because the <CheckText check={check} isPast />
             </>

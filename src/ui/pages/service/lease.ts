@@ -2,7 +2,12 @@ import { isProbed, statusOfChecks } from '../../../model/checks/checks.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 
 /** Tests whether the registry removes the instance after `ttl.remove_after` seconds without a heartbeat. */
-export function endsWithLease({ checks, permanent }: Pick<InstanceRecord, 'checks' | 'permanent'>): boolean {
+export function endsWithLease({
+  checks,
+  permanent,
+  source,
+}: Pick<InstanceRecord, 'checks' | 'permanent' | 'source'>): boolean {
+  if (source !== undefined) return false;
   return !permanent && (checks?.some((check) => !isProbed(check) && check.remove_after === undefined) ?? true);
 }
 

@@ -81,8 +81,6 @@ export function Instances(props: InstancesProps) {
   const hasWeights = instances.some(({ weight }) => weight !== undefined);
   const hasRoles = instances.some(({ candidate }) => candidate);
   const common = ttl && instances.every((each) => endsWithLease(each) && isEqual(each.ttl, ttl)) ? ttl : null;
-  const leases = instances.filter(endsWithLease).length;
-  const leaseTitle = leases === instances.length ? 'Lease' : leases > 0 ? 'Lease or checks' : 'Checks';
   const columns = 7 + Number(hasEnvironments) + Number(hasWeights) + Number(hasRoles);
   return (
     <section class="service-instances">
@@ -121,7 +119,7 @@ export function Instances(props: InstancesProps) {
             <th class="version">Version</th>
             {hasWeights && <th class="number wide">Weight</th>}
             <th class="number wide registered">Registered</th>
-            <th class="wide remaining">{common ? <Scale ttl={common} /> : leaseTitle}</th>
+            <th class="wide remaining">{common ? <Scale ttl={common} /> : titleOfUpkeep(instances)}</th>
             <th class="number">{instances.every(needsHeartbeats) ? 'Heartbeat' : 'Health'}</th>
           </tr>
         </thead>
@@ -156,6 +154,15 @@ export function Instances(props: InstancesProps) {
       )}
     </section>
   );
+}
+
+/** Returns the title of the column that shows what keeps each instance registered, such as `Lease or checks`. */
+function titleOfUpkeep(instances: readonly InstanceRecord[]): string {
+  const used = new Set<string>(
+    instances.map((each) => (each.source ? 'source' : endsWithLease(each) ? 'lease' : 'checks')),
+  );
+  const title = ['lease', 'checks', 'source'].filter((each) => used.has(each)).join(' or ') || 'lease';
+  return title.charAt(0).toUpperCase() + title.slice(1);
 }
 
 function isEqual(one: Ttl, other: Ttl): boolean {
@@ -210,7 +217,7 @@ function Row(props: RowProps) {
         <Since time={registered_at} suffix=" ago" />
       </td>
       <td class="wide remaining">
-        {removal || (endsWithLease(instance) ? <Lease {...lease} /> : <CheckTypes instance={instance} />)}
+        {removal || (endsWithLease(instance) ? <Lease {...lease} /> : <Upkeep instance={instance} />)}
       </td>
       <td class="number">
         {isFailing && status === 'up' ? (
@@ -226,12 +233,18 @@ function Row(props: RowProps) {
   );
 }
 
-function CheckTypes({ instance: { checks } }: Pick<RowProps, 'instance'>) {
+/** Shows the source or the types of the checks of an instance that has no lease to draw. */
+function Upkeep({ instance: { checks, source } }: Pick<RowProps, 'instance'>) {
+  if (source !== undefined) return <a href={linkTo('cluster')}>source {source}</a>;
   return <span class="soft">{[...new Set(checks?.map(({ type }) => type))].join(', ') || 'none'}</span>;
 }
 
-/** Shows the worst check result of an instance that needs no heartbeats, or "permanent" if it has no checks. */
+/**
+ * Shows the health of an instance that needs no heartbeats: the status that its source gave it, its worst check result,
+ * or "permanent" if it has neither.
+ */
 function Health({ instance }: Pick<RowProps, 'instance'>) {
+  if (instance.source) return <span class={instance.status === 'up' ? '' : 'warn'}>{instance.status}</span>;
   const status = worstCheck(instance)?.status ?? 'permanent';
   return <span class={status === 'critical' ? 'bad' : status === 'warning' ? 'warn' : ''}>{status}</span>;
 }
@@ -347,7 +360,8 @@ function Details({ instance, columns, children }: WideRowProps & { readonly chil
     ...fieldsOf('metadata', metadata.mcp_tools ? { ...metadata, mcp_tools: toolNames } : metadata),
     ...fieldsOfChecks(instance),
     ...optionalFields.flatMap((field) => (instance[field] === undefined ? [] : [...fieldsOf(field, instance[field])])),
-    ...fieldsOf('ttl', ttl),
+    // The `ttl` of an instance of a source has no effect.
+    ...(instance.source === undefined ? fieldsOf('ttl', ttl) : [['source', instance.source] as const]),
     ['lease_id', String(lease_id)],
     ['registered_at', registered_at],
     ['revision', String(revision)],

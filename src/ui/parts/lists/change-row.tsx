@@ -111,6 +111,7 @@ function Cause({ change }: { readonly change: PastChange }) {
   const check = worstCheck(record);
   // Each instance of a group has its own check output, so the row says that it shows the latest.
   const result = check && [change.instances > 1 && 'latest: ', <CheckText key="check" check={check} isPast />];
+  if (type === 'expired' && record.source) return <>{`removed, the source ${record.source} was not renewed`}</>;
   if (type === 'expired') return <>removed, {result ?? `no heartbeat for ${record.ttl.remove_after} s`}</>;
   const visible = commonDifferences(change).filter(
     ({ field }) => field !== 'lease_id' && field !== 'leader' && !field.startsWith('checks'),

@@ -4,7 +4,7 @@ import type { IdentityRecord } from '../../../../model/tokens.ts';
 import { askMember } from '../../../access/ask-member.ts';
 import { session } from '../../../access/session.ts';
 import { useResponse } from '../../../access/use-response.ts';
-import { type Action, labels } from './actions.ts';
+import { type Action, type ActionKind, labels } from './actions.ts';
 import { obstacleFor } from './rights.ts';
 import './actions.css';
 
@@ -15,7 +15,7 @@ interface ActionButtonsProps {
 
 /** Offers the actions on an instance, or says why the user may not change it. The member checks each request anyway. */
 export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
-  const { name, id, draining } = instance;
+  const { name, id, draining, source } = instance;
   const anonymous = useResponse(session.value ? null : 'anonymous', () =>
     askMember<IdentityRecord>({ method: 'GET', path: '/v1/whoami', returns: ['kind', 'write'] }),
   );
@@ -35,13 +35,15 @@ export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
       <p class="instance-actions soft">
         {session.value
           ? `${who} "${identity.name}" may not change ${what}.`
-          : `To drain or deregister this instance, sign in with a token that may change ${name}.`}
+          : `To ${source ? 'drain' : 'drain or deregister'} this instance, sign in with a token that may change ${name}.`}
       </p>
     );
   }
+  const kinds: ActionKind[] = [draining ? 'undrain' : 'drain', 'weigh'];
+  if (source === undefined) kinds.push('deregister');
   return (
     <p class="instance-actions">
-      {([draining ? 'undrain' : 'drain', 'weigh', 'deregister'] as const).map((kind, position) => (
+      {kinds.map((kind, position) => (
         // The key is the position, so that "Drain" keeps the focus when it becomes "Undrain".
         <button
           key={position}
@@ -56,6 +58,7 @@ export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
           </span>
         </button>
       ))}
+      {source && <span class="soft">Only the source {source} can remove this instance.</span>}
     </p>
   );
 }

@@ -1,0 +1,35 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { run } from '../../command-line.ts';
+import { type PreparedAnswer, ScriptedMember, statusOf } from '../../scripted-member.ts';
+
+const notFound = { status: 404, body: { error: 'not_found', message: 'No such path.' } };
+
+async function statusWith(sources: PreparedAnswer, status = statusOf()) {
+  const member = await ScriptedMember.start(({ url: { pathname } }) => {
+    if (pathname === '/v1/sources') return sources;
+    return pathname === '/v1/overview' ? notFound : { body: status };
+  });
+  onTestFinished(() => member.stop());
+  return run(['status', '--url', member.url]);
+}
+
+const synced = { kind: 'kubernetes', synced_at: '2026-01-01T00:00:00.000Z' };
+const sources = [
+  { ...synced, name: 'prod-a', state: 'current', holder: 'sync-1', instances: 120, age: 2 },
+  { ...synced, name: 'prod-b', state: 'stale', instances: 7, age: 900 },
+  { ...synced, name: 'prod-c', state: 'behind', holder: 'sync-3', instances: 0, age: 5, synced_at: null },
+];
+
+test('status shows the size and the age of each source', async () => {
+  const { code, out } = await statusWith({ body: { sources } });
+  expect(code).toBe(0);
+  expect(out).toMatch(/prod-a +kubernetes +current +120 +2 ?s ago +sync-1/);
+  expect(out).toMatch(/prod-b +kubernetes +stale +7 +15 ?m.* ago +-/);
+  expect(out).toMatch(/prod-c +kubernetes +behind +0 +never +sync-3/);
+});
+
+test('status omits the sources of an older member, and of a member without a leader', async () => {
+  expect(await statusWith(notFound)).toMatchObject({ code: 0, out: expect.not.stringContaining('SOURCE'), err: '' });
+  const { code, out } = await statusWith({ body: { sources } }, { ...statusOf(), leader: null });
+  expect([code, out]).toEqual([4, expect.not.stringContaining('SOURCE')]);
+});

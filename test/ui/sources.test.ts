@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { call } from '../process/rest.ts';
+import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { startMemberWith } from './registry.ts';
+
+describeInBrowser('sources in the web UI', () => {
+  it('mark an instance, offer no deregistration, and show their size, age and holder', async () => {
+    await using registry = await startMemberWith([]);
+    const opening = { kind: 'kubernetes', holder: 'sync-1', holder_id: 'a'.repeat(16), takeover_after: 300 };
+    const { lease_id } = Object((await call(registry.url, 'PUT', '/v1/sources/prod', opening)).body);
+    const change = (items: object) => call(registry.url, 'POST', '/v1/sources/prod/changes', { lease_id, ...items });
+    const instance = { name: 'web', id: 'prod-1', version: '1.0.0', interfaces: { REST: 'http://10.0.0.1:80' } };
+    await change({ put: [{ ...instance, status: 'unhealthy' }], in_sync: true });
+    await using page = await openUi(registry.url, { path: '/services/web?instance=prod-1' });
+    await page.getByRole('button', { name: 'Drain prod-1' }).waitFor();
+    expect(await page.getByRole('button', { name: 'Deregister' }).count()).toBe(0);
+    expect(await page.locator('.service-instances').textContent()).not.toMatch(/heartbeat|removed|permanent/i);
+    await expectAccessible(page);
+    await page.getByRole('link', { name: 'source prod' }).click();
+    await page.getByRole('row', { name: /^prod kubernetes current sync-1 1 .* ago$/ }).waitFor();
+    await change({ close: true });
+    await page.getByRole('row', { name: /^prod kubernetes behind none 1 / }).waitFor();
+    await expectAccessible(page);
+    expect(page.errors).toEqual([]);
+  });
+});
