@@ -35,6 +35,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     graph: async () => (await import('./commands/instances/graph.ts')).addGraphCommand,
     import: async () => (await import('./commands/instances/import.ts')).addImportCommand,
     sync: async () => (await import('./commands/sync/sync.ts')).addSyncCommand,
+    sources: async () => (await import('./commands/sync/sources.ts')).addSourcesCommand,
     mcp: async () => (await import('./commands/mcp.ts')).addMcpCommand,
     'xds-bootstrap': async () => (await import('./commands/xds/xds-bootstrap.ts')).addXdsBootstrapCommand,
   },

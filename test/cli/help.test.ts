@@ -36,6 +36,7 @@ describe('help', () => {
       'graph',
       'import',
       'sync',
+      'sources',
       'mcp',
       'xds-bootstrap',
       'lock',

@@ -11,7 +11,16 @@ import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 export interface ConsulResponse {
   readonly status: number;
   readonly text: string;
+  readonly headers?: Headers;
 }
+
+export interface SendOptions {
+  readonly signal?: AbortSignal;
+  /** How long the server may delay the response to a blocking query, in addition to the time limit. */
+  readonly waitMs?: number;
+}
+
+export const exampleConsulUrl = 'http://consul.internal:8500';
 
 /** A request body that is already JSON, because `JSON.stringify` cannot write a number above 2^53 exactly. */
 export class JsonText {
@@ -48,20 +57,21 @@ export class ConsulApi {
   }
 
   /** @returns the response, whatever its status is. @throws CommandError if no address can be reached */
-  async send(request: RestRequest): Promise<ConsulResponse> {
+  async send(request: RestRequest, { signal, waitMs = 0 }: SendOptions = {}): Promise<ConsulResponse> {
     const [url = '', ...others] = this.#urls;
-    const ending = new Ending([], this.#options.timeoutMs);
+    const timeoutMs = this.#options.timeoutMs && this.#options.timeoutMs + waitMs;
+    const ending = new Ending([signal], timeoutMs);
     const exchange = async () => {
       const response = await sendExactly(url, request, this.#options, ending.signal);
-      return { status: response.status, text: await textOf(response, ending.signal) };
+      return { status: response.status, text: await textOf(response, ending.signal), headers: response.headers };
     };
     const outcome: ConsulResponse | RegistryError = await exchange()
-      .catch((error: unknown) => failureOf(url, error, this.#options.timeoutMs))
+      .catch((error: unknown) => failureOf(url, error, timeoutMs))
       .finally(() => ending.release());
     if (!(outcome instanceof Error)) return outcome;
     if (others.length === 0) throw new CommandError(outcome.message, exitCodes.unavailable);
     this.#urls = others;
-    return this.send(request);
+    return this.send(request, { signal, waitMs });
   }
 
   /** Like `send`, but a request without a response gets the status 0. A list of millions of names can be too slow. */
@@ -90,6 +100,26 @@ export class ConsulApi {
   async read<T>(path: string, schema: z.ZodType<T>): Promise<T | null> {
     return bodyOf(await this.call({ method: 'GET', path }), schema);
   }
+}
+
+/** @param argument the name of the argument that has the URL, for the error message */
+export function consulAt(url: string, timeoutMs: number, argument = 'URL'): ConsulApi {
+  // The errors quote neither the URL nor the token, because both can be secret.
+  if (!/^https?:\/\/[^@?#]+$/i.test(url) || !URL.canParse(url)) {
+    throw new CommandError(
+      `${argument} must be an address such as ${exampleConsulUrl}, without a password or token`,
+      exitCodes.usage,
+    );
+  }
+  const authToken = process.env.CONSUL_HTTP_TOKEN?.trim() || undefined;
+  if (/[^!-~]/.test(authToken ?? '')) {
+    throw new CommandError('CONSUL_HTTP_TOKEN must be one word of ASCII characters', exitCodes.usage);
+  }
+  return new ConsulApi(
+    [url],
+    { timeoutMs, authToken },
+    'set CONSUL_HTTP_TOKEN to a token that reads services, nodes and keys',
+  );
 }
 
 function sendExactly(

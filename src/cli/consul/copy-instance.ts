@@ -39,9 +39,7 @@ export async function copyInstance(
 ): Promise<Copy> {
   const { Node, Service, Checks } = entry;
   const names = { service: Service.Service, id: Service.ID, node: Node.Address };
-  const without = (result: Copy['result'], why: string): Copy => {
-    return { ...names, result, probed: [], status_only: [], warnings: [why] };
-  };
+  const without = (result: Copy['result'], why: string): Copy => notCopied(entry, result, why);
   const put: Put = async (path, query, body) => {
     const parameters = new URLSearchParams({ ...query, agent: Node.Address });
     if (!manifest) return { status: 200, text: '' };
@@ -65,6 +63,11 @@ export async function copyInstance(
     if (error instanceof Refusal) return without('failed', error.message);
     throw error;
   }
+}
+
+export function notCopied({ Node, Service }: HealthEntry, result: Copy['result'], why: string): Copy {
+  const names = { service: Service.Service, id: Service.ID, node: Node.Address };
+  return { ...names, result, probed: [], status_only: [], warnings: [why] };
 }
 
 async function register(entry: HealthEntry, put: Put, validSeconds: number) {

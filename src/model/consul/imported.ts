@@ -25,7 +25,7 @@ const healthCheck = z.object({
 /** The response of `/v1/health/service/NAME`. */
 export const healthEntries = z.array(
   z.object({
-    Node: z.object({ Address: z.string() }),
+    Node: z.object({ Node: text, Address: z.string() }),
     Service: z.looseObject({ ID: z.string(), Service: z.string(), Address: text, Kind: text }),
     Checks: z.array(healthCheck),
   }),

@@ -84,6 +84,6 @@ function fitting<T>(values: readonly T[]): T[] {
   });
 }
 
-function hashOf(text: string): string {
+export function hashOf(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 12);
 }

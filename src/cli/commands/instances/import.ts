@@ -1,10 +1,11 @@
 import { Argument, type Command } from 'commander';
 import { z } from 'zod';
 import { type HealthEntry, healthEntries } from '../../../model/consul/imported.ts';
-import { bodyOf, ConsulApi } from '../../consul/consul-api.ts';
-import { type Copy, copyInstance } from '../../consul/copy-instance.ts';
+import { bodyOf, ConsulApi, consulAt, exampleConsulUrl } from '../../consul/consul-api.ts';
+import { type Copy, copyInstance, notCopied } from '../../consul/copy-instance.ts';
 import { copyKeys } from '../../consul/copy-keys.ts';
 import { leftoversIn, namesText } from '../../consul/leftovers.ts';
+import { followedAmong } from '../../consul/sync/followed.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -16,8 +17,6 @@ interface ImportFlags extends ConnectionFlags {
   readonly keys: boolean;
   readonly validFor: string;
 }
-
-const example = 'http://consul.internal:8500';
 
 export function addImportCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('import'))
@@ -37,8 +36,8 @@ export function addImportCommand(program: Command, io: CommandIo): void {
       'after',
       `
 Examples:
-  $ chora-manifest import consul ${example} --dry-run
-  $ chora-manifest import consul ${example}
+  $ chora-manifest import consul ${exampleConsulUrl} --dry-run
+  $ chora-manifest import consul ${exampleConsulUrl}
 ${exitCodesHelp}`,
     )
     .action((_source: string, url: string, flags: ImportFlags) => importConsul(url, flags, io));
@@ -62,8 +61,11 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
   };
   // A token for some services or environments copies what it may. Without any right to write, the import stops at once.
   const onForbidden = !flags.dryRun && (await mayWrite(manifest)) ? noteForbidden : undefined;
+  const followed = await followedAmong(entries, manifest);
   for (const entry of entries) {
-    copies.push(await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden));
+    const source = followed.get(entry);
+    if (source) copies.push(notCopied(entry, 'skipped', `The source ${source} already has it.`));
+    else copies.push(await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden));
   }
   io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
   const keys = flags.keys ? await copyKeys(consul, flags.dryRun ? null : manifest) : null;
@@ -88,28 +90,12 @@ async function mayWrite(manifest: ConsulApi): Promise<boolean> {
   return bodyOf(response, z.object({ write: z.array(z.string()).min(1) })) !== null;
 }
 
-function consulAt(url: string, timeoutMs: number): ConsulApi {
-  // The errors quote neither the URL nor the token, because both can be secret.
-  if (!/^https?:\/\/[^@?#]+$/i.test(url) || !URL.canParse(url)) {
-    throw new CommandError(`URL must be an address such as ${example}, without a password or token`, exitCodes.usage);
-  }
-  const authToken = process.env.CONSUL_HTTP_TOKEN?.trim() || undefined;
-  if (/[^!-~]/.test(authToken ?? '')) {
-    throw new CommandError('CONSUL_HTTP_TOKEN must be one word of ASCII characters', exitCodes.usage);
-  }
-  return new ConsulApi(
-    [url],
-    { timeoutMs, authToken },
-    'set CONSUL_HTTP_TOKEN to a token that reads services, nodes and keys',
-  );
-}
-
 async function entriesOf(consul: ConsulApi, url: string): Promise<HealthEntry[]> {
   const read = async <T>(path: string, schema: z.ZodType<T>): Promise<T> => {
     const body = await consul.read(path, schema);
     if (body !== null) return body;
     const message = `${url} responded to ${path}, but not as Consul does`;
-    throw new CommandError(message, exitCodes.failure, `give the address of its HTTP API, such as ${example}`);
+    throw new CommandError(message, exitCodes.failure, `give the address of its HTTP API, such as ${exampleConsulUrl}`);
   };
   const names = Object.keys(await read('/v1/catalog/services', z.record(z.string(), z.array(z.string()).nullable())));
   const entries: HealthEntry[] = [];

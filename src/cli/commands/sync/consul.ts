@@ -1,0 +1,46 @@
+import type { Command } from 'commander';
+import { consulAt, exampleConsulUrl } from '../../consul/consul-api.ts';
+import { ConsulFollower } from '../../consul/sync/consul-follower.ts';
+import { collect, durationMsOf, withoutCommas } from '../../options/flag-values.ts';
+import { addSyncOptions, runSync, type SyncFlags } from '../../sync/run-sync.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+
+interface ConsulFlags extends SyncFlags {
+  readonly service?: readonly string[];
+  readonly allowEmpty?: boolean;
+}
+
+export function addSyncConsulCommand(sync: Command, io: CommandIo): void {
+  const command = sync
+    .command('consul')
+    .argument('<ADDRESS>', "URL of Consul's HTTP API; set CONSUL_HTTP_TOKEN if Consul needs a token")
+    .summary('keep the services of a running Consul in the registry')
+    .description(
+      'Follows the services of a running Consul, with their health and maintenance, and changes nothing in Consul. An ' +
+        'instance that leaves Consul leaves the registry. While Consul cannot be read, nothing is removed.',
+    )
+    .option('--service <NAME>', 'follow only this service of Consul; can be repeated', collect)
+    .option('--allow-empty', 'remove all instances even if the token sees nothing at all in Consul');
+  addSyncOptions(command)
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest sync consul ${exampleConsulUrl} --source consul
+  $ chora-manifest sync consul ${exampleConsulUrl} --source consul --service web --service billing
+${exitCodesHelp}`,
+    )
+    .action((address: string, flags: ConsulFlags) => {
+      const api = consulAt(address, durationMsOf(flags.timeout, '--timeout'), 'ADDRESS');
+      const settings = { source: flags.source, services: servicesIn(flags), allowEmpty: flags.allowEmpty === true };
+      return runSync(flags, io, new ConsulFollower(api, settings));
+    });
+}
+
+function servicesIn({ service }: ConsulFlags): readonly string[] | undefined {
+  const names = withoutCommas(service, '--service');
+  const wrong = names?.find((name) => ['', '.', '..', 'consul'].includes(name));
+  if (wrong === undefined) return names && [...new Set(names)];
+  throw new CommandError(`--service must name one of your services in Consul, not "${wrong}"`, exitCodes.usage);
+}

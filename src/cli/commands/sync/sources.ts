@@ -1,0 +1,71 @@
+import type { Command } from 'commander';
+import { errorText } from '../../../base/text/error-text.ts';
+import { isMembersNotFound } from '../../../client/calls/call-errors.ts';
+import type { SourceRecord } from '../../../model/sources/sources.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { type CommandIo, hint, widthOf } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, localTime, printable, renderData, renderTable } from '../../terminal/output.ts';
+
+const stateColours = { current: 'green', behind: 'yellow', stale: 'red' } as const;
+
+const columns: readonly Column<SourceRecord>[] = [
+  { title: 'NAME', value: ({ name }) => name },
+  { title: 'KIND', value: ({ kind }) => kind },
+  { title: 'STATE', value: ({ state }) => state, colour: ({ state }) => stateColours[state] ?? null },
+  { title: 'INSTANCES', value: ({ instances }) => String(instances) },
+  { title: 'SYNCED', value: ({ synced_at }) => (synced_at === null ? 'never' : localTime(synced_at)) },
+  { title: 'HOLDER', value: ({ holder }) => holder ?? '-' },
+];
+
+export function addSourcesCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('sources')
+    .argument('[delete]', 'remove a source and its instances')
+    .argument('[NAME]', 'the source to remove')
+    .usage('[options] [delete NAME]')
+    .summary('list the sources that syncs write, or remove one')
+    .description(
+      'Lists the sources. A source has the instances that a sync copies from another system. "sources delete NAME" ' +
+        'removes a source with all its instances. Stop its syncs first.',
+    );
+  addConnectionOptions(command)
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest sources
+  $ chora-manifest list --source prod-a
+  $ chora-manifest sources delete prod-a
+${exitCodesHelp}`,
+    )
+    .action((action: string | undefined, name: string | undefined, flags: ConnectionFlags) => {
+      if (action === undefined) return list(flags, io);
+      if (action !== 'delete') {
+        const advice = 'run "chora-manifest sources" to list the sources, or "chora-manifest sources delete NAME"';
+        throw new CommandError(`unknown action '${action}'`, exitCodes.usage, advice);
+      }
+      if (name === undefined) throw new CommandError("missing required argument 'NAME'", exitCodes.usage);
+      return remove(name, flags, io);
+    });
+}
+
+async function list(flags: ConnectionFlags, io: CommandIo): Promise<void> {
+  const client = await clientFor(flags);
+  const { value: sources } = await client.calls.sources.list().catch((error: unknown) => {
+    throw isMembersNotFound(error) ? new CommandError(errorText(error)) : error;
+  });
+  const table = sources.length > 0 ? `${renderTable(columns, sources, io.colour, widthOf(io))}\n` : '';
+  io.write((await renderData(sources, flags.output)) ?? table);
+  if (sources.length === 0) hint(io, 'The registry has no sources. "chora-manifest sync" creates one.\n');
+}
+
+async function remove(name: string, flags: ConnectionFlags, io: CommandIo): Promise<void> {
+  const client = await clientFor(flags);
+  const result = await client.calls.sources.delete({ name }).catch((error: unknown) => {
+    if (!isMembersNotFound(error)) throw error;
+    throw new CommandError(errorText(error), exitCodes.notFound, 'run "chora-manifest sources" to see the sources');
+  });
+  const instances = `${result.removed} ${result.removed === 1 ? 'instance' : 'instances'}`;
+  io.write((await renderData(result, flags.output)) ?? `deleted ${printable(name)} with ${instances}\n`);
+}
