@@ -93,8 +93,9 @@ describe.each([
   });
   afterAll(() => member.stop());
 
-  // `mcp` takes over the standard input of the process. It gets its client in the same way as `wait`.
-  test.each(commands.map(([name]) => name).filter((name) => name !== 'mcp'))(
+  // `mcp` takes over the standard input of the process. It gets its client in the same way as `wait`, and so do the syncs,
+  // which need another system.
+  test.each(commands.map(([name]) => name).filter((name) => name !== 'mcp' && !name.startsWith('sync ')))(
     '%s needs only MANIFEST_CONFIG',
     async (name) => {
       await member.ask(adminToken, 'POST', '/v1/services', instanceOf('web'));

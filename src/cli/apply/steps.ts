@@ -1,6 +1,7 @@
 import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { bodyToSend, changedFields, type Difference, differencesOf, hasHiddenParts } from './changed-fields.ts';
 import type { FileEntry } from './services-file.ts';
 
@@ -33,8 +34,11 @@ export async function nativeSteps(entries: readonly FileEntry[], client: Manifes
       name,
       id,
       hasHiddenParts: hasHiddenParts(entry),
-      predict: () =>
-        before ? predicted(changedFields(entry, before), differencesOf(entry, before)) : { result: 'created' },
+      predict() {
+        if (!before) return { result: 'created' };
+        if (before.source !== undefined) throw ownedBySource(before, before.source);
+        return predicted(changedFields(entry, before), differencesOf(entry, before));
+      },
       write: () => written(client, entry, before),
     };
   });

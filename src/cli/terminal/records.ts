@@ -75,11 +75,14 @@ const electionColumn: Column<InstanceRecord> = {
   colour: ({ leader }) => (leader ? 'bold' : null),
 };
 
-/** The columns for `permanent`, for candidates and for checks appear only if an instance has a value for them. */
+const sourceColumn: Column<InstanceRecord> = { title: 'SOURCE', value: ({ source }) => source ?? '' };
+
+/** The columns for `permanent`, for sources, for candidates and for checks appear only if an instance has a value for them. */
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
   return [
     ...(isWide ? wideColumns : columns),
     ...(isWide && records.some(({ permanent }) => permanent) ? [permanentColumn] : []),
+    ...(records.some(({ source }) => source) ? [sourceColumn] : []),
     ...(records.some(({ candidate }) => candidate) ? [electionColumn] : []),
     ...(records.some(({ checks }) => checks) ? [checksColumn] : []),
   ];

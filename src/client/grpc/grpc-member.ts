@@ -5,6 +5,7 @@ import { HealthyFirst } from '../../model/maintenance.ts';
 import { checkFilters, checkOnlyFilters, maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord, RegistrationResult } from '../../model/records.ts';
 import type { InstanceFilter, ReadOptions, ReadResponse } from '../../model/service.ts';
+import type { SourceChange, SourceChangeResult } from '../../model/sources/sources.ts';
 import {
   fromFiguresResponse,
   fromHealthResponse,
@@ -36,6 +37,7 @@ import { fromWhyResponse, toWhyRequest } from '../../wire/why-messages.ts';
 import type { Member, Transport } from '../calls/member.ts';
 import { Channel } from './channel.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
+import { withoutAlteredPuts } from './source-changes.ts';
 
 type UpdateResponse = { readonly instance: InstanceRecord } & Pick<RegistrationResult, 'warnings'>;
 
@@ -120,7 +122,11 @@ export function grpcMember(channel: Channel): Member {
 
     sources: {
       open: async (request, options) => fromOpenSourceResponse(await call('OpenSource', request, options)),
-      change: async (change, options) => call('ChangeSource', change, options),
+      async change(input, options) {
+        const { change, refused } = withoutAlteredPuts(input as SourceChange);
+        const result = await call<SourceChangeResult>('ChangeSource', change, options);
+        return { ...result, refused: [...refused, ...result.refused] };
+      },
       delete: async (source, options) => call('DeleteSource', source, options),
       list: async (options = {}) =>
         fromListSourcesResponse(await call('ListSources', toListSourcesRequest(options), options)),

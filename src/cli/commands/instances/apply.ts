@@ -23,6 +23,7 @@ const rejections: ReadonlySet<string> = new Set([
   'payload_too_large',
   'dependency_not_found',
   'forbidden',
+  'source_conflict',
 ]);
 
 export function addApplyCommand(program: Command, io: CommandIo): void {
