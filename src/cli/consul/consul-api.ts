@@ -15,7 +15,7 @@ export interface ConsulResponse {
 }
 
 export interface SendOptions {
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   /** How long the server may delay the response to a blocking query, in addition to the time limit. */
   readonly waitMs?: number;
 }
