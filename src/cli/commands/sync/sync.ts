@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { addSyncConsulCommand } from './consul.ts';
 import { addKubernetesSync } from './kubernetes.ts';
 
 /** Each function adds the subcommand for one kind of origin. */
-const subcommands: readonly ((sync: Command, io: CommandIo) => void)[] = [addKubernetesSync];
+const subcommands: readonly ((sync: Command, io: CommandIo) => void)[] = [addKubernetesSync, addSyncConsulCommand];
 
 export function addSyncCommand(program: Command, io: CommandIo): void {
   const sync = program
