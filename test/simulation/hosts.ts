@@ -13,6 +13,7 @@ import { silentMetrics } from '../node/silent-metrics.ts';
 import { segmentBytes } from './cluster.ts';
 import { type DirectoryCopy, SimulatedDisk } from './disk.ts';
 import { SimulatedNetwork } from './network.ts';
+import { ObservedStorage, type StorageObserver } from './observed-storage.ts';
 import { type MachineClock, SimulatedProcess } from './process.ts';
 import type { SimulatedRandom } from './random.ts';
 import { type Scenario, unlimited } from './scenario.ts';
@@ -38,6 +39,7 @@ export interface Host {
   /** Of its current process. */
   backlog: Backlog;
   probes?: Probes;
+  storageObserver?: StorageObserver;
 }
 
 /** A registration that was acknowledged by a member of this cluster. */
@@ -76,6 +78,8 @@ export class Hosts {
   #restored: readonly Listed[] = [];
   #writes = 0;
   #lives = 0;
+  /** A world can set this function to run its own checks after each event. */
+  afterEvent: () => void = () => {};
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, scenario: Scenario) {
     this.#world = world;
@@ -87,7 +91,11 @@ export class Hosts {
   /** @param timeouts in election timeouts */
   pass(timeouts: number, isDone?: () => boolean): Promise<void> {
     const untilMs = this.#world.nowMs + timeouts * this.#scenario.settings.electionTimeoutMs;
-    return this.#world.runUntil(untilMs, () => this.#checkLevels(), isDone);
+    const check = () => {
+      this.#checkLevels();
+      this.afterEvent();
+    };
+    return this.#world.runUntil(untilMs, check, isDone);
   }
 
   /** What a member cannot apply must not become part of its state. */
@@ -143,6 +151,7 @@ export class Hosts {
     const initialVoters = configured.includes(id) ? configured : [...configured, id].sort();
     this.#world.trace(`${id} starts with --peers ${initialVoters.join()}`);
     process.run(() => {
+      const storage = new DurableStorage(host.disk.files(process), segmentBytes);
       Member.start(
         {
           ...this.#scenario.settings,
@@ -162,7 +171,7 @@ export class Hosts {
           clock: process.clock,
           // Two members that start at the same time must not draw the same identity for their data directories.
           random: this.#random.fork(`life ${this.#lives++} of ${id}`),
-          storage: new DurableStorage(host.disk.files(process), segmentBytes),
+          storage: host.storageObserver ? new ObservedStorage(storage, host.storageObserver) : storage,
           transport: this.network.transport(host.address, process, () => {}, initialVoters),
           probes: host.probes,
           logger: silent,

@@ -21,6 +21,7 @@ import { SimulatedRandom } from './random.ts';
 import { RestoringRun } from './restoring-run.ts';
 import { type FaultKind, hasSteadyLeaders, type Overrides, type Scenario, scenarioOf } from './scenario.ts';
 import { SlowLinkRun } from './slow-link-run.ts';
+import { SourcesRun } from './sources-run.ts';
 import { TokensRun } from './tokens-run.ts';
 import { Watchers } from './watchers.ts';
 import { SimulatedWorld, type TraceSink, type Violation } from './world.ts';
@@ -55,6 +56,7 @@ const operatorRuns = {
   overload: OverloadRun,
   checks: ChecksRun,
   locks: LocksRun,
+  sources: SourcesRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

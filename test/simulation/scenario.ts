@@ -127,6 +127,7 @@ export const worldKinds = [
   'tokens',
   'checks',
   'locks',
+  'sources',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
@@ -135,6 +136,7 @@ export type WorldKind = (typeof worldKinds)[number];
 const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
   levels: ['tokens', 'checks'],
   'hanging-disk': ['locks'],
+  'slow-link': ['sources'],
 };
 
 /** Worlds with faults have the most checks, so they get more turns. */

@@ -8,8 +8,6 @@ import type { SimulatedWorld } from './world.ts';
 
 const delayMs = 1;
 
-const notSimulated = () => Promise.reject(new Error('This transport does not carry the requests of sources.'));
-
 /** Connects the client core with simulated members. An address is the name of a machine. */
 export class SimulatedTransport implements Transport {
   readonly #world: SimulatedWorld;
@@ -53,7 +51,12 @@ export class SimulatedTransport implements Transport {
         revoke: (lock, options) => call(options, ({ locks }) => locks.revoke(lock)),
         list: (query, options) => call(options, ({ locks }) => locks.list(query)),
       },
-      sources: { open: notSimulated, change: notSimulated, delete: notSimulated, list: notSimulated },
+      sources: {
+        open: (request, options) => call(options, ({ sources }) => sources.open(request)),
+        change: (change, options) => call(options, ({ sources }) => sources.change(change)),
+        delete: (source, options) => call(options, ({ sources }) => sources.delete(source)),
+        list: (options) => call(options, ({ sources }) => sources.list()),
+      },
       watch: (query, options) => this.#watch(address, query, options),
       close: () => {},
     };

@@ -10,6 +10,7 @@ import { overloadMutations } from './overload.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
 import { registryMutations } from './registry.ts';
+import { sourceMutations } from './sources.ts';
 import { storageMutations } from './storage.ts';
 import { typescriptClientMutations } from './typescript-client.ts';
 
@@ -23,6 +24,7 @@ const layers = [
   overloadMutations,
   checkMutations,
   lockMutations,
+  sourceMutations,
   registryMutations,
   storageMutations,
   typescriptClientMutations,
