@@ -37,7 +37,7 @@ function commandLine(): Command {
     .description(
       'Measures a cluster of this project and one of etcd, with real processes on a real disk, one after the other in turn.',
     )
-    .option('--all', 'also the scenarios growth, secure and gateway')
+    .option('--all', 'also the scenarios growth, secure, gateway and sync')
     .option('--node <BINARY>', 'also measure lists with this other version of Node.js')
     .option(
       '--other-etcd <BINARY>',
@@ -67,7 +67,8 @@ Scenarios:
 ${allScenarios.map(({ name, title }) => `  ${name.padEnd(18)} ${title}`).join('\n')}
 
 Asks with wrk and h2load when they are on the PATH (Debian: wrk, nghttp2-client), otherwise with generators of its own, which cost
-more. Compares with etcd when it is on the PATH (Debian: etcd-server).
+more. Compares with etcd when it is on the PATH (Debian: etcd-server). The scenario sync needs etcd, and kube-apiserver
+(conda-forge: kubernetes-server) in the directory that TEST_TOOLS names.
 
 Examples:
   $ npm run bench -- --node /opt/node-24/bin/node --json results.json && npm run bench -- --report results.json

@@ -6,6 +6,7 @@ import { handoverScenario } from './handover.ts';
 import { leaderKilledScenario } from './leader-killed.ts';
 import { heartbeats, lists, lookups, registrations, secure } from './rates.ts';
 import { restartScenario } from './restart.ts';
+import { syncScenario } from './sync.ts';
 import { xdsScenario } from './xds.ts';
 
 /** Without `--only`. */
@@ -21,7 +22,13 @@ export const usualScenarios: readonly Scenario[] = [
   xdsScenario,
 ];
 
-export const allScenarios: readonly Scenario[] = [...usualScenarios, growthScenario, secure, gatewayScenario];
+export const allScenarios: readonly Scenario[] = [
+  ...usualScenarios,
+  growthScenario,
+  secure,
+  gatewayScenario,
+  syncScenario,
+];
 
 /** @throws Error that names the scenarios there are */
 export function scenariosNamed(names: readonly string[]): readonly Scenario[] {
