@@ -8,7 +8,7 @@ import { contentOf, currentArchive, releasedData } from '../../test/process/rele
 import { asAdmin, callAsAdmin, levelNineContentOf } from '../../test/process/released-level-9.ts';
 import { call, registration } from '../../test/process/rest.ts';
 import { waitFor } from '../../test/process/wait-for.ts';
-import { writeKeysAndLocks } from './level-9.ts';
+import { writeKeysAndLocks, writeSources } from './level-9.ts';
 
 const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '50', MANIFEST_KEEP_ENTRIES: '5' };
 // The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
@@ -34,10 +34,12 @@ async function write(name: string): Promise<void> {
   await client.setMaintenance({ name, id: 'drained', draining: true, weight: 7, reason: 'a new disk' });
   await client.deregister({ name, id: 'deregistered', reason: 'moved to another region' });
   await writeKeysAndLocks(cluster.url(0), name);
+  await writeSources(cluster.url(0), name);
   const limited = `${name}-limited`;
   const rights = { write: [`${limited}*`], environments: ['staging'], read_keys: [''], write_keys: [`${name}/`] };
   tokens[limited] = (await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: limited, ...rights })).token;
   await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: `${name}-backup`, backup: true });
+  await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: `${name}-sync`, write: ['*'], sources: [`${name}*`] });
   for (const each of [name, 'deleted']) {
     const { body } = await call(cluster.url(0), 'POST', '/v1/tokens', { name: each, write: [`${name}*`] }, asAdmin);
     tokens[each] = body.token;

@@ -39,3 +39,33 @@ export async function writeKeysAndLocks(url: string, name: string): Promise<void
   const [{ id, leader_token }] = await send('GET', `services/${name}/instances?leader=true`);
   await send('POST', `services/${name}/${id}/resign`, { leader_token, stopped: true });
 }
+
+/**
+ * Causes the commands for sources. One source keeps its holder, one is closed, and one is deleted.
+ * @param name begins the names of the sources and of their service
+ */
+export async function writeSources(url: string, name: string): Promise<void> {
+  const service = `${name}-synced`;
+  const times = { takeover_after: 600, unknown_after: 3_600, remove_after: 86_400 };
+  for (const fate of ['held', 'closed', 'deleted']) {
+    const source = `${name}-${fate}`;
+    const request = { kind: 'kubernetes', origin: 'Größe ✓', holder: 'sync-1', holder_id: source.padEnd(24, '0') };
+    const { lease_id } = await callAsAdmin(url, 'PUT', `sources/${source}`, { ...request, ...times });
+    const change = async (fields: object) => {
+      const { refused } = await callAsAdmin(url, 'POST', `sources/${source}/changes`, { lease_id, ...fields });
+      if (refused.length > 0) throw new Error(`The source ${source} refused ${JSON.stringify(refused)}.`);
+    };
+    const keyOf = (id: string) => ({ name: service, id: `${source}-${id}` });
+    const instance = (id: string) => ({ ...keyOf(id), version: '1.0.0', interfaces: { REST: 'http://10.1.0.1:8080' } });
+    await change({
+      put: [
+        { ...instance('plain'), metadata: { tags: ['a'] } },
+        { ...instance('unhealthy'), status: 'unhealthy' },
+        { ...instance('terminating'), draining: true, weight: 7 },
+        instance('removed'),
+      ],
+    });
+    await change({ remove: [keyOf('removed')], in_sync: true, close: fate !== 'held' });
+    if (fate === 'deleted') await callAsAdmin(url, 'DELETE', `sources/${source}`);
+  }
+}

@@ -7,7 +7,7 @@ type Item = Readonly<Record<string, unknown>>;
 
 export interface LevelNineContent {
   /** A restore keeps these. */
-  readonly lasting: Readonly<Record<'keys' | 'rights', readonly Item[]>>;
+  readonly lasting: Readonly<Record<'keys' | 'rights' | 'sources' | 'sourceInstances', readonly Item[]>>;
   /** A restart keeps these, and a restore ends them. */
   readonly leased: Readonly<Record<'lockedKeys' | 'sessions' | 'locks' | 'leaders', readonly Item[]>>;
   /** A restart keeps these, and may add to them. */
@@ -32,10 +32,31 @@ export async function levelNineContentOf(url: string): Promise<LevelNineContent>
   const get = (path: string) => callAsAdmin(url, 'GET', path);
   const keys: Item[] = await get('kv/?recurse');
   const history = await get('history?cluster_events=true&limit=1000');
+  const sources: Item[] = (await get('sources')).sources;
+  const sourceInstances: Item[][] = await Promise.all(sources.map(({ name }) => get(`services?source=${name}`)));
   return {
     lasting: {
       keys: only(keys, 'Key', 'Value', 'Flags', 'CreateIndex', 'LockIndex'),
-      rights: only((await get('tokens')).tokens, 'name', 'environments', 'backup', 'read_keys', 'write_keys'),
+      rights: only(
+        (await get('tokens')).tokens,
+        'name',
+        'environments',
+        'backup',
+        'read_keys',
+        'write_keys',
+        'sources',
+      ),
+      sources: only(sources, 'name', 'kind', 'origin', 'instances', 'takeover_after', 'unknown_after', 'remove_after'),
+      sourceInstances: only(
+        sourceInstances.flat(),
+        'source',
+        'name',
+        'id',
+        'version',
+        'interfaces',
+        'draining',
+        'weight',
+      ),
     },
     leased: {
       lockedKeys: keys.filter(({ Session }) => Session),
