@@ -1,4 +1,5 @@
 import type { Command, CommandResult, Instance, RegistryEvent } from '../../../src/model/machine.ts';
+import { isRenewal } from '../../../src/model/sources/source-commands.ts';
 import type { SourceRecord, SourceTimes } from '../../../src/model/sources/sources.ts';
 import type { Entry } from '../../../src/raft/types.ts';
 import { decodeCommand } from '../../../src/registry/commands.ts';
@@ -31,6 +32,7 @@ export class SourceChecks {
   readonly #listed = new Map<string, Instance>();
   /** A holder has removed these ids, so the origin no longer has them. */
   readonly #removed = new Set<string>();
+  readonly #requests = new Set<string>();
   #lease: Lease | null = null;
   /** When the source was last in sync or was created; `null` while the source does not exist. */
   #syncedAtMs: number | null = null;
@@ -70,7 +72,9 @@ export class SourceChecks {
     const existed = this.source !== undefined;
     const outcome = this.#state.apply(index, data);
     this.#nowMs = Math.max(this.#nowMs, stamp.leaseMs);
-    this.#checkLease(command, outcome.result);
+    if (!this.#isRepetition(command, outcome.requestId)) this.#checkLease(command, outcome.result);
+    else if (outcome.events.length > 0)
+      this.#world.violate('applied-twice', `request ${outcome.requestId} has an effect again at ${index}`);
     for (const event of outcome.events) {
       if (event.instance.registration.source !== sourceName) continue;
       this.#checkEvent(command, event);
@@ -82,6 +86,15 @@ export class SourceChecks {
     this.#expectAge('remove_after', 'the source is removed');
     this.#lease = null;
     this.#syncedAtMs = null;
+  }
+
+  /** A member may pass a request on twice. The second entry only repeats the first result, unless it is a renewal. */
+  #isRepetition(command: Command, requestId: string | null): boolean {
+    const isRemembered = command.type === 'open-source' || (command.type === 'change-source' && !isRenewal(command));
+    if (!isRemembered || requestId === null) return false;
+    const isKnown = this.#requests.has(requestId);
+    this.#requests.add(requestId);
+    return isKnown;
   }
 
   #checkLease(command: Command, result: CommandResult): void {
