@@ -188,7 +188,7 @@ describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server',
     await eastern.stop('SIGTERM');
     const mistaken = sync('east', kubeconfigs.west);
     expect(await mistaken.exitCode).toBeGreaterThan(0);
-    expect(mistaken.output()).toContain('origin');
+    expect(mistaken.output()).toMatch(/another system \(kubernetes, sha256:.*its own source name/);
     expect(await recordsOf('both')).toMatchObject([{ id, revision }]);
   });
 
