@@ -35,6 +35,9 @@ const processOptions = {
   expect: { poll: { timeout: 30_000 } },
 };
 
+/** With these options, a test fails if its program is missing. Tests cannot see the mode, because projects do not inherit it. */
+const needingTools = { ...processOptions, env: { TEST_TOOLS_REQUIRED: 'true' } };
+
 const project = (name: string, options: object, include: readonly string[], exclude: readonly string[] = []) => ({
   test: { name, include: include.map(pathOf), exclude: exclude.map(pathOf), ...options },
 });
@@ -69,10 +72,10 @@ function optionsOf(mode: string) {
       return { projects: [project('unit', unitOptions, onEachNode, isolated), isolatedProject(alone)] };
     }
     case 'programs':
-      return { projects: [project('all', processOptions, programs)] };
+      return { projects: [project('all', needingTools, programs)] };
     case 'kubernetes': {
       const files = kubernetes.map(({ file }) => file);
-      return { maxWorkers: 1, projects: [project('all', processOptions, files)] };
+      return { maxWorkers: 1, projects: [project('all', needingTools, files)] };
     }
     case 'on-request':
       return {

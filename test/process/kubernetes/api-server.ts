@@ -20,7 +20,7 @@ export const startTimeoutMs = 300_000;
 export function isKubernetesMissing(): boolean {
   const programs = ['etcd', 'openssl', 'kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm'];
   const missing = programs.filter((name) => toolPath(name) === '');
-  if (missing.length === 0 || process.env.MODE !== 'kubernetes') return missing.length > 0;
+  if (missing.length === 0 || !process.env.TEST_TOOLS_REQUIRED) return missing.length > 0;
   throw new Error(
     `These programs are missing: ${missing.join(', ')}. ` +
       'Install etcd-server from Debian, and kubernetes-server, kubernetes-client and kubernetes-helm from conda-forge. ' +

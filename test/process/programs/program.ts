@@ -15,7 +15,7 @@ export const timeoutMs = 180_000;
  */
 export function isMissing(paths: readonly string[], howToInstall: string): boolean {
   if (paths.every((path) => existsSync(path))) return false;
-  if (process.env.MODE === 'programs') throw new Error(`A program of this test is missing. ${howToInstall}`);
+  if (process.env.TEST_TOOLS_REQUIRED) throw new Error(`A program of this test is missing. ${howToInstall}`);
   return true;
 }
 
