@@ -158,7 +158,7 @@ describe('gRPC', () => {
 
   test('creates a limited token, and reports its rights', async () => {
     const keys = { read_keys: [''], write_keys: ['app/'] };
-    const rights = { write: ['web'], environments: ['staging'], backup: true, ...keys };
+    const rights = { write: ['web'], environments: ['staging'], backup: true, sources: ['prod-*'], ...keys };
     const created = await create({ ...rights, name: 'over-grpc', write: [], write_in_environments: ['web'] });
     expect(created).toMatchObject({ response: rights });
     const token = String('response' in created && created.response.token);

@@ -85,6 +85,12 @@ describe('at a secured member', () => {
     expect([code, err]).toEqual([5, expect.stringMatching(/production on 127.0.0.1: .*environment/)]);
   });
 
+  test('a token has its rights on sources, which need a right on services', async () => {
+    const token = await create('sync --source prod-a,lab-* --write web');
+    expect((await as(token, 'whoami')).out).toContain('write web; hold sources prod-a, lab-*');
+    expect((await as(adminToken, 'token create idle --source prod-a')).err).toContain("add --write 'PATTERN'");
+  });
+
   test('a token has its rights on keys, and import copies only the keys that it may write', async () => {
     const token = await create('keys --read-keys a,b --write-keys app/');
     for (const { out } of [await as(token, 'whoami'), await as(adminToken, 'token list')]) {
