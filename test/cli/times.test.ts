@@ -92,6 +92,8 @@ describe('the flags of all commands', () => {
     drain: ['a/a'],
     deregister: ['a/a'],
     import: ['consul', member.url],
+    'sync consul': [member.url, '--source', 'a'],
+    'sync kubernetes': ['--source', 'a', '--kubeconfig', join(directory, 'missing')],
     snapshot: ['save', join(directory, 'backup')],
     'token create': ['a', '--write', 'a'],
   };

@@ -58,6 +58,12 @@ export function addSyncOptions(command: Command): Command {
       `${remove_after / 3_600}h`,
     )
     .addOption(new Option('--log-level <LEVEL>', 'least severe level to log').choices(logLevels).default('info'));
+  // A mistake in these options is reported before the command looks for its origin.
+  command.hook('preAction', (hooked) => {
+    const flags = hooked.opts<SyncFlags>();
+    checkedSettings(flags, hooked.name());
+    durationMsOf(flags.timeout, '--timeout');
+  });
   return addAddressOptions(command).option(
     '--timeout <TIME>',
     'time limit for a response, such as 500ms or 10s',
