@@ -1,0 +1,168 @@
+import { randomBytes, randomInt } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { parse } from 'yaml';
+import { chartDirectory, helm, plainManifestsFile, renderChart } from '../../../scripts/chart/helm.ts';
+import { objectsIn, valueSets, yamlUnder } from '../../docs/chart-examples.ts';
+import { waitFor } from '../wait-for.ts';
+import { ApiServer, isKubernetesMissing, startTimeoutMs } from './api-server.ts';
+import { LocalPod, type Pod } from './local-pod.ts';
+
+const restricted = {
+  'pod-security.kubernetes.io/enforce': 'restricted',
+  'pod-security.kubernetes.io/warn': 'restricted',
+};
+const eventually = <T extends object | string>(what: string, look: () => Promise<T | undefined>) =>
+  waitFor(look, { timeoutMs: 90_000, everyMs: 500, what });
+
+// Only Linux has more than one loopback address by default.
+describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the chart with a real API server', () => {
+  let kubernetes: ApiServer;
+  beforeAll(async () => {
+    kubernetes = await ApiServer.start();
+    for (const name of ['shop', 'prod', '123', 'no']) await kubernetes.createNamespace(name);
+  }, startTimeoutMs);
+  afterAll(() => kubernetes?.stop());
+
+  const kubectl = (namespace: string, words: string, input?: string) =>
+    kubernetes.kubectl(['--namespace', namespace, ...words.split(' ')], input);
+  const strictly = '--validate=strict --warnings-as-errors --filename -';
+  const install = (namespace: string, values: object) => {
+    const cluster = ['--namespace', namespace, '--kubeconfig', kubernetes.kubeconfig];
+    return helm(['upgrade', '--install', 'manifest', chartDirectory, ...cluster], values);
+  };
+  const memberPod = (namespace: string, i: number) =>
+    eventually('a pod of the StatefulSet', () =>
+      kubernetes.call<Pod>('GET', `/api/v1/namespaces/${namespace}/pods/manifest-${i}`),
+    );
+
+  /** Returns the pod as the API server admits it, with the volume of its service account. */
+  function admitted(namespace: string, template: { metadata?: object; spec: object }): Pod {
+    const pod = { apiVersion: 'v1', kind: 'Pod', ...template, metadata: { ...template.metadata, name: 'trial' } };
+    return JSON.parse(kubectl(namespace, `create --dry-run=server --output json ${strictly}`, JSON.stringify(pod)));
+  }
+
+  test.each(Object.entries(valueSets))('is admitted under the level restricted with %s', async (name, values) => {
+    const namespace = `with-${name.replaceAll(' ', '-')}`;
+    await kubernetes.createNamespace(namespace, restricted);
+    const text = renderChart(values, 'manifest', namespace);
+    kubernetes.kubectl(['apply', ...strictly.split(' ')], text);
+    for (const { kind, spec } of objectsIn(text)) {
+      if (kind === 'StatefulSet') await memberPod(namespace, spec.replicas - 1);
+      if (kind === 'Deployment') admitted(namespace, spec.template);
+    }
+  });
+
+  test('kubernetes.yaml is admitted under the level restricted, which refuses an ordinary pod', async () => {
+    await kubernetes.createNamespace('plain', restricted);
+    kubectl('plain', `apply ${strictly}`, readFileSync(plainManifestsFile, 'utf8'));
+    await memberPod('plain', 2);
+    const ordinary = { spec: { containers: [{ name: 'web', image: 'web' }] } };
+    expect(() => admitted('plain', ordinary)).toThrow('violates PodSecurity');
+  });
+
+  /** Returns an example of the manual, with the issuer and the address of this API server. */
+  function valuesUnder(heading: string, namespace: string) {
+    const { issuer } = JSON.parse(kubectl(namespace, 'get --raw /.well-known/openid-configuration'));
+    return parse(
+      yamlUnder(heading)
+        .replace('https://kubernetes.default.svc.cluster.local', issuer)
+        .replace('https://kubernetes.default.svc', kubernetes.url)
+        .replace(':default:', `:${namespace}:`),
+    );
+  }
+
+  /** Installs the chart as the manual does, and runs the pods of its members. */
+  async function startMembers(namespace: string, values: object, count: number) {
+    await kubernetes.createNamespace(namespace, restricted);
+    kubectl(
+      namespace,
+      `create secret generic manifest --from-literal=cluster-secret=${randomBytes(32).toString('hex')}`,
+    );
+    install(namespace, values);
+    const network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
+    const numbers = [...Array(count).keys()];
+    const domain = `${namespace}.svc.cluster.local`;
+    const hosts = numbers.map((i) => [`manifest-${i}.manifest-members.${domain}`, `${network}.${i + 1}`]);
+    const hostsFile = join(kubernetes.directory, `${namespace}.hosts`);
+    writeFileSync(hostsFile, JSON.stringify(Object.fromEntries([...hosts, [`manifest.${domain}`, `${network}.1`]])));
+
+    const prepare = async (pod: Pod, host = 100) => {
+      const local = await LocalPod.prepare(kubernetes, pod, `${network}.${host}`, hostsFile);
+      onTestFinished(async () => void (await local.stop('SIGKILL')));
+      return local;
+    };
+    const first = await prepare(await memberPod(namespace, 0), 1);
+    first.start();
+    for (const i of numbers.slice(1)) (await prepare(await memberPod(namespace, i), i + 1)).start();
+    await eventually('the members', async () =>
+      (await first.exec(['status'])).match(`^${count} of ${count} members?, leader`)?.at(0),
+    );
+    const caFile = join(kubernetes.directory, `${namespace}.pem`);
+    writeFileSync(caFile, await first.exec(['ca']));
+    return { first, prepare, caFile, url: `https://manifest.${domain}:8500` };
+  }
+
+  test('the token of a service account registers its own service and no other', async () => {
+    const { first, prepare, caFile, url } = await startMembers(
+      'identity',
+      valuesUnder('Workload identity', 'identity'),
+      3,
+    );
+    const podIn = (namespace: string) => {
+      kubectl(namespace, 'create serviceaccount billing');
+      return prepare(admitted(namespace, parse(yamlUnder('Kubernetes', 'workloads.md', 1))));
+    };
+    const register = (pod: LocalPod, name: string, more = {}) =>
+      pod.exec(['register', name, '--version', '1.0.0', '--interface', 'REST=http://10.0.0.1'], {
+        MANIFEST_URL: url,
+        MANIFEST_CA_FILE: caFile,
+        ...more,
+      });
+    const billing = await podIn('prod');
+    await eventually('the keys of the issuer', () => register(billing, 'billing'));
+    await expect(register(billing, 'web')).rejects.toThrow(/may not/);
+    await expect(register(billing, 'billing-reports')).rejects.toThrow(/may not/);
+    await expect(register(await podIn('shop'), 'billing')).rejects.toThrow('match no rule');
+    const ofApiServer = { MANIFEST_AUTH_TOKEN_FILE: 'var/run/secrets/kubernetes.io/serviceaccount/token' };
+    await expect(register(billing, 'billing', ofApiServer)).rejects.toThrow('is not the one in jwt-issuers');
+    await expect(register(billing, 'billing', { MANIFEST_AUTH_TOKEN_FILE: '' })).rejects.toThrow(/token/);
+    expect(await first.exec(['list', '-o', 'name'])).toMatch(/^billing\S*\n$/);
+  });
+
+  test.each([
+    ['The sync', 'stored'],
+    ['The sync with workload identity', 'account'],
+  ])('the pod of "%s" exports a Service to a secured cluster, and stops cleanly', async (heading, namespace) => {
+    const { members, sync } = valuesUnder(heading, namespace);
+    const values = { members: { ...members, replicas: 1 } };
+    const { first, prepare, caFile } = await startMembers(namespace, values, 1);
+    const token = await first.exec(['token', 'create', 'sync-prod-a', '--source', 'prod-a', '--write', '*']);
+    const stored = sync.tokenSecret ? ` --from-literal=token=${token.trim()}` : '';
+    kubectl(namespace, `create secret generic manifest-sync --from-file=ca.pem=${caFile}${stored}`);
+    install(namespace, { ...values, sync });
+
+    const name = `web-${namespace}`;
+    const labels = { 'chora-manifest/export': name };
+    await kubernetes.call('POST', '/api/v1/namespaces/shop/services', {
+      metadata: { name, labels },
+      spec: { ports: [{ name: 'http', port: 80 }] },
+    });
+    await kubernetes.call('POST', '/apis/discovery.k8s.io/v1/namespaces/shop/endpointslices', {
+      metadata: { name, labels: { ...labels, 'kubernetes.io/service-name': name } },
+      addressType: 'IPv4',
+      ports: [{ name: 'http', port: 8080 }],
+      endpoints: [{ addresses: ['10.1.0.7'], conditions: { ready: true, serving: true } }],
+    });
+    const { spec } = JSON.parse(kubectl(namespace, 'get deployment manifest-sync --output json'));
+    const pod = await prepare(admitted(namespace, spec.template));
+    pod.start();
+    await eventually('the exported endpoint', async () => {
+      const listed = await first.exec(['list', name]);
+      if (!listed.includes('10.1.0.7:8080')) throw new Error(`The sync has printed:\n${pod.log}`);
+      return listed;
+    });
+    expect(await pod.stop('SIGTERM')).toBe(0);
+  });
+});
