@@ -78,6 +78,8 @@ sync:
   tokenAudience: ""
   # The key "ca.pem" of this Secret has the CA of the registry. The Secret can be the same as tokenSecret.
   caSecret: ""
+  # These are further options of the command, such as --unknown-after=30m.
+  extraArgs: []
   # Further pods wait as standbys.
   replicas: 1
   resources:

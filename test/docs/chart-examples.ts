@@ -51,6 +51,7 @@ export const valueSets = {
       enabled: true,
       source: '1',
       replicas: 2,
+      extraArgs: ['--unknown-after=30m'],
       namespaces: ['shop', '123'],
       importNamespaces: ['shop', 'no'],
       tokenSecret: 'keys',

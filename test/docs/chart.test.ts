@@ -66,11 +66,16 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     expect(readFileSync(plainManifestsFile, 'utf8'), message).toBe(plainManifests());
   });
 
-  test.each(Object.entries(valueSets))('passes helm lint with %s', (_name, values) => {
-    expect(helm(['lint', '--strict', chartDirectory], values)).toContain('0 chart(s) failed');
-    // `helm lint` does not fail when a template refuses the values.
-    expect(ofKind(renderChart(values), 'Secret')).toEqual([]);
-  });
+  test.each(Object.entries(valueSets))(
+    'passes helm lint, and gives members valid options, with %s',
+    (_name, values) => {
+      expect(helm(['lint', '--strict', chartDirectory], values)).toContain('0 chart(s) failed');
+      // `helm lint` does not fail when a template refuses the values.
+      const text = renderChart(values);
+      expect(ofKind(text, 'Secret')).toEqual([]);
+      if (ofKind(text, 'StatefulSet').length > 0) readOptions({ flags: {}, environment: environmentOf(text) });
+    },
+  );
 
   test('is secure by default', () => {
     const text = renderChart({});
@@ -91,6 +96,7 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     expect(environment.NODE_OPTIONS).toBe('--max-old-space-size=1152');
     const hosts = ['registry.infra.svc.k8s.example', 'registry.example.com'];
     expect(hostNamesOf(options)).toEqual(expect.arrayContaining(hosts));
+    expect(text).toContain('--unknown-after=30m');
     expect(text).toContain(`"https://${hosts[0]}:8500"`);
   });
 
@@ -112,6 +118,7 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     [{ members: { resources: { limits: { memory: '2GB' } } } }, /limits\.memory is "2GB"\. Give at least 256Mi/],
     [{ members: { env: { MANIFEST_SECURE: false } } }, /use members\.secure instead/],
     [{ members: { env: { MANIFEST_REST_PORT: 80 } } }, /MANIFEST_REST_PORT, but the Services/],
+    [{ members: { replicas: 1, join: true } }, /no cluster to join/],
     [{ members: { enabled: false } }, /would install nothing/],
     [{ members: { enabled: false }, ...sync({}) }, /Set sync\.url/],
     [sync({ source: 'Prod A' }), /sync\.source is "Prod A"/],

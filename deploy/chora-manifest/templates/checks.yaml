@@ -11,6 +11,10 @@
 {{- fail "members.enabled and sync.enabled are both false, so the chart would install nothing. Set one of them to true." }}
 {{- end }}
 
+{{- if and $members.join (eq (int $members.replicas) 1) }}
+{{- fail "members.join is true, but a single member has no cluster to join. Raise members.replicas, or set members.join to false." }}
+{{- end }}
+
 {{- $setBy := dict
   "MANIFEST_SECURE" "members.secure"
   "MANIFEST_JOIN" "members.join"

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -54,8 +55,10 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
     }
   });
 
-  test('kubernetes.yaml is admitted under the level restricted, which refuses an ordinary pod', async () => {
+  test('kubernetes.yaml upgrades a released installation under the level restricted, which refuses other pods', async () => {
     await kubernetes.createNamespace('plain', restricted);
+    const released = execFileSync('git', ['show', '1be5c196:docs/kubernetes.yaml'], { encoding: 'utf8' });
+    kubectl('plain', `apply ${strictly}`, released);
     kubectl('plain', `apply ${strictly}`, readFileSync(plainManifestsFile, 'utf8'));
     await memberPod('plain', 2);
     const ordinary = { spec: { containers: [{ name: 'web', image: 'web' }] } };
@@ -122,13 +125,13 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
       });
     const billing = await podIn('prod');
     await eventually('the keys of the issuer', () => register(billing, 'billing'));
-    await expect(register(billing, 'web')).rejects.toThrow(/may not/);
-    await expect(register(billing, 'billing-reports')).rejects.toThrow(/may not/);
+    await expect(register(billing, 'web')).rejects.toThrow('change this service');
+    await expect(register(billing, 'billing-reports')).rejects.toThrow('change this service');
     await expect(register(await podIn('shop'), 'billing')).rejects.toThrow('match no rule');
     const ofApiServer = { MANIFEST_AUTH_TOKEN_FILE: 'var/run/secrets/kubernetes.io/serviceaccount/token' };
     await expect(register(billing, 'billing', ofApiServer)).rejects.toThrow('is not the one in jwt-issuers');
     await expect(register(billing, 'billing', { MANIFEST_AUTH_TOKEN_FILE: '' })).rejects.toThrow(/token/);
-    expect(await first.exec(['list', '-o', 'name'])).toMatch(/^billing\S*\n$/);
+    expect(await first.exec(['list', 'billing', 'billing-reports', 'web', '-o', 'name'])).toMatch(/^billing\S*\n$/);
   });
 
   test.each([

@@ -93,9 +93,12 @@ spec:
               value: http://$(POD).$(DOMAIN):8500
             - name: MANIFEST_GRPC_ADDRESS
               value: $(POD).$(DOMAIN):8502
+            {{- /* A single member has no cluster to rejoin, and refuses this option. */}}
+            {{- if gt (int $members.replicas) 1 }}
             # The name of a pod is fixed, also if its volume is lost.
             - name: MANIFEST_REJOIN
               value: "true"
+            {{- end }}
             {{- if $members.join }}
             - name: MANIFEST_JOIN
               value: "true"

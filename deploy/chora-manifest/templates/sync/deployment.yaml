@@ -35,6 +35,9 @@ spec:
             {{- range $sync.importNamespaces }}
             - --import-namespace={{ . }}
             {{- end }}
+            {{- range $sync.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
           env:
             - name: MANIFEST_URL
               value: {{ $sync.url | default (include "manifest.url" .) | quote }}
