@@ -48,14 +48,15 @@ test('real members answer as their description says: well, badly, and without a 
   let invitation = '';
   // Only a lock with a holder can be revoked.
   await ask({ method: 'PUT', path: '/v1/locks/nightly-report/claims/the-first-holder', json: { ttl: 600 } });
-  // A change needs the real lease of its source, and only a source without a holder can be deleted.
-  const opening = { kind: 'kubernetes', holder_id: 'the-first-holder' };
-  let sourceLease = JSON.parse((await ask({ method: 'PUT', path: '/v1/sources/prod-a', json: opening })).text).lease_id;
+  const source = '/v1/sources/prod-a';
+  const opening = documented.examples().find(({ method, path }) => method === 'PUT' && path.includes('/sources/'));
   for (const request of documented.examples()) {
-    const closing = { lease_id: sourceLease, close: true };
-    const ofSource = request.path.endsWith('/changes') && { json: { ...Object(request.json), ...closing } };
-    if (request.method === 'DELETE' && request.path.includes('/sources/'))
-      await ask({ method: 'POST', path: `${request.path}/changes`, json: closing });
+    // A change needs the real lease of its source, and only a source without a holder can be deleted.
+    const opened = request.path.includes('/sources/') && (await ask({ ...opening, path: source }));
+    const lease_id = opened && JSON.parse(opened.text).lease_id;
+    const ofSource = opened && request.method === 'POST' && { json: { ...Object(request.json), lease_id } };
+    if (opened && request.method === 'DELETE')
+      await ask({ method: 'POST', path: `${source}/changes`, json: { lease_id, close: true } });
     if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
     const writeTo = request.path.endsWith('/drained/node-3') ? cluster.url(2) : url;
     // Only the id of a real invitation can be revoked.
@@ -65,9 +66,8 @@ test('real members answer as their description says: well, badly, and without a 
       request.method === 'GET' ? other : writeTo,
     );
     const { status } = answer;
-    if (request.method === 'PUT' && path.includes('/sources/')) sourceLease = JSON.parse(answer.text).lease_id;
     if (request.method === 'POST' && path.endsWith('/invitations')) invitation = JSON.parse(answer.text).id;
-    expect([request.method, request.path, status < 300]).toEqual([request.method, request.path, true]);
+    expect([request.method, request.path, status < 300], answer.text).toEqual([request.method, request.path, true]);
     if (request.method === 'GET') again.push(request);
   }
   await ask({ method: 'POST', path: '/v1/services', json: billing });
