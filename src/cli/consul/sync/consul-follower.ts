@@ -105,7 +105,9 @@ export class ConsulFollower implements Sync {
       context.holder.set(instances, ({ consul }) => consul?.name ?? '');
     } else {
       const gone = [...before.keys()].filter((name) => !after.has(name));
-      for (const name of [...outdated, ...gone]) {
+      // Comparing the entries is much cheaper than converting them.
+      const changed = outdated.filter((name) => JSON.stringify(before.get(name)) !== JSON.stringify(after.get(name)));
+      for (const name of [...changed, ...gone]) {
         context.holder.setGroup(name, this.#instancesOf(name, after.get(name) ?? [], context));
       }
     }
