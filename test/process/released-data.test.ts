@@ -34,8 +34,9 @@ test.each(archives)('members continue with the data directories and the backup i
   const at = (name: string) => join(cluster.directory, name);
   execFileSync('tar', ['-xzf', join(releasedData, archive), '--no-same-owner', '-C', cluster.directory]);
   const expected = JSON.parse(readFileSync(at('expected.json'), 'utf8'));
-  // From feature level 8 on, there are two of Consul's API.
-  expect(expected).toHaveLength(Number(/level-(\d+)/.exec(archive)?.[1]) >= 8 ? 8 : 6);
+  // From feature level 8 on, two instances come from Consul's API. `level-9.json` lists the instances of sources.
+  const registrations = expected.filter(({ source }: { source?: string }) => source === undefined);
+  expect(registrations).toHaveLength(Number(/level-(\d+)/.exec(archive)?.[1]) >= 8 ? 8 : 6);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
     ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))
