@@ -28,7 +28,7 @@ import type { AuditRule } from './access/audit-trail.ts';
 import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
 import { hashOf, newToken } from './access/secrets.ts';
-import { changeSource, deleteSource, sourcesOf } from './access/source-calls.ts';
+import { changeSource, deleteSource, openSource, sourcesOf } from './access/source-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { Invitation, OperatorService } from './api-options.ts';
@@ -160,7 +160,7 @@ export const operations = {
   awaitClaim: watch(awaitClaim),
   locks: read((services, query: LocksQuery, options) => locksOf(services).list(query, options)),
 
-  openSource: ofSource((services, input, options) => sourcesOf(services).open(input, options)),
+  openSource: ofSource(openSource),
   changeSource: ofSource(changeSource),
   deleteSource: ofSource(deleteSource),
   sources: read((services, _, options) => sourcesOf(services).list(options)),

@@ -17,7 +17,7 @@ export const withoutBoundary: Readonly<Record<Exclude<ClientCommand, InstanceCom
   'transact-keys': 'It changes no instance.',
   'create-session': 'It changes no instance.',
   'destroy-session': 'It changes no instance.',
-  'open-source': 'It changes no instance.',
+  'open-source': 'It has its own list of environments, which applies to all instances of the source.',
   'change-source': 'It has its own list of environments, because each of its items is refused separately.',
   'delete-source': 'It has its own list of environments, which applies to all instances of the source.',
   'claim-lock': 'It names its environment, so the member can check it.',

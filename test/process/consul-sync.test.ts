@@ -71,7 +71,9 @@ describe.skipIf(!consulProgram)('sync consul', () => {
     await put('n1', web);
     await put('n2', web);
     await write('agent/service/register', { Name: 'proxy', Kind: 'mesh-gateway', Port: 80 });
+    await put('n2', { Service: 'team//x', Port: 1 });
     const first = await syncing('all');
+    await first.logs('cannot return a service with this name');
     await first.logs('service mesh');
     expect(await listed('all')).toEqual(['db 10.0.0.1:5432 up', 'web-ui 10.0.0.1:80 up', 'web-ui 10.0.0.2:80 up']);
     const shown: { Node: { Node: string } }[] = await read('health/service/Web_UI?passing');

@@ -217,7 +217,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     maxBytes: 1,
   },
   'destroy-session': { id: 'a' },
-  'open-source': opening('a'),
+  'open-source': { ...opening('a'), environments: ['staging'] },
   'change-source': {
     name: 'a',
     leaseId: 1,

@@ -30,6 +30,15 @@ export async function changeSource(
   return { ...result, refused: [...refused, ...result.refused] };
 }
 
+export function openSource(
+  services: Services,
+  input: unknown,
+  options: ServedOptions,
+  caller: Permissions,
+): ReturnType<SourceService['open']> {
+  return sourcesOf(services).open(input, withinRights(options, caller));
+}
+
 export function deleteSource(
   services: Services,
   input: unknown,

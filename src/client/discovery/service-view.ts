@@ -38,6 +38,12 @@ export interface FollowOptions {
    * @internal
    */
   readonly waitMs?: number | undefined;
+  /**
+   * The view ignores the instances of this source. A sync's own instances return first after the registry has lost its
+   * data, and must not end the wait for the other instances of their service.
+   * @internal
+   */
+  readonly exceptSource?: string | undefined;
 }
 
 /**
@@ -67,6 +73,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   /** Reads return the last known state for this many milliseconds while no member can be reached. */
   readonly keepMs: number;
   readonly #timeoutMs: number;
+  readonly #exceptSource: string | undefined;
   readonly #end = new AbortController();
   readonly #rotation: Rotation;
   readonly #feeds = new Set<ChangeFeed>();
@@ -113,6 +120,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#filter = filter;
     this.#watched = filter.status === 'up' ? { ...filter, status: undefined } : filter;
     this.keepMs = keepMs;
+    this.#exceptSource = options.exceptSource;
     this.#timeoutMs = Math.min(calls.timeoutMs, Math.max(leastWaitMs, waitMs));
     this.#signals = signal ? [signal, calls.closing] : [calls.closing];
     for (const each of this.#signals) {
@@ -399,7 +407,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
    * until its next heartbeat. A view of `up` instances therefore keeps an instance that it already has when it becomes
    * `unknown`.
    */
-  #includes({ name, id, status }: InstanceRecord): boolean {
+  #includes({ name, id, status, source }: InstanceRecord): boolean {
+    if (source !== undefined && source === this.#exceptSource) return false;
     if (this.#filter.status !== 'up' || status === 'up') return true;
     return status === 'unknown' && this.#served.find(name, id) !== null;
   }

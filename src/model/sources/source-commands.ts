@@ -15,6 +15,8 @@ export interface OpenSourceCommand {
   readonly holder: string;
   readonly holderId: string;
   readonly times: SourceTimes;
+  /** The environments to which the caller is limited. All instances of the source must be in them. */
+  readonly environments?: readonly string[] | undefined;
 }
 
 /** `sourcePutOf` makes a put from the instance that a holder has sent. */

@@ -1,6 +1,7 @@
 /** This file validates the requests about sources. Members, gateways and clients use it, and the API reference shows its schemas. */
 
 import { z } from 'zod';
+import { nativeName } from '../consul/mapping.ts';
 import { RegistryError } from '../errors.ts';
 import { claimId } from '../locks/lock-requests.ts';
 import type { RegistrationBody } from '../records.ts';
@@ -262,6 +263,11 @@ function checkChangeSize(items: unknown): void {
 
 function parsePut(input: unknown, source: string): SourceInstance {
   const put = parseWith(sourceInstance, input, 'validation_error');
+  // The rights of a token apply to `name`, so the name that Consul's API shows must not be that of another service.
+  if (put.consul && nativeName(put.consul.name) !== put.name) {
+    const message = `name must be "${nativeName(put.consul.name)}", which follows from consul.name.`;
+    throw new RegistryError('validation_error', message, { field: 'name' });
+  }
   if (put.id.startsWith(`${source}-`)) return put;
   const message = `id must begin with the name of the source and a hyphen, such as "${source}-${put.id}".`;
   throw new RegistryError('validation_error', message, { field: 'id' });

@@ -14,11 +14,12 @@ interface WireBoundary {
 
 /** The protobuf bodies of the commands for sources. */
 export interface WireSourceBodies {
-  readonly openSource?: Omit<OpenSourceCommand, 'type' | 'times'> & {
-    readonly takeoverAfter: number;
-    readonly unknownAfter: number;
-    readonly removeAfter: number;
-  };
+  readonly openSource?: WireBoundary &
+    Omit<OpenSourceCommand, 'type' | 'times' | 'environments'> & {
+      readonly takeoverAfter: number;
+      readonly unknownAfter: number;
+      readonly removeAfter: number;
+    };
   readonly changeSource?: WireBoundary & {
     readonly name: string;
     readonly leaseId: number;
@@ -45,14 +46,16 @@ export const sourceRows: Pick<Table, SourceCommand['type']> = {
   'open-source': {
     field: 'openSource',
     level: 9,
-    toWire: ({ name, kind, origin, holder, holderId, times }) => ({
+    toWire: ({ name, kind, origin, holder, holderId, times, environments }) => ({
+      ...boundaryToWire(environments),
       ...{ name, kind, origin, holder, holderId },
       takeoverAfter: times.takeover_after,
       unknownAfter: times.unknown_after,
       removeAfter: times.remove_after,
     }),
-    fromWire: ({ name, kind, origin, holder, holderId, takeoverAfter, unknownAfter, removeAfter }) => ({
+    fromWire: ({ name, kind, origin, holder, holderId, takeoverAfter, unknownAfter, removeAfter, within }) => ({
       type: 'open-source',
+      ...boundaryFromWire({ within }),
       ...{ name, kind, origin, holder, holderId },
       times: { takeover_after: takeoverAfter, unknown_after: unknownAfter, remove_after: removeAfter },
     }),

@@ -13,6 +13,9 @@ import { maxSources, type SourceRecord } from '../../model/sources/sources.ts';
 import { type SourceHost, SourceInstances } from './source-instances.ts';
 import { activeHolder, dueExpiry, recordOfSource, type StoredSource } from './stored-source.ts';
 
+/** Comparing an environment is cheap, so a loop that does nothing else yields only after this many instances. */
+const instancesPerCheck = 500;
+
 interface Row {
   source: StoredSource;
   readonly instances: SourceInstances;
@@ -72,7 +75,7 @@ export class SourceTable {
   }
 
   *execute(command: SourceCommand): Sliced<SourceResult> {
-    if (command.type === 'open-source') return this.#open(command);
+    if (command.type === 'open-source') return (yield* this.#findingOutside(command)) ?? this.#open(command);
     return yield* command.type === 'change-source' ? this.#changing(command) : this.#deleting(command);
   }
 
@@ -164,22 +167,30 @@ export class SourceTable {
     return { type: 'source-changed', revision, refused };
   }
 
-  *#deleting({ name, environments, actor }: DeleteSourceCommand): Sliced<SourceResult> {
+  *#deleting(command: DeleteSourceCommand): Sliced<SourceResult> {
+    const { name, actor } = command;
     const row = this.#rows.get(name);
     if (!row) return { type: 'source-refused', cause: 'missing' };
     if (activeHolder(row.source, this.#host.counters.leaseMs))
       return { type: 'source-refused', cause: 'held', source: this.#recordOf(row) };
-    if (environments) {
-      for (const { registration } of row.instances.all()) {
-        const crossing = crossingOf(environments, registration);
-        const instance = { name: registration.name, id: registration.id };
-        if (crossing) return { type: 'source-refused', cause: 'outside', instance, crossing };
-        yield;
-      }
-    }
+    const outside = yield* this.#findingOutside(command);
+    if (outside) return outside;
     const removed = row.instances.size;
     yield* this.#removing(row, 'deregistered', actor, `the source ${name} was deleted`);
     return { type: 'source-deleted', removed };
+  }
+
+  /** A holder sets the times after which all instances expire, so opening a source needs the same rights as deleting it. */
+  *#findingOutside({ name, environments }: OpenSourceCommand | DeleteSourceCommand): Sliced<SourceResult | null> {
+    if (!environments) return null;
+    let count = 0;
+    for (const { registration } of this.#rows.get(name)?.instances.all() ?? []) {
+      const crossing = crossingOf(environments, registration);
+      const instance = { name: registration.name, id: registration.id };
+      if (crossing) return { type: 'source-refused', cause: 'outside', instance, crossing };
+      if (++count % instancesPerCheck === 0) yield;
+    }
+    return null;
   }
 
   /** Ends the holder's lease, so that it must compare all instances again, and makes the instances `unknown`. */

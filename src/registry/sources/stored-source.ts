@@ -45,7 +45,8 @@ export function activeHolder({ holder, times }: StoredSource, leaseMs: number): 
 /** Returns the expiry that is due at this time on the lease clock, if any. `unhealthy` makes the instances `unknown`. */
 export function dueExpiry(source: StoredSource, leaseMs: number): 'unhealthy' | 'removed' | null {
   const { syncedAtMs, trustedAtMs, times } = source;
-  if (leaseMs >= syncedAtMs + times.remove_after * 1_000) return 'removed';
+  // A new holder may have brought a shorter `remove_after`, and needs time for its first sync.
+  if (leaseMs >= syncedAtMs + times.remove_after * 1_000 && !activeHolder(source, leaseMs)) return 'removed';
   return trustedAtMs !== null && leaseMs >= trustedAtMs + times.unknown_after * 1_000 ? 'unhealthy' : null;
 }
 

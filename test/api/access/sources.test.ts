@@ -174,6 +174,13 @@ describe.each([
     expect(await ids()).toEqual(allowed);
   });
 
+  test('a token cannot open a source that has instances outside its environments', async () => {
+    const { name, put, change } = await openAt(urlOf());
+    await change({ put: [put(1, { metadata: { environment: 'production' } })], close: true });
+    const opened = await askAt(urlOf(), 'PUT', `/sources/${name}`, opening(), 'narrow');
+    expect(opened).toMatchObject({ code: 403, body: { error: 'forbidden' } });
+  });
+
   test('other writers get 409 with the name of the source, but an operator may drain', async () => {
     const { name, put, change } = await openAt(urlOf());
     await change({ put: [put(1)] });
@@ -206,6 +213,7 @@ test("Consul's API shows a copy under its original name, and lets the service re
   const weights = { passing: 3, warning: 1 };
   const consul = { id: 'Web_1', name: 'Web_App', address, port: 80, tags: ['A=b'], meta: {}, weights, others: {} };
   const passing = async () => (await ask('GET', '/health/service/Web_App?passing')).body;
+  expect(refusalsIn(await change({ put: [put(1, { name: 'other', consul })] }))).toEqual(['1 validation_error']);
   await change({ put: [put(1, { name: 'web-app', consul })] });
   const copy = { Service: { ID: 'Web_1', Service: 'Web_App', Tags: ['A=b'], Weights: { Passing: 3 } } };
   expect(await passing()).toMatchObject([copy]);

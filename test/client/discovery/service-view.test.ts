@@ -323,6 +323,14 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(ids(await view.ready({ timeoutMs: 8_000 }))).toEqual(['two']);
     });
 
+    test('keeps the instances of a service although the source that it ignores returns first', async () => {
+      const { registry, view } = await follow(stateOf(7, one), {}, { exceptSource: 'pods' });
+      registry.say(lost(900), ...current({ ...record('web', 'pods-a', 899), source: 'pods' }), synced(900));
+      registry.say(registered({ ...record('web', 'pods-b', 901), source: 'pods' }));
+      await until('the second pod', () => view.revision === 901);
+      expect(ids(view)).toEqual(['one']);
+    });
+
     test('keeps the instances of each service until it registers again in the new cluster', async () => {
       const [apiBefore, apiAfter] = [record('api', 'old', 3), record('api', 'new', 899)];
       const { registry, view } = await follow(stateOf(7, one, two, apiBefore));

@@ -196,6 +196,13 @@ describe('a source that is not in sync', () => {
     expect([machine.apply(expiry).events, source()?.state]).toEqual([[], 'current']);
   });
 
+  test('is not removed under a new holder that brings a shorter remove_after', () => {
+    machine.pass(7_200_000);
+    open('prod', { times: { takeover_after: 15, unknown_after: 600, remove_after: 3_600 } });
+    machine.apply(dueExpiry());
+    expect(source()?.instances).toBe(2);
+  });
+
   test('gives a new holder time for its first sync, and becomes unknown again if that holder dies', () => {
     machine.pass(600_000);
     machine.apply(dueExpiry());

@@ -61,7 +61,7 @@ async function syncKubernetes(flags: KubernetesFlags, io: CommandIo): Promise<vo
       namespaces: exportFrom.length > 0 ? exportFrom : [null],
     });
     if (importInto.length === 0) return exporter.run(signal);
-    using view = client.follow({}, { signal });
+    using view = client.follow({}, { signal, exceptSource: source });
     const importer = new Importer({ api, holder, source, log, view, namespaces: importInto });
     await Promise.all([exporter.run(signal), importer.run(signal)]);
   };

@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { sleep, systemEnvironment } from '../../../client/calls/environment.ts';
 import type { HealthEntry } from '../../../model/consul/imported.ts';
 import type { SourceInstance } from '../../../model/sources/sources.ts';
@@ -42,6 +43,7 @@ export class ConsulFollower implements Sync {
   #datacenter: string | undefined;
   #catalog: Catalog | null = null;
   #readAllAtMs = 0;
+  #unreadable: ReadonlySet<string> = new Set();
   /** The warnings that have been logged for each service and still apply. */
   readonly #warnings = new Map<string, ReadonlySet<string>>();
 
@@ -91,7 +93,8 @@ export class ConsulFollower implements Sync {
       await this.#checkDatacenter(reads);
     }
     const shown = await reads.serviceNames();
-    const names = this.#settings.services ?? shown.filter((name) => name !== serversService);
+    const wanted = this.#settings.services ?? shown.filter((name) => name !== serversService);
+    const names = this.#readable(wanted, context);
     const before: Catalog = this.#catalog ?? new Map();
     const listed = new Set(shown);
     const outdated = names.filter((name) => isOutdated(name, before.get(name), listed.has(name), changes));
@@ -137,6 +140,20 @@ export class ConsulFollower implements Sync {
       exitCodes.unavailable,
       'let CONSUL_HTTP_TOKEN read the nodes, your services and the service "consul", or pass --allow-empty',
     );
+  }
+
+  /** Consul registers a name such as `a//b`, but redirects each request for it. One such name must not stop the sync. */
+  #readable(names: readonly string[], { logger }: SyncContext): readonly string[] {
+    const unreadable = new Set(names.filter((name) => posix.normalize(`/${name}`) !== `/${name}`));
+    for (const service of unreadable) {
+      if (this.#unreadable.has(service)) continue;
+      logger.warn(
+        { service },
+        'a service is not copied, because Consul cannot return a service with this name. Rename it',
+      );
+    }
+    this.#unreadable = unreadable;
+    return names.filter((name) => !unreadable.has(name));
   }
 
   #instancesOf(service: string, entries: readonly HealthEntry[], { logger }: SyncContext): readonly SourceInstance[] {

@@ -60,8 +60,9 @@ export class LocalSources implements SourceService {
     const { name, kind, origin = '', holder = callerOf(options, maxSourceTextCharacters) ?? 'unknown' } = request;
     const { holder_id: holderId, takeover_after, unknown_after, remove_after } = request;
     const times = { takeover_after, unknown_after, remove_after };
+    const { environments } = options;
     // The idempotency key is ignored, because a remembered result could name a lease that has ended since.
-    const command = { type: 'open-source', name, kind, origin, holder, holderId, times } as const;
+    const command = { type: 'open-source', name, kind, origin, holder, holderId, times, environments } as const;
     const { leaseId, source } = await this.#write(command, 'source-opened', options);
     return leaseId === undefined ? { source } : { lease_id: leaseId, source };
   }
