@@ -133,5 +133,7 @@ test('the table of calls has the methods of the client', () => {
   const table = text.slice(text.indexOf('| call |'), text.indexOf('- Filters are'));
   const named = [...table.matchAll(/`(\w+)(?:\(.*?\))?`(?=[,| ])/g)].map(([, name = '']) => name);
   const methods = Object.getOwnPropertyNames(Object.getPrototypeOf(ManifestClient.prototype));
-  expect(methods.filter((name) => !['constructor', 'close', ...named].includes(name))).toEqual([]);
+  // The published types omit this method, which only the command `apply` uses.
+  const internal = ['registerQuietly'];
+  expect(methods.filter((name) => !['constructor', 'close', ...internal, ...named].includes(name))).toEqual([]);
 });
