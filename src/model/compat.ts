@@ -48,10 +48,17 @@ export function consulKey(agent: string, kind?: 'service' | 'check', id?: string
  * advances the listing's index.
  */
 export type ListingScope =
-  | ({ readonly of: 'service'; readonly name: string } & InRegions)
+  | ServiceScope
   | { readonly of: 'agent'; readonly key: string }
   /** Both scopes have all instances. With `registrations`, a change of status does not advance the index. */
   | ({ readonly of: 'registrations' | 'everything' } & InRegions);
+
+export interface ServiceScope extends InRegions {
+  readonly of: 'service';
+  readonly name: string;
+  /** While the service has no instance in these regions, the view gets the instances of this other service under `name`. */
+  readonly standIn?: string | undefined;
+}
 
 interface InRegions {
   /**

@@ -5,7 +5,7 @@
 
 import { longStep, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -24,7 +24,7 @@ export async function executeQuery(request: RestRequest, reply: RestReply, optio
   // Many clients send their own datacenter with every request, so only the name of a peer region turns the failover off.
   const asked = askedDatacenter(request, options);
   const named = asked !== undefined && isPeerRegion(asked) ? asked : undefined;
-  const scope = { of: 'service', name: nativeName(name), datacenter: named ?? nearestDatacenter } as const;
+  const scope = scopeOfService(name, named ?? nearestDatacenter);
   const { body, regions } = await readListing(request, reply, options, scope, nodesView(name, options.datacenter));
   const Datacenter = named ?? regions[0] ?? options.datacenter;
   const Failovers = named ? 0 : Math.max(0, datacentersOf(options).indexOf(Datacenter));

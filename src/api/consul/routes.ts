@@ -2,7 +2,7 @@ import { andThen, type Eventually } from '../../base/eventually.ts';
 import type { CheckResult } from '../../model/checks/checks.ts';
 import { consulKey, type ListingScope } from '../../model/compat.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../model/consul/definitions.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { endpointOf, endpointText } from '../../model/endpoints.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -130,7 +130,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
       read(each, (request, reply) => {
         const name = restOfPath(request, 'service name');
         const own = { name, tags: hasTags ? valuesOf(request, 'tag') : [], isPassing: flagOf(request, 'passing') };
-        return list(request, reply, { of: 'service', name: nativeName(name) }, form, own);
+        return list(request, reply, scopeOfService(name), form, own);
       }),
     );
   const ofAgent = (request: RestRequest, id?: string): ListingScope => ({

@@ -1,5 +1,5 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import { operations } from '../operations.ts';
 import type { Call } from '../pipeline.ts';
@@ -83,7 +83,7 @@ class Lookup {
     if (isOfRegion && !this.#cluster.hasRegion(datacenter)) return null;
     switch (name.kind) {
       case 'service': {
-        const scope = { of: 'service', name: nativeName(name.service), datacenter } as const;
+        const scope = scopeOfService(name.service, datacenter);
         const view = answersView(name, servedTypes.has(type) ? type : '', domain);
         return andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
       }

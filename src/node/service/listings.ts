@@ -2,7 +2,7 @@ import { andThen, type Eventually } from '../../base/eventually.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Sliced } from '../../base/slices.ts';
-import type { Listing, ListingScope, ListingView } from '../../model/compat.ts';
+import type { Listing, ListingScope, ListingView, ServiceScope } from '../../model/compat.ts';
 import { indexOfRevision, revisionOfIndex } from '../../model/consul/indexes.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { ChangeType } from '../../model/records.ts';
@@ -32,9 +32,19 @@ function datacenterIn(scope: ListingScope): string | undefined {
   return scope.of === 'agent' ? undefined : scope.datacenter;
 }
 
+/** Returns the services whose changes can change the listing of a service. */
+function servicesIn({ name, standIn }: ServiceScope): string[] {
+  return standIn === undefined ? [name] : [name, standIn];
+}
+
 /** The nearest region depends on the status of instances, so such a listing must follow changes of status too. */
 function ignoresStatus(scope: ListingScope): boolean {
   return scope.of === 'registrations' && scope.datacenter !== nearestDatacenter;
+}
+
+/** Most scopes have one region, whose list needs no copy. */
+function joined([first = [], ...others]: readonly (readonly Instance[])[]): readonly Instance[] {
+  return others.length === 0 ? first : first.concat(...others);
 }
 
 /**
@@ -82,7 +92,10 @@ export class Listings {
     // The caller reports an unknown region as an error, which must not wait.
     if (asked !== undefined && isPeerRegion(asked) && !this.region(asked)) return;
     const datacenter = asked === nearestDatacenter ? allDatacenters : asked;
-    const filter = { ...(scope.of === 'service' && { services: [scope.name] }), ...(datacenter && { datacenter }) };
+    const filter = {
+      ...(scope.of === 'service' && { services: servicesIn(scope) }),
+      ...(datacenter && { datacenter }),
+    };
     const types = ignoresStatus(scope) ? withoutStatus : undefined;
     await this.#watching.longPoll(filter, { ...longPoll, after: revision }, options, types);
   }
@@ -92,9 +105,17 @@ export class Listings {
   }
 
   #lastChangeIn(scope: ListingScope): number {
+    if (scope.of !== 'service')
+      return ignoresStatus(scope)
+        ? this.#lastChangeOf(undefined, datacenterIn(scope))
+        : this.#context.state.position.revision;
+    const own = this.#lastChangeOf(scope.name, scope.datacenter);
+    return scope.standIn === undefined ? own : Math.max(own, this.#lastChangeOf(scope.standIn, scope.datacenter));
+  }
+
+  /** @param service is `undefined` for the registrations of all services */
+  #lastChangeOf(service: string | undefined, datacenter: string | undefined): number {
     const { state } = this.#context;
-    if (scope.of !== 'service' && !ignoresStatus(scope)) return state.position.revision;
-    const [service, datacenter] = [scope.of === 'service' ? scope.name : undefined, datacenterIn(scope)];
     if (datacenter === undefined) return state.lastChange(service);
     const ofCopies = state.copies.lastChange(service);
     return isPeerRegion(datacenter) ? ofCopies : Math.max(state.lastChange(service), ofCopies);
@@ -112,7 +133,7 @@ export class Listings {
   }
 
   #respond<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
-    const subject = 'name' in scope ? scope.name : 'key' in scope ? scope.key : '';
+    const subject = 'name' in scope ? `${scope.name} ${scope.standIn ?? ''}` : 'key' in scope ? scope.key : '';
     const key = `${scope.of}\n${subject}\n${datacenterIn(scope) ?? ''}\n${view.key}`;
     const stalenessMs = this.#readiness.stalenessMs(options);
     const made = () => this.#made(key, scope, view);
@@ -152,12 +173,19 @@ export class Listings {
       const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
       return yield* make(leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []));
     }
+    if (scope.of === 'service') return yield* make(this.#instancesOf(scope));
     const lists: (readonly Instance[])[] = [];
-    for (const each of this.#catalogsOf(scope)) {
-      lists.push(scope.of === 'service' ? (each.service(scope.name)?.sorted() ?? []) : yield* each.reading());
-    }
-    const [first = [], ...others] = lists;
-    return yield* make(others.length === 0 ? first : first.concat(...others));
+    for (const each of this.#catalogsOf(scope)) lists.push(yield* each.reading());
+    return yield* make(joined(lists));
+  }
+
+  #instancesOf(scope: ServiceScope): readonly Instance[] {
+    const { name, standIn } = scope;
+    const read = (service: string) =>
+      joined(this.#catalogsOf(scope).map((each) => each.service(service)?.sorted() ?? []));
+    const own = read(name);
+    if (own.length > 0 || standIn === undefined) return own;
+    return read(standIn).map((instance) => ({ ...instance, registration: { ...instance.registration, name } }));
   }
 
   #sizeOf(scope: ListingScope): number {

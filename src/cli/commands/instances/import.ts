@@ -1,6 +1,7 @@
 import { Argument, type Command } from 'commander';
 import { z } from 'zod';
 import { type HealthEntry, healthEntries } from '../../../model/consul/imported.ts';
+import { serversService } from '../../../model/consul/members-alias.ts';
 import { bodyOf, ConsulApi, consulAt, exampleConsulUrl } from '../../consul/consul-api.ts';
 import { type Copy, copyInstance, notCopied } from '../../consul/copy-instance.ts';
 import { copyKeys } from '../../consul/copy-keys.ts';
@@ -99,7 +100,7 @@ async function entriesOf(consul: ConsulApi, url: string): Promise<HealthEntry[]>
   };
   const names = Object.keys(await read('/v1/catalog/services', z.record(z.string(), z.array(z.string()).nullable())));
   const entries: HealthEntry[] = [];
-  for (const name of names.filter((each) => each !== 'consul').sort()) {
+  for (const name of names.filter((each) => each !== serversService).sort()) {
     const found = await read(`/v1/health/service/${encodeURIComponent(name)}`, healthEntries);
     // Consul matches service names without regard to case, so the response is filtered for the exact name.
     entries.push(...found.filter(({ Service }) => Service.Service === name));

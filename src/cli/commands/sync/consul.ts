@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { serversService } from '../../../model/consul/members-alias.ts';
 import { consulAt, exampleConsulUrl } from '../../consul/consul-api.ts';
 import { ConsulFollower } from '../../consul/sync/consul-follower.ts';
 import { collect, durationMsOf, withoutCommas } from '../../options/flag-values.ts';
@@ -40,7 +41,7 @@ ${exitCodesHelp}`,
 
 function servicesIn({ service }: ConsulFlags): readonly string[] | undefined {
   const names = withoutCommas(service, '--service');
-  const wrong = names?.find((name) => ['', '.', '..', 'consul'].includes(name));
+  const wrong = names?.find((name) => ['', '.', '..', serversService].includes(name));
   if (wrong === undefined) return names && [...new Set(names)];
   throw new CommandError(`--service must name one of your services in Consul, not "${wrong}"`, exitCodes.usage);
 }

@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
 import { sleep, systemEnvironment } from '../../../client/calls/environment.ts';
 import type { HealthEntry } from '../../../model/consul/imported.ts';
+import { serversService } from '../../../model/consul/members-alias.ts';
 import type { SourceInstance } from '../../../model/sources/sources.ts';
 import type { Sync, SyncContext } from '../../sync/run-sync.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -19,9 +20,6 @@ export interface FollowerSettings {
 
 /** The instances of each service, by its name in Consul. */
 type Catalog = ReadonlyMap<string, readonly HealthEntry[]>;
-
-/** Consul lists its own servers under this name. */
-const serversService = 'consul';
 
 /** A blocking query does not show that Consul hangs, so the list of services is also read this often. */
 const probeEveryMs = 3_000;
