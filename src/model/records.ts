@@ -144,6 +144,13 @@ export interface ChangeEvent {
   readonly record: WatchedRecord;
 }
 
+/** How old the copy of a peer region is. */
+export interface CopyAge {
+  readonly datacenter: string;
+  /** The seconds since the copy was last known to equal its region. */
+  readonly age: number;
+}
+
 /**
  * What a watch delivers beside changes:
  *
@@ -153,12 +160,18 @@ export interface ChangeEvent {
  *   what the watcher knew. With `new_cluster`, the revision comes from another cluster: the registry lost its data, and
  *   services may not have registered again yet
  * - `progress`: nothing else happened through `revision`: a watch that is resumed may begin there
+ *
+ * If the watch covers copies from other regions, `synced` and `progress` report their ages in `copy_ages`.
  */
 export type WatchEvent =
   | ChangeEvent
   | { readonly type: 'current'; readonly record: CurrentRecord }
   | { readonly type: 'compacted'; readonly revision: number; readonly new_cluster?: true | undefined }
-  | { readonly type: 'synced' | 'progress'; readonly revision: number };
+  | {
+      readonly type: 'synced' | 'progress';
+      readonly revision: number;
+      readonly copy_ages?: readonly CopyAge[] | undefined;
+    };
 
 /** An event of the registry itself. Only a watch with `cluster_events: true` gets these events. */
 export interface ClusterWatchEvent {

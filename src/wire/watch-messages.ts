@@ -1,6 +1,13 @@
 import { memoize } from '../base/memoize.ts';
 import type { ClusterEvent } from '../model/causes/cluster-events.ts';
-import type { AnyWatchEvent, ChangeEvent, ChangeType, InstanceRecord, WatchedRecord } from '../model/records.ts';
+import type {
+  AnyWatchEvent,
+  ChangeEvent,
+  ChangeType,
+  CopyAge,
+  InstanceRecord,
+  WatchedRecord,
+} from '../model/records.ts';
 import type { ClusterWatchQuery, WatchOptions } from '../model/service.ts';
 import { type FilterMessage, fromFilter, toFilter } from './query-messages.ts';
 
@@ -23,14 +30,18 @@ export interface ChangeMessage {
   readonly left_filter: boolean;
 }
 
+interface PositionMessage {
+  readonly copy_ages?: readonly CopyAge[] | undefined;
+}
+
 /** One message of a watch stream. Only one of its kinds of event is set. */
 export interface WatchResponse {
   readonly revision: number;
   readonly change?: ChangeMessage;
   readonly current?: InstanceRecord;
-  readonly synced?: object;
+  readonly synced?: PositionMessage;
   readonly compacted?: { readonly new_cluster: boolean };
-  readonly progress?: object;
+  readonly progress?: PositionMessage;
   readonly cluster?: ClusterEvent;
 }
 
@@ -84,7 +95,7 @@ export function toWatchResponse(event: AnyWatchEvent): WatchResponse {
   if (event.type === 'cluster') return { revision: event.revision, cluster: event.event };
   const { type, revision } = event;
   if (type === 'compacted') return { revision, compacted: { new_cluster: event.new_cluster === true } };
-  return { revision, [type]: {} };
+  return { revision, [type]: { copy_ages: event.copy_ages } };
 }
 
 /** @returns `null` for an event that only a later version of the registry knows */
@@ -101,5 +112,7 @@ export function fromWatchResponse({
   if (compacted) return { type: 'compacted', revision, new_cluster: compacted.new_cluster || undefined };
   if (cluster) return { type: 'cluster', revision, event: cluster };
   const type = (['synced', 'progress'] as const).find((name) => others[name]);
-  return type ? { type, revision } : null;
+  if (!type) return null;
+  const copy_ages = others[type]?.copy_ages;
+  return copy_ages?.length ? { type, revision, copy_ages } : { type, revision };
 }

@@ -33,7 +33,7 @@ test.for(cases)('a view of the nearest region $title', ({ status, steps }) => {
     if (state) {
       contents.beginState(lost);
       for (const given of state) contents.addToState(whole(given));
-      contents.completeState(0);
+      contents.completeState({ confirmedAtMs: 0, untilMs: 0 });
     }
     if (put) contents.change(whole(put));
     if (remove) contents.change({ ...whole(remove), status: 'down' });

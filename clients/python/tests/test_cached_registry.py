@@ -27,6 +27,7 @@ from chora_manifest_client import (
     cached_registry,
     service_view,
 )
+from chora_manifest_client.keep_times import KeepTimes
 from chora_manifest_client.watch_events import WatchEvent
 
 UNAVAILABLE = refuse(503, "service_unavailable", retryable=True)
@@ -117,7 +118,7 @@ class UpToDate(Base):
         self.registry.remove_instance("s", "s-1")
         self.await_watches()
         [view] = self.cache._views.values()
-        view.load(None, *late, self.time.now)
+        view.load(None, late.instances, late.revision, self.time.now)
         self.assertEqual(self.cache.list_services(), ())
 
     def test_thousands_of_reads_cost_one_request_and_one_watch(self) -> None:
@@ -320,7 +321,8 @@ class Interrupted(Base):
         self.time.now += 1.1
         self.assertEqual(self.cache.get_service("late")["id"], "late-1")
 
-    def test_the_last_known_instances_are_returned_for_5_minutes_if_no_member_can_be_reached(self) -> None:
+    def test_the_last_known_instances_are_returned_for_the_given_time_if_no_member_can_be_reached(self) -> None:
+        self.cache = CachedRegistry(self.client, keep=300)
         self.watched_ids()
         self.break_watches(lambda _: UNAVAILABLE)
         self.time.now += 31
@@ -450,7 +452,7 @@ class Interrupted(Base):
         self.assertEqual((self.ids("s"), self.ids("t")), (["s-9"], ["t-1"]), "each service by itself")
 
     def test_a_read_that_drops_the_last_known_instances_keeps_one_that_has_just_registered(self) -> None:
-        view = service_view.ServiceView(self.client._calls, services=["s"], keep_seconds=0.0)
+        view = service_view.ServiceView(self.client._calls, services=["s"], keep=KeepTimes.all_of(0.0))
         view.load("s", [{"name": "s", "id": "s-1", "status": "up"}], 10**12, self.time.now)
         view.load("s", [], 2 * 10**12, self.time.now)
         lock = view._lock
@@ -537,7 +539,8 @@ class Interrupted(Base):
         self.registry.list_instance("s", "s-9")
         self.time.now += 31
         self.assertEqual(read(), (["s-9"], ["t-1"], ["s-9", "t-1"]))
-        self.time.now += 5 * 31
+        # The 5 minutes count from the request that found the new cluster.
+        self.time.now += 6 * 31
         self.assertEqual(read(), (["s-9"], ["t-1"], ["s-9", "t-1"]))
         self.time.now += 31
         self.assertEqual(read(), (["s-9"], [], ["s-9"]))

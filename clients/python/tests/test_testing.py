@@ -212,9 +212,9 @@ class Registry(unittest.TestCase):
             return found
 
         with mock.patch.object(state, "find", find_while_another_request_changes_it):
-            [record], revision = self.client._request_instances("billing", ())
+            found = self.client._request_instances("billing", ())
         changer.join()
-        self.assertEqual(record["revision"], revision)
+        self.assertEqual([record["revision"] for record in found.instances], [found.revision])
 
     def test_lists_a_missing_service_in_the_overview(self) -> None:
         self.client.register("billing", "1.0.0", {"CLI": "billing"}, {"dependencies": ["ledger"]})

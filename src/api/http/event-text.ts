@@ -41,8 +41,10 @@ export function eventText(event: AnyWatchEvent): string {
       return `event: compacted\ndata: ${JSON.stringify({ revision, new_cluster })}\n\n`;
     }
     case 'synced':
-    case 'progress':
-      return `id: ${event.revision}\nevent: ${event.type}\ndata: {"revision":${event.revision}}\n\n`;
+    case 'progress': {
+      const { type, revision, copy_ages } = event;
+      return `id: ${revision}\nevent: ${type}\ndata: ${JSON.stringify({ revision, copy_ages })}\n\n`;
+    }
     case 'cluster':
       return `id: ${event.revision}\nevent: cluster\ndata: ${JSON.stringify(event.event)}\n\n`;
     default:

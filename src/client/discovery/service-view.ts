@@ -3,17 +3,25 @@ import { rejectFilters } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord, WatchEvent } from '../../model/records.ts';
 import type { InstanceFilter, WatchQuery } from '../../model/service.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
-import { closedError, isWrongQuery } from '../calls/call-errors.ts';
+import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';
 import { sleep } from '../calls/environment.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
 import { ChangeFeed, type Difference, type ViewChange } from './change-feed.ts';
+import { CopyTimes } from './copy-times.ts';
 import { leaderAmong } from './leader.ts';
 import { Rotation } from './rotation.ts';
-import { ViewContents } from './view-contents.ts';
+import { type KeptTimes, ViewContents } from './view-contents.ts';
 
-const defaultKeepMs = 300_000;
+/** By default, a view serves for this long while no member can be reached. */
+const outageKeepMs = 24 * 3_600_000;
+
+/**
+ * By default, a view keeps its instances for this long after it has found that the registry lost its data, or that the
+ * registry refuses the watch.
+ */
+const graceMs = 300_000;
 
 /** The pause before the view opens a new watch after the previous watch has failed. */
 const againMs = 500;
@@ -27,7 +35,8 @@ const leastWaitMs = 2_000;
 export interface FollowOptions {
   /**
    * The view keeps the last known instances for this many milliseconds while no member can be reached, or after the
-   * registry has lost its data. The default is 5 minutes.
+   * registry has lost its data. Without this option, the view keeps them for 24 hours in the first case, and for
+   * 5 minutes in the second.
    */
   readonly keepMs?: number | undefined;
   /** Aborting this signal closes the view. */
@@ -58,7 +67,9 @@ export type ViewState = 'starting' | 'live' | 'stale' | 'failed' | 'closed';
 /**
  * A local copy of the instances that match a filter, which a watch keeps up to date. Reads need no request. While no
  * member can be reached, reads return the last known state for `keepMs`, and `ageMs` is its age. If the registry has
- * lost its data, the last known instances of each service stay until the service registers again, for `keepMs` at most.
+ * lost its data, the last known instances of each service stay until the service registers again, for 5 minutes at most.
+ *
+ * The watch is linearizable. So a member without a leader, whose state can be older than the view, never changes it.
  *
  * With `datacenter: 'nearest'`, the view watches all regions and shows only the nearest region of each service. So it
  * fails over, and returns, without a request.
@@ -70,6 +81,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   readonly #contents: ViewContents;
   /** Reads return the last known state for this many milliseconds while no member can be reached. */
   readonly keepMs: number;
+  readonly #graceMs: number;
+  readonly #copyTimes = new CopyTimes();
   readonly #timeoutMs: number;
   readonly #end = new AbortController();
   readonly #rotation: Rotation;
@@ -88,10 +101,12 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #lastEventAtMs = 0;
   /** Since when the state may be out of date, on the client's clock; `null` while the watch works. */
   #staleSinceMs: number | null = null;
+  /** The first refusal of the watch since it last worked, such as for a deleted token. A refusal is no outage. */
+  #refusal: { readonly error: unknown; readonly atMs: number } | null = null;
 
   /** @internal Use `ManifestClient.follow` to create a view. */
   constructor(calls: RegistryCalls, filter: InstanceFilter, options: FollowOptions) {
-    const { keepMs = defaultKeepMs, signal, waitMs = Number.POSITIVE_INFINITY } = options;
+    const { keepMs = outageKeepMs, signal, waitMs = Number.POSITIVE_INFINITY } = options;
     if (!(keepMs >= 0)) {
       throw new RegistryError('invalid_parameter', 'keepMs must be a number of milliseconds, 0 or more.', {
         field: 'keepMs',
@@ -102,6 +117,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#rotation = new Rotation(calls.environment.random);
     this.#contents = new ViewContents(filter, options.exceptSource, (difference) => this.#report(difference));
     this.keepMs = keepMs;
+    this.#graceMs = options.keepMs ?? graceMs;
     this.#timeoutMs = Math.min(calls.timeoutMs, Math.max(leastWaitMs, waitMs));
     this.#signals = signal ? [signal, calls.closing] : [calls.closing];
     for (const each of this.#signals) {
@@ -135,9 +151,26 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     return this.#lastError instanceof Error ? ` ${this.#lastError.message}` : '';
   }
 
-  /** Milliseconds since all instances were last known to be up to date: 0 while live; `null` before the first response. */
+  /**
+   * Milliseconds since all instances were last known to equal the local registry: 0 while live; `null` before the first
+   * response. `ageMsOf` also includes the age of copies from other regions.
+   */
   get ageMs(): number | null {
     return this.#msSince(this.#contents.unconfirmedSinceMs ?? this.#outdatedSinceMs);
+  }
+
+  /**
+   * Returns how old the result of `get(name)` can be at most, in milliseconds. For a copy from another region, that is
+   * the age that a member last reported for the copy, plus the time since that report.
+   * @returns `null` before the first response, or if no member has reported the age of a copy in the result
+   */
+  ageMsOf(name: string): number | null {
+    this.#dropOutdated();
+    const records = this.#contents.shown.get(name);
+    const ownMs = this.#msSince(this.#contents.unconfirmedSinceMsOf(records) ?? this.#outdatedSinceMs);
+    const nowMs = this.#calls.environment.monotonicMs();
+    const copyMs = this.#copyTimes.ageMs(records, this.#contents.watched.datacenter, nowMs);
+    return ownMs === null || copyMs === null ? null : Math.max(ownMs, copyMs);
   }
 
   /**
@@ -302,6 +335,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     const ageMs = this.#msSince(this.#outdatedSinceMs);
     if (ageMs === null || this.#state === 'closed') throw this.#unavailable();
     if (ageMs > this.keepMs) throw this.#unavailable();
+    if (this.#refusal && (this.#msSince(this.#refusal.atMs) ?? 0) > this.#graceMs) throw this.#refusal.error;
     this.#dropOutdated();
     return this.#contents;
   }
@@ -352,6 +386,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #broken(error?: unknown): void {
     if (error !== undefined) this.#lastError = error;
     const now = this.#calls.environment.monotonicMs();
+    if (isRefusal(error)) this.#refusal ??= { error, atMs: now };
     // If the watch missed its regular progress event, the connection was probably lost as early as the last event.
     this.#staleSinceMs ??= now - this.#lastEventAtMs > progressMs ? this.#lastEventAtMs : now;
     if (this.#state === 'live') this.#turn('stale');
@@ -370,10 +405,12 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
         this.#contents.addToState(event.record);
         return;
       case 'synced':
-        this.#contents.completeState(this.#staleSinceMs ?? this.#lastEventAtMs);
+        this.#contents.completeState(this.#keptTimes());
+        this.#copyTimes.note(event.copy_ages ?? [], this.#lastEventAtMs);
         this.#level(event.revision);
         return;
       case 'progress':
+        this.#copyTimes.note(event.copy_ages ?? [], this.#lastEventAtMs);
         this.#level(event.revision);
         return;
       default:
@@ -382,9 +419,19 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     }
   }
 
+  /**
+   * A loss of data often ends a long outage, and services can only register again once the new cluster runs. So their
+   * time counts from now, but no instance gets older than `keepMs`.
+   */
+  #keptTimes(): KeptTimes {
+    const nowMs = this.#lastEventAtMs;
+    const confirmedAtMs = this.#staleSinceMs ?? nowMs;
+    return { confirmedAtMs, untilMs: Math.min(nowMs + this.#graceMs, confirmedAtMs + this.keepMs) };
+  }
+
   #dropOutdated(): void {
     if (this.#contents.unconfirmedSinceMs === null) return;
-    this.#contents.dropConfirmedUntil(this.#calls.environment.monotonicMs() - this.keepMs);
+    this.#contents.dropExpired(this.#calls.environment.monotonicMs());
   }
 
   #report({ before, after }: Difference): void {
@@ -397,6 +444,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#position = revision;
     this.#revision = revision;
     this.#staleSinceMs = null;
+    this.#refusal = null;
     this.#dropOutdated();
     this.#turn('live');
   }
@@ -412,4 +460,10 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#waiting.clear();
     for (const wake of waiting) wake();
   }
+}
+
+/** Returns whether a member has rejected the caller or the filter. A proxy's error page counts as an outage. */
+function isRefusal(error: unknown): boolean {
+  if (!(error instanceof RegistryError) || isForeign(error)) return false;
+  return error.code === 'unauthorized' || error.code === 'forbidden' || isWrongQuery(error);
 }

@@ -5,11 +5,16 @@ import type { Difference } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
 import { NearestTable } from './nearest-table.ts';
 
-/** The instances of one service in one region, which the view has kept from before the registry lost its data. */
-interface Unconfirmed extends Pick<InstanceRecord, 'name' | 'datacenter'> {
-  /** When the registry last listed these instances, on the client's clock. */
+/** The times of the instances that a view keeps after the registry has lost its data, on the client's clock. */
+export interface KeptTimes {
+  /** When the registry last listed these instances. */
   readonly confirmedAtMs: number;
+  /** When the view removes these instances, unless their service has returned. */
+  readonly untilMs: number;
 }
+
+/** The instances of one service in one region, which the view has kept from before the registry lost its data. */
+type Unconfirmed = Pick<InstanceRecord, 'name' | 'datacenter'> & KeptTimes;
 
 /**
  * Decides which instances a `ServiceView` has, from the events of its watch.
@@ -66,6 +71,14 @@ export class ViewContents {
     return oldest?.confirmedAtMs ?? null;
   }
 
+  /** Works like `unconfirmedSinceMs`, but only for these instances. */
+  unconfirmedSinceMsOf(records: readonly InstanceRecord[]): number | null {
+    if (this.#unconfirmed.size === 0) return null;
+    const keys = new Set(records.map(keyOf));
+    const times = [...keys].flatMap((key) => this.#unconfirmed.get(key)?.confirmedAtMs ?? []);
+    return times.length === 0 ? null : Math.min(...times);
+  }
+
   beginState(isNewCluster: boolean): void {
     this.#isNewCluster = isNewCluster;
     this.#arriving = new InstanceTable();
@@ -75,11 +88,11 @@ export class ViewContents {
     if (this.#includes(record)) this.#arriving.set(record);
   }
 
-  /** @param confirmedAtMs when the state that is replaced was last known to be up to date */
-  completeState(confirmedAtMs: number): void {
+  /** @param times apply to the instances that are kept, if the state comes from a new cluster */
+  completeState(times: KeptTimes): void {
     const [whole, earlier] = [this.#arriving, this.shown];
     this.#arriving = new InstanceTable();
-    this.#keepUnconfirmed(whole, confirmedAtMs);
+    this.#keepUnconfirmed(whole, times);
     this.#held = whole;
     this.#nearest &&= new NearestTable(whole);
     const { shown } = this;
@@ -101,10 +114,10 @@ export class ViewContents {
     this.#changed(name, [...dropped, { before, after }]);
   }
 
-  /** Removes the instances from before a loss of data that were last listed at this time or earlier. */
-  dropConfirmedUntil(untilMs: number): void {
+  /** Removes the instances from before a loss of data that have been kept long enough. */
+  dropExpired(nowMs: number): void {
     for (const unconfirmed of this.#unconfirmed.values()) {
-      if (unconfirmed.confirmedAtMs > untilMs) return;
+      if (unconfirmed.untilMs > nowMs) return;
       this.#changed(unconfirmed.name, this.#dropUnconfirmed(unconfirmed));
     }
   }
@@ -121,7 +134,7 @@ export class ViewContents {
   }
 
   /** Adds the last known instances of each service and region that the new cluster does not list yet. */
-  #keepUnconfirmed(whole: InstanceTable, confirmedAtMs: number): void {
+  #keepUnconfirmed(whole: InstanceTable, times: KeptTimes): void {
     // Only views that include `up` instances keep old ones. A view of another status would not see a service register
     // again.
     const isNewCluster = this.#isNewCluster && (this.#status ?? 'up') === 'up';
@@ -138,7 +151,7 @@ export class ViewContents {
       if (listed.has(key) || whole.find(name, id) || !(isNewCluster || this.#unconfirmed.has(key))) continue;
       whole.set(record);
       if (!this.#unconfirmed.has(key))
-        this.#unconfirmed.set(key, { ...(datacenter && { datacenter }), name, confirmedAtMs });
+        this.#unconfirmed.set(key, { ...(datacenter && { datacenter }), name, ...times });
     }
   }
 

@@ -47,8 +47,10 @@ function eventIn({ event: type, id, data }: EventSourceMessage): AnyWatchEvent |
       return { type, revision, new_cluster };
     }
     case 'synced':
-    case 'progress':
-      return { type, revision: fieldsIn(data, 'revision').revision };
+    case 'progress': {
+      const { revision, copy_ages } = fieldsIn(data, 'revision');
+      return Array.isArray(copy_ages) ? { type, revision, copy_ages } : { type, revision };
+    }
     case 'cluster':
       return { type, revision: Number(id), event: fieldsIn(data, 'number', 'type') };
     case 'closed':

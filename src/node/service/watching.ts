@@ -17,6 +17,7 @@ import type { MemberContext } from '../context/member-context.ts';
 import type { Readiness } from './readiness.ts';
 import { ChosenRegions } from './regions/chosen-regions.ts';
 import { withConsul } from './regions/consul-records.ts';
+import { CopyAgeReports } from './regions/copy-age-reports.ts';
 import { normalizedForEvents } from './regions/region-filters.ts';
 import { bytesPerReference } from './response-memory.ts';
 import type { Watch } from './watch.ts';
@@ -91,9 +92,10 @@ export class Watching {
     const cluster = cluster_events ? this.#followCluster(watch, from) : null;
     // A watch that does not begin with the state gets a progress event at once, which tells its client the revision.
     let isProgressDue = !withState;
+    const ages = new CopyAgeReports(this.#context, filter, progress * 1_000);
     const waiter = new WatchWaiter(watch, this.#context.environment.clock, options.signal);
     try {
-      if (withState) yield* this.#deliverState(filter, consul, options);
+      if (withState) yield* this.#deliverState(filter, consul, ages, options);
       let quietSinceMs = this.#context.nowMs();
       // This loop is not a separate generator, because `yield*` would keep the last event in memory until the next
       // event comes.
@@ -117,7 +119,7 @@ export class Watching {
           watch.moveTo(revision);
           cluster?.jumpedTo(revision);
           isProgressDue = false;
-          yield* this.#deliverState(filter, consul, options, { type: 'compacted', revision, new_cluster });
+          yield* this.#deliverState(filter, consul, ages, options, { type: 'compacted', revision, new_cluster });
           continue;
         }
         const hasEvents = next.revisions.length > 0;
@@ -127,8 +129,14 @@ export class Watching {
         if (isSearching && this.#context.nowMs() - quietSinceMs < searchProgressMs) continue;
         if (isSearching) yield { type: 'progress', revision: watch.position };
         quietSinceMs = this.#context.nowMs();
-        if (isSearching || hasEvents) continue;
-        if (isProgressDue) yield { type: 'progress', revision: watch.position };
+        // The ages describe the current state, so a watch that is behind does not report them.
+        const reportsAges = !watch.isBehind && ages.isDue;
+        const isIdle = !(isSearching || hasEvents);
+        if (reportsAges || (isIdle && isProgressDue)) {
+          isProgressDue = false;
+          yield { type: 'progress', revision: watch.position, ...ages.take() };
+        }
+        if (!isIdle) continue;
         isProgressDue = (await waiter.wait(this.#context.nowMs() + progress * 1_000)) === 'quiet';
       }
     } finally {
@@ -170,6 +178,7 @@ export class Watching {
   async *#deliverState(
     filter: InstanceFilter,
     showsConsul: boolean,
+    ages: CopyAgeReports,
     { client, keep }: ServedOptions,
     opening?: WatchEvent,
   ): AsyncGenerator<WatchEvent, void> {
@@ -177,6 +186,7 @@ export class Watching {
     const { revision } = state.position;
     const { services, name } = filter;
     const regions = new ChosenRegions(state, filter);
+    const copyAges = ages.take();
     const free = keep?.(bytesPerReference * regions.sum((catalog) => catalog.select({ services, name }, 0, 0).total));
     const kept: { instances: readonly Instance[] | null } = { instances: [] };
     const forget = this.#hub.whenOutdated(() => {
@@ -198,7 +208,7 @@ export class Watching {
       forget();
       free?.();
     }
-    yield { type: 'synced', revision };
+    yield { type: 'synced', revision, ...copyAges };
   }
 
   /** @param from see `ClusterEventCursor` */

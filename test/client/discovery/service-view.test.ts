@@ -284,13 +284,13 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(ids(view)).toEqual(['one', 'two']);
     });
 
-    test('keeps for five minutes unless told otherwise', async () => {
+    test('keeps for 24 hours unless told otherwise', async () => {
       const { view } = await follow(stateOf(1, one), {}, {});
       const client = clientOf([await member(new ScriptedWatch())]);
       for (const keepMs of [-1, Number.NaN]) {
         expect(() => client.follow({}, { keepMs })).toThrow(expect.objectContaining({ field: 'keepMs' }));
       }
-      expect(view.keepMs).toBe(300_000);
+      expect(view.keepMs).toBe(86_400_000);
     });
 
     test('replaces a full answer after `compacted` only when the whole new one is there', async () => {
@@ -533,7 +533,7 @@ test('a view of no services stays live', async () => {
     },
   };
   const view = await clientOf([await member()], { environment })
-    .follow({ services: [] })
+    .follow({ services: [] }, { keepMs: 300_000 })
     .ready();
   while (nowMs <= view.keepMs) {
     await new Promise(setImmediate);

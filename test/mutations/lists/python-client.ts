@@ -55,7 +55,7 @@ export const pythonClientMutations: readonly Mutation[] = [
     problem: 36,
     title: 'The empty state of a registry that lost its data replaces the last known instances',
     file: `${source}/service_view.py`,
-    search: 'self.confirmed_at(name) if is_lost else None',
+    search: 'kept if is_lost else None',
     replacement: 'None',
     caughtBy: [
       {

@@ -14,6 +14,7 @@ from .address import DEFAULT_URL
 from .client import ManifestClient
 from .errors import ManifestError, RateLimitError, ServiceNotFoundError, UnavailableError, ValidationError, is_foreign
 from .filters import Filters, InstanceFilters, datacenter_query, filter_query, matches_nothing
+from .keep_times import KeepTimes
 from .member import Query
 from .nearest import place_of
 from .records import ServiceRecord
@@ -35,6 +36,9 @@ _EMPTY_SECONDS = 1.0
 #: After a failed request, reads return the last known instances at once for this long.
 _PAUSE_SECONDS = 2.0
 
+#: An outage can last for hours, so the cache logs it only this often.
+_WARNING_SECONDS = 60.0
+
 #: Watches of one cache: one for all services that are read by name, and one for each other filter.
 MAX_WATCHES = 32
 
@@ -48,10 +52,10 @@ class CachedRegistry:
     - The first read of a service is a request. From then on a watch keeps its instances up to date. One watch, with one
       thread and one connection, covers all of these services; each other filter needs a watch of its own.
     - Without a working watch, instances are requested again after ``cache_ttl`` seconds.
-    - If no member can be reached, reads return the last known instances for up to ``keep`` seconds. Then they raise
-      ``UnavailableError``. Only the first of these reads waits for the registry.
+    - If no member can be reached, reads return the last known instances for up to 24 hours. Then they raise
+      ``UnavailableError``. Only the first of these reads waits for the registry. ``age`` returns how old a result is.
     - If the registry lost its data, the last known instances of a service stay until one instance is registered, for up to
-      ``keep`` seconds.
+      5 minutes.
     - With ``datacenter="nearest"``, the watch covers all regions. So reads fail over, and return, without a request.
 
     Records are shared and read-only: use ``copy.deepcopy`` to change one. Their ``last_heartbeat`` is that of the latest
@@ -59,14 +63,15 @@ class CachedRegistry:
     """
 
     def __init__(
-        self, client: ManifestClient, cache_ttl: float = 30.0, keep: float = 300.0, *, watch: bool = True
+        self, client: ManifestClient, cache_ttl: float = 30.0, keep: Optional[float] = None, *, watch: bool = True
     ) -> None:
         """Sends nothing before the first read.
 
         Args:
             client: sends the requests. The caller closes it.
             cache_ttl: seconds after which instances are requested again if no watch works.
-            keep: seconds for which the last known instances are returned if no member can be reached.
+            keep: seconds for which the last known instances are returned if no member can be reached, or if the registry
+                has lost its data. It replaces both the 24 hours and the 5 minutes.
             watch: whether watches keep the instances up to date. Otherwise they are requested after ``cache_ttl``.
 
         Raises:
@@ -78,7 +83,7 @@ class CachedRegistry:
         self._client = client
         self._may_watch = watch
         self._ttl_seconds = arguments.positive_seconds(cache_ttl, "cache_ttl")
-        self._keep_seconds = arguments.positive_seconds(keep, "keep")
+        self._keep = KeepTimes() if keep is None else KeepTimes.all_of(arguments.positive_seconds(keep, "keep"))
         self._monotonic = client._calls.environment.monotonic
         self._rotation = Rotation()
         self._views: Dict[Tuple[str, Query], ServiceView] = {}
@@ -86,6 +91,7 @@ class CachedRegistry:
         self._pause_until = float("-inf")
         #: Why the latest request failed, while no member responds.
         self._outage: Optional[ManifestError] = None
+        self._failed_at = self._warned_at = float("-inf")
         self._is_closed = False
         fork_safety.watch(self)
 
@@ -115,10 +121,25 @@ class CachedRegistry:
         """See ``list_services``."""
         return await self._read_async(_Question(None, filter_query(filters)))
 
+    def age(self, name: str, **filters: Unpack[InstanceFilters]) -> Optional[float]:
+        """Returns how old the cached result of a read can be at most, in seconds. It sends no request.
+
+        Pass the same name and filters as to ``get_instances`` or ``get_service``. The age of local instances is 0 while a
+        watch keeps them up to date. For a copy from another region, the result is the age that a member last reported for the
+        copy, plus the time since that report.
+
+        Returns:
+            ``None`` if the cache has no result for this read, or if no member has reported the age of a copy in the result.
+        """
+        return self._age(_instances_of(name, filters))
+
+    def list_age(self, **filters: Unpack[Filters]) -> Optional[float]:
+        """Works like ``age`` for the result of ``list_services``."""
+        return self._age(_Question(None, filter_query(filters)))
+
     def clear(self) -> None:
         """Forgets everything: the next reads are requests."""
-        self._outage = None
-        self._pause_until = float("-inf")
+        self._end_outage()
         views, self._views = self._views, {}
         for view in list(views.values()):
             view.close()
@@ -150,6 +171,10 @@ class CachedRegistry:
         self._views = {}
         self._is_requesting = threading.Lock()
 
+    def _age(self, question: "_Question") -> Optional[float]:
+        view = self._views.get(question.view)
+        return None if view is None else view.age(question.name)
+
     def _chosen(self, name: str, datacenter: Optional[str], records: Records) -> ServiceRecord:
         if records:
             return self._rotation.choose(records)
@@ -171,8 +196,8 @@ class CachedRegistry:
         view = self._views.get(question.view)
         name, now = question.name, self._monotonic()
         if view is not None:
-            view.read_at = now
-        if view is None or now - view.confirmed_at(name) >= self._keep_seconds:
+            view.note_read(name, now)
+        if view is None or now - view.confirmed_at(name) >= self._keep.outage:
             outage = self._outage
             # An older error says nothing about the registry now, and there are no instances to return instead.
             if outage is None or now >= self._pause_until + _PAUSE_SECONDS:
@@ -189,12 +214,15 @@ class CachedRegistry:
         return None
 
     def _retries_in_background(self, question: "_Question", now: float) -> bool:
-        """Requests again without blocking the reader, if a request failed a short time ago.
+        """Requests again without blocking the reader, if the outage that a request has found seems to continue.
 
         During an outage, each request can take the whole timeout of the client. A server with one thread would do little
         else.
         """
-        if now >= self._pause_until + self._ttl_seconds:
+        view = self._views.get(question.view)
+        # A watch keeps trying. If it has received nothing since the failed request, even a rare read need not wait.
+        is_cut_off = view is not None and view.is_watching and view.confirmed_at(question.name) < self._failed_at
+        if now >= self._pause_until + self._ttl_seconds and not is_cut_off:
             return False
         self._pause_until = now + _PAUSE_SECONDS
         try:
@@ -208,44 +236,52 @@ class CachedRegistry:
             self._requested(question)
         except ManifestError as error:
             if not _is_outage(error):
-                self._pause_until = float("-inf")  # the next read requests again, and raises the error
+                self._end_outage()  # the next read requests again, and raises the error
 
     def _requested(self, question: "_Question") -> Records:
         view = self._views.setdefault(question.view, self._new_view(question))
         name, requested_at = question.name, self._monotonic()
         age_seconds = requested_at - view.confirmed_at(name)
-        has_known = age_seconds < self._keep_seconds
+        has_known = age_seconds < self._keep.outage
         is_first = self._is_requesting.acquire(blocking=False)
         try:
-            if has_known and not is_first:
+            # Without an outage, instances that nobody has read for a long time are too old to save a request.
+            if has_known and not is_first and (age_seconds < self._keep.idle or self._outage is not None):
                 return view.all() if name is None else view.get(name)  # another thread is requesting
-            records, revision = self._client._request_instances(name, view.query)
+            found = self._client._request_instances(name, view.query)
         except ManifestError as error:
             if _is_outage(error):
                 self._outage = error
-                self._pause_until = self._monotonic() + _PAUSE_SECONDS
+                self._failed_at = self._monotonic()
+                self._pause_until = self._failed_at + _PAUSE_SECONDS
             if not (has_known and _is_outage(error)):
                 raise
-            _logger.warning("returning instances from %.0f s ago: %s", age_seconds, error)
+            if requested_at - self._warned_at >= _WARNING_SECONDS:
+                self._warned_at = requested_at
+                _logger.warning("returning instances from %.0f s ago: %s", age_seconds, error)
         else:
-            self._outage = None
-            self._pause_until = float("-inf")
-            view.load(name, records, revision, requested_at)
+            self._end_outage()
+            view.load(name, found.instances, found.revision, requested_at, found.copy_age)
             self._watch(view)
         finally:
             if is_first:
                 self._is_requesting.release()
         return view.all() if name is None else view.get(name)
 
+    def _end_outage(self) -> None:
+        self._outage = None
+        self._pause_until = self._failed_at = self._warned_at = float("-inf")
+
     def _new_view(self, question: "_Question") -> ServiceView:
         services = None if question.name is None else ()
-        return ServiceView(self._client._calls, question.filters, services, self._keep_seconds)
+        return ServiceView(self._client._calls, question.filters, services, self._keep)
 
     def _watch(self, view: ServiceView) -> None:
         """Starts the watch of a view, if there are not too many."""
         now = self._monotonic()
+        idle_seconds = self._keep.idle_limit(is_full=len(self._views) > MAX_WATCHES)
         for key, each in list(self._views.items()):
-            if now - each.read_at >= self._keep_seconds:
+            if now - each.read_at >= idle_seconds:
                 self._views.pop(key, None)
                 each.close()
         if self._is_closed or not self._may_watch:

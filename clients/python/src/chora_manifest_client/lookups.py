@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, List, Optional, Tuple
+from typing import TYPE_CHECKING, List, Optional
 
 from . import arguments
 from .filters import InstanceFilters, filter_query, query_of
@@ -43,14 +43,13 @@ class LookupCalls:
     def lookup(self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]) -> Lookup:
         """Works like ``get_instances``, but also returns how old the copies from other regions are."""
         query = filter_query(filters, InstanceFilters) + query_of(consistency=consistency)
-        response = self._calls.call(Request("GET", f"/v1/services/{arguments.service_name(name)}/instances", query))
-        age_ms = response.headers.get("x-manifest-copy-age-ms", "")
-        return Lookup(*records_in(response), int(age_ms) / 1_000 if age_ms.isascii() and age_ms.isdigit() else None)
+        return lookup_in(self._calls.call(Request("GET", f"/v1/services/{arguments.service_name(name)}/instances", query)))
 
 
-def records_in(response: Response) -> Tuple[List[ServiceRecord], int]:
-    """Returns the records of a list, and the revision that they show."""
+def lookup_in(response: Response) -> Lookup:
+    """Reads the response to a request for a list."""
+    age_ms = response.headers.get("x-manifest-copy-age-ms", "")
     revision = response.headers.get("x-manifest-index", "")
     if isinstance(response.content, list) and revision.isascii() and revision.isdigit():
-        return response.content, int(revision)
+        return Lookup(response.content, int(revision), int(age_ms) / 1_000 if age_ms.isascii() and age_ms.isdigit() else None)
     raise not_a_registry("The server")

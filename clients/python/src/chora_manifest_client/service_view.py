@@ -7,7 +7,9 @@ import threading
 import time
 from typing import Any, Callable, Dict, FrozenSet, Iterable, List, Optional, Sequence, Tuple
 
+from .keep_times import KeepTimes
 from .member import Query
+from .nearest import LOCAL, region_of
 from .read_only import read_only
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
@@ -32,11 +34,14 @@ _GROWTH_SECONDS = 0.05
 
 _NEAREST = ("datacenter", "nearest")
 
+_SEVERAL_REGIONS = ("*", "all")
+
 
 class ServiceView:
     """The instances of some services, or of all, that meet a filter. Reads cost no request.
 
-    A daemon thread takes the events of one watch for all services.
+    A daemon thread takes the events of one watch for all services. The watch is linearizable. So a member without a leader,
+    whose state can be older than the view, never changes it.
     """
 
     def __init__(
@@ -44,7 +49,7 @@ class ServiceView:
         calls: RegistryCalls,
         filters: Query = (),
         services: Optional[Iterable[str]] = None,
-        keep_seconds: float = 300.0,
+        keep: KeepTimes = KeepTimes(),
         on_change: Callable[[], None] = lambda: None,
         max_seconds: float = float("inf"),
     ) -> None:
@@ -52,7 +57,7 @@ class ServiceView:
 
         Args:
             services: names; more can be added by ``load``. ``None`` for all services.
-            keep_seconds: how long the last known instances of a service stay after the registry lost its data.
+            keep: how long instances stay that the registry does not confirm, or that nobody reads.
             on_change: called by the thread after each event and interruption.
             max_seconds: limit for the client's timeout.
         """
@@ -69,7 +74,7 @@ class ServiceView:
             if not self._has_only_up or each[0] != "status"
         )
         self._has_all = services is None
-        self._keep_seconds = keep_seconds
+        self._keep = keep
         self._on_change = on_change
         self._monotonic = calls.environment.monotonic
         self._services: Dict[str, ViewedService] = {name: ViewedService(self._is_nearest) for name in services or ()}
@@ -86,6 +91,8 @@ class ServiceView:
         self._event_at = float("-inf")
         #: When all services were requested. Only for a view of all.
         self._listed_at = float("-inf")
+        #: When the copy of each region last equalled that region, according to the watch or to a list of all services.
+        self._copied_at: Dict[str, float] = {}
         #: The watch has delivered everything through this revision; -1 before the first event.
         self._position = -1
         self._arriving: List[ServiceRecord] = []
@@ -139,16 +146,46 @@ class ServiceView:
             return float("-inf")
         return max(service.confirmed_at, self._event_at if name in self._watched else float("-inf"))
 
+    def age(self, name: Optional[str]) -> Optional[float]:
+        """See ``CachedRegistry.age``."""
+        with self._lock:
+            now, confirmed_at = self._monotonic(), self.confirmed_at(name)
+            if confirmed_at == float("-inf"):
+                return None
+            times = [now if self.is_up_to_date(name) else confirmed_at]
+            reported = self._copied_at if self._has_all or name in self._watched else {}
+            # A region that the filter names counts even without an instance.
+            named = dict(self.query).get("datacenter", LOCAL)
+            if self._has_all and named in reported:
+                times.append(reported[named])
+            for each in self._services if name is None else (name,):
+                service = self._services[each]
+                regions = set(map(region_of, self.get(each)))
+                times += map(service.listed_at, regions)
+                for region in {*regions, named} - {LOCAL}:
+                    known = [source[region] for source in (reported, service.copied_at) if region in source]
+                    if known:
+                        times.append(max(known))
+                    elif region in regions:
+                        return None
+            return now - min(times)
+
+    def note_read(self, name: Optional[str], now: float) -> None:
+        """Protects the view and the service from being dropped as unused. A read that fails counts too."""
+        self.read_at = now
+        service = self._services.get(name or "")
+        if service is not None:
+            service.read_at = now
+
     def get(self, name: str) -> Records:
         """The instances of one service: healthy ones first, then by id."""
         service = self._services.get(name)
         if service is None:
             return ()
-        service.read_at = now = self._monotonic()
-        missing_since = service.missing_since
-        if missing_since is not None and now - missing_since >= self._keep_seconds:
+        now = self._monotonic()
+        if now >= service.drop_at:
             with self._lock:
-                service.drop_missing(now, self._keep_seconds)
+                service.drop_missing(now)
         return service.records()
 
     def all(self) -> Records:
@@ -159,11 +196,12 @@ class ServiceView:
             return records
         services = sorted(list(self._services.items()), key=lambda item: item[0])
         records = tuple(record for name, _ in services for record in self.get(name))
-        missing = [since for _, service in services if (since := service.missing_since) is not None]
-        self._everything = (version, min(missing, default=float("inf")) + self._keep_seconds, records)
+        self._everything = (version, min((service.drop_at for _, service in services), default=float("inf")), records)
         return records
 
-    def load(self, name: Optional[str], records: Sequence[Any], revision: int, requested_at: float) -> None:
+    def load(
+        self, name: Optional[str], records: Sequence[Any], revision: int, requested_at: float, copy_age: Optional[float] = None
+    ) -> None:
         """Takes the response to a request for one service, or for all. The watch continues from there."""
         with self._lock:
             if name is not None and name not in self._services:
@@ -183,7 +221,16 @@ class ServiceView:
             else:
                 service = self._services[name]
                 service.confirmed_at = max(service.confirmed_at, requested_at)
+            if copy_age is not None:
+                self._note_copies(name, records, requested_at - copy_age)
             self._version += 1
+
+    def _note_copies(self, name: Optional[str], records: Sequence[ServiceRecord], copied_at: float) -> None:
+        """A response has only the age of its oldest copy, so that age stands for each of its regions."""
+        times = self._copied_at if name is None else self._services[name].copied_at
+        named = dict(self.query).get("datacenter", LOCAL)
+        for region in {*map(region_of, records), named} - {LOCAL, *_SEVERAL_REGIONS}:
+            times[region] = max(copied_at, times.get(region, copied_at))
 
     def _revision_of(self, name: str) -> int:
         """All changes of the service through this revision are included; -1 if it is unknown."""
@@ -204,7 +251,8 @@ class ServiceView:
             # Instances that a restored backup lists and the view does not have ended since. The others are soon `up` again.
             found = [record for record in found if record["status"] != "unknown" or record in service]
         found = [record for record in found if self._includes(record, service)]
-        service.replace(found, revision, self.confirmed_at(name) if is_lost else None)
+        kept = self._keep.after_loss(self.confirmed_at(name), self._monotonic())
+        service.replace(found, revision, kept if is_lost else None)
         if self._has_all and not service:
             del self._services[name]
 
@@ -218,8 +266,9 @@ class ServiceView:
 
     def _grow(self, now: float) -> None:
         """Includes a new service in the watch, and drops those that nobody reads any more."""
+        idle_seconds = self._keep.idle_limit(is_full=len(self._services) > MAX_SERVICES)
         for name, service in list(self._services.items()):
-            if now - service.read_at >= self._keep_seconds:
+            if now - service.read_at >= idle_seconds:
                 del self._services[name]
         self._renew_watch()
 
@@ -291,6 +340,7 @@ class ServiceView:
             self._version += 1
             self._watched = names
             self._event_at = self._monotonic()
+            self._copied_at.update((region, self._event_at - age) for region, age in event.copy_ages)
         self._on_change()
 
     def _change(self, event: WatchEvent, revision: int) -> None:

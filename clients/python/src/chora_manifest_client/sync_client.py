@@ -21,7 +21,7 @@ from .leases import Leases
 from .locks.candidacy import resignation
 from .locks.lock_calls import LockCalls
 from .locks.term import Lead
-from .lookups import LookupCalls, records_in
+from .lookups import Lookup, LookupCalls, lookup_in
 from .member import Query, Request, not_a_registry
 from .nearest import place_of
 from .records import (
@@ -375,7 +375,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             ValidationError: ``field`` names the wrong filter.
             UnavailableError: no member could be reached.
         """
-        return self._request_instances(name, filter_query(filters, InstanceFilters), consistency)[0]
+        return self._request_instances(name, filter_query(filters, InstanceFilters), consistency).instances
 
     def list_services(
         self,
@@ -399,12 +399,12 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         query = filter_query(filters)
         arguments.whole_number(offset, "offset", 0)
         if limit is None:
-            return self._request_instances(None, query, consistency)[0][offset:]
+            return self._request_instances(None, query, consistency).instances[offset:]
         arguments.whole_number(limit, "limit", 1)
         if matches_nothing(query):
             return []
         page = query_of(consistency=consistency, limit=str(limit), offset=str(offset))
-        return records_in(self._calls.call(Request("GET", "/v1/services", query + page)))[0]
+        return lookup_in(self._calls.call(Request("GET", "/v1/services", query + page))).instances
 
     def get_catalog(
         self,
@@ -426,7 +426,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             UnavailableError: no member could be reached.
         """
         query = filter_query({"name": name, "service": service, "datacenter": datacenter}) + query_of(consistency=consistency)
-        return cast(List[ServiceSummary], self._pages("/v1/catalog", query)[0])
+        return cast(List[ServiceSummary], self._pages("/v1/catalog", query).instances)
 
     def search(self, text: str, limit: int = 10, *, consistency: Optional[str] = None) -> List[SearchHit]:
         """Returns the services, instances, tags, owners and regions that contain a text, best matches first.
@@ -446,36 +446,31 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             raise not_a_registry("The server")
         return cast(List[SearchHit], hits)
 
-    def _request_instances(
-        self, name: Optional[str], filters: Query, consistency: Optional[str] = None
-    ) -> Tuple[List[ServiceRecord], int]:
+    def _request_instances(self, name: Optional[str], filters: Query, consistency: Optional[str] = None) -> Lookup:
         """The instances of one service, or all pages of all services, and a revision that they show at least."""
         query = filters + query_of(consistency=consistency)
         if name is not None:
             path = f"/v1/services/{arguments.service_name(name)}/instances"
-            return records_in(self._calls.call(Request("GET", path, query)))
-        found, revision = self._pages("/v1/services", query)
-        return cast(List[ServiceRecord], found), revision
+            return lookup_in(self._calls.call(Request("GET", path, query)))
+        return self._pages("/v1/services", query)
 
-    def _pages(self, path: str, query: Query) -> Tuple[List[Any], int]:
+    def _pages(self, path: str, query: Query) -> Lookup:
         """All pages of a list, and a revision that they show at least."""
         if matches_nothing(query):
-            return [], 0
-        found: List[Any] = []
-        first_revision: Optional[int] = None
+            return Lookup([], 0, None)
+        pages: List[Lookup] = []
         cursor: Optional[str] = ""
         # A cursor names an instance and not a position, so changes between two pages neither hide nor repeat an instance.
         while cursor is not None:
             page = (("limit", str(PAGE_SIZE)), ("cursor", cursor))
             response = self._calls.call(Request("GET", path, query + page))
-            records, revision = records_in(response)
-            found += records
-            first_revision = revision if first_revision is None else min(first_revision, revision)
+            pages.append(lookup_in(response))
             following = response.headers.get("x-manifest-cursor")
             if following == cursor:
                 raise not_a_registry("The server")
             cursor = following
-        return found, first_revision or 0
+        copy_age = max((each.copy_age for each in pages if each.copy_age is not None), default=None)
+        return Lookup([record for each in pages for record in each.instances], min(each.revision for each in pages), copy_age)
 
     @overload
     def get_dependencies(self, *, consistency: Optional[str] = None) -> DependencyGraph: ...
@@ -524,7 +519,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         found: Dict[str, List[ServiceRecord]] = {name: [] for name in checked}
         for begin in range(0, len(checked), MAX_SERVICES):
             query = filter_query({"service": checked[begin : begin + MAX_SERVICES], "datacenter": datacenter})
-            for record in self._request_instances(None, query)[0]:
+            for record in self._request_instances(None, query).instances:
                 found[record["name"]].append(record)
         resolution = waiting.Resolution(found, self._rotation)
         if resolution.waiting:

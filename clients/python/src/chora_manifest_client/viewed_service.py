@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Dict, Iterable, Optional, Sequence, Tuple
 
+from .keep_times import Kept
 from .nearest import nearest_records, region_of
 from .records import ServiceRecord
 from .rotation import list_order
@@ -23,10 +24,12 @@ class ViewedService:
         self._instances: Dict[str, ServiceRecord] = {}
         self._version = 0
         self._sorted: Tuple[int, Records] = (0, ())
-        #: The regions whose instances are from before a loss of data, with the time at which they were last listed.
-        self._missing: Dict[str, float] = {}
-        #: The earliest of those times, or ``None`` if no region is missing.
-        self.missing_since: Optional[float] = None
+        #: The regions whose instances are from before a loss of data.
+        self._missing: Dict[str, Kept] = {}
+        #: When the first of those regions must be removed; infinity if no region is missing.
+        self.drop_at = float("inf")
+        #: When the copy of each region last equalled that region, according to the latest response for this service.
+        self.copied_at: Dict[str, float] = {}
         #: All changes of the service through this revision are included; -1 if nothing is known.
         self.revision = -1
         #: When a member confirmed these instances in response to a request.
@@ -39,18 +42,18 @@ class ViewedService:
     def __contains__(self, record: ServiceRecord) -> bool:
         return record["id"] in self._instances
 
-    def replace(self, records: Sequence[ServiceRecord], revision: int, lost_since: Optional[float]) -> None:
+    def replace(self, records: Sequence[ServiceRecord], revision: int, lost: Optional[Kept]) -> None:
         """Takes the whole state of the service.
 
         Args:
-            lost_since: when the known instances were last listed, if the registry has lost its data since.
+            lost: the times for the known instances, if the registry has lost its data since it listed them.
         """
         listed = set(map(region_of, records))
-        missing: Dict[str, float] = {}
+        missing: Dict[str, Kept] = {}
         for region in set(map(region_of, self._instances.values())) - listed:
-            since = self._missing.get(region, lost_since)
-            if since is not None:
-                missing[region] = since
+            times = self._missing.get(region, lost)
+            if times is not None:
+                missing[region] = times
         kept = [record for record in self._instances.values() if region_of(record) in missing]
         self._set((*kept, *records), missing)
         self.revision = revision
@@ -65,20 +68,25 @@ class ViewedService:
         self._version += 1
         self.revision = revision
 
-    def drop_missing(self, now: float, keep_seconds: float) -> None:
+    def listed_at(self, region: str) -> float:
+        """When the instances of a region were last listed, if they are from before a loss of data; otherwise infinity."""
+        times = self._missing.get(region)
+        return float("inf") if times is None else times.confirmed_at
+
+    def drop_missing(self, now: float) -> None:
         """Removes the instances from before a loss of data that have been kept long enough."""
-        self._drop([region for region, since in self._missing.items() if now - since >= keep_seconds])
+        self._drop([region for region, times in self._missing.items() if now >= times.until])
 
     def _drop(self, regions: Sequence[str], *added: ServiceRecord) -> None:
         # Readers take no lock, so the old instances and their successor must change places in one step.
         kept = [record for record in self._instances.values() if region_of(record) not in regions]
-        self._set((*kept, *added), {region: since for region, since in self._missing.items() if region not in regions})
+        self._set((*kept, *added), {region: times for region, times in self._missing.items() if region not in regions})
 
-    def _set(self, records: Iterable[ServiceRecord], missing: Dict[str, float]) -> None:
+    def _set(self, records: Iterable[ServiceRecord], missing: Dict[str, Kept]) -> None:
         self._instances = {record["id"]: record for record in records}
         self._version += 1
         self._missing = missing
-        self.missing_since = min(missing.values(), default=None)
+        self.drop_at = min((times.until for times in missing.values()), default=float("inf"))
 
     def records(self) -> Records:
         """Healthy instances first and draining ones last, then by id. Sorted once after each change, when they are read."""

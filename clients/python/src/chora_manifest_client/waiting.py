@@ -13,6 +13,7 @@ from typing import Callable, Dict, Iterable, List, Mapping, Optional, Sequence
 from . import arguments
 from .errors import DependenciesNotReadyError, ValidationError
 from .exit_handlers import ExitHandlers
+from .keep_times import KeepTimes
 from .member import Query
 from .nearest import place_of
 from .records import ServiceRecord
@@ -114,7 +115,7 @@ class Wait:
         # A member that hangs gets half of this, so that it does not take the whole wait.
         max_seconds = float("inf") if timeout_seconds is None else max(2 * _LEAST_SECONDS, timeout_seconds)
         # Instances of a registry that lost its data do not count.
-        self._view = ServiceView(calls, filters, names, 0.0, on_change=lambda: self._on_change(), max_seconds=max_seconds)
+        self._view = ServiceView(calls, filters, names, KeepTimes.all_of(0.0), lambda: self._on_change(), max_seconds)
         self._exit_handlers = ExitHandlers(self._end, self._end, handle_signals) if handle_signals else None
         self._is_ending = False
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
-from typing import Any, List, Optional, cast
+from typing import Any, List, Optional, Tuple, cast
 
 from .causes import ClusterEvent
 from .errors import ManifestError, error_in
@@ -35,6 +35,8 @@ class WatchEvent:
         new_cluster: only in ``compacted``: the registry lost its data and started again. Running services may not have
             registered again yet.
         cluster_event: only in ``cluster``: what happened to the registry.
+        copy_ages: only in ``synced``: the name of each other region that the watch covers, with the seconds since its copy
+            was last known to equal that region.
     """
 
     type: str
@@ -42,6 +44,7 @@ class WatchEvent:
     revision: Optional[int] = None
     new_cluster: bool = False
     cluster_event: Optional[ClusterEvent] = None
+    copy_ages: Tuple[Tuple[str, float], ...] = ()
 
     @property
     def name(self) -> Optional[str]:
@@ -99,7 +102,7 @@ class EventOrder:
             self._state.append(WatchEvent("current", _record(data)))
             return []
         if sent.event == "synced":
-            state = self._state + [WatchEvent("synced", None, _revision(sent.id))]
+            state = self._state + [WatchEvent("synced", None, _revision(sent.id), copy_ages=_copy_ages(data))]
             self._state = []
             return state
         if sent.event == "cluster":
@@ -107,7 +110,7 @@ class EventOrder:
         if sent.event == PROGRESS or sent.event in CHANGES:
             revision = _revision(sent.id)
             if sent.event == PROGRESS:
-                return [WatchEvent(PROGRESS, None, max(revision, delivered or 0))]
+                return [WatchEvent(PROGRESS, None, max(revision, delivered or 0), copy_ages=_copy_ages(data))]
             if delivered is not None and revision <= delivered:
                 return []
             return [WatchEvent(sent.event, _record(data), revision)]
@@ -136,6 +139,13 @@ def _cluster_event(data: Any) -> ClusterEvent:
     if isinstance(data.get("number"), int) and isinstance(data.get("at"), str):
         return cast(ClusterEvent, data)
     raise ValueError("an event of the registry without a number or a time")
+
+
+def _copy_ages(data: Any) -> Tuple[Tuple[str, float], ...]:
+    try:
+        return tuple((str(each["datacenter"]), float(each["age"])) for each in data.get("copy_ages", ()))
+    except (KeyError, TypeError):
+        raise ValueError("an age of a copy without a region or a number") from None
 
 
 def _revision(value: Any) -> int:

@@ -1,5 +1,6 @@
 import type { Sliced } from '../../../base/slices.ts';
 import type { Instance } from '../../../model/machine.ts';
+import type { CopyAge } from '../../../model/records.ts';
 import {
   allDatacenters,
   datacenterOf,
@@ -43,6 +44,11 @@ export class ChosenRegions {
 
   get catalogs(): readonly ReadonlyCatalog[] {
     return this.#searches.map(({ catalog }) => catalog);
+  }
+
+  /** The age of each chosen copy. */
+  get copyAges(): readonly CopyAge[] {
+    return Array.from(this.#ages, ([datacenter, age]) => ({ datacenter, age }));
   }
 
   /** Adds up a figure, such as the number of instances, over the catalogs. */
