@@ -81,6 +81,8 @@ export interface MemberOptions {
   readonly maxStateBytes: number | null;
   readonly requestTimeoutMs: number;
   readonly leaderWaitMs: number;
+  /** The greatest age of the data that a member serves when it starts without a majority; 0 for none. */
+  readonly maxDiskAgeSeconds: number;
   readonly shutdownGraceMs: number;
   /** Likely mistakes in how the options were written; see `warningsOf`. */
   readonly inputWarnings?: readonly string[];

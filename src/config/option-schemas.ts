@@ -59,7 +59,7 @@ export const optionalPort = z
   .transform((text) => text || null)
   .pipe(port.nullable());
 
-const secondsInAYear = 31_536_000;
+export const secondsInAYear = 31_536_000;
 
 /** Fractions are allowed: short leases make tests and trials quick. */
 export const seconds = numberIn({ unit: 'seconds', minimum: 0.05, maximum: secondsInAYear }, /^\d+(\.\d+)?$/, 'number');

@@ -229,6 +229,7 @@ function assemble(
     maxStateBytes: values['max-state-bytes'],
     requestTimeoutMs: values['request-timeout-ms'],
     leaderWaitMs: values['leader-wait-ms'],
+    maxDiskAgeSeconds: values['max-disk-age'],
     shutdownGraceMs: values['shutdown-grace-ms'],
   };
 }

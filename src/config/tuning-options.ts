@@ -162,6 +162,17 @@ export const tuningOptions = [
     description: 'how long a request waits for a leader before it fails',
   },
   {
+    name: 'max-disk-age',
+    key: 'maxDiskAgeSeconds',
+    inheritance: 'inherited',
+    section: 'Requests',
+    schema: schema.wholeNumber({ unit: 'seconds', minimum: 0, maximum: schema.secondsInAYear }),
+    fallback: '86400',
+    placeholder: 'SECONDS',
+    description:
+      'a member that starts without a majority answers DNS, xDS and stale reads from its disk while its data is at most this old; 0 turns this off',
+  },
+  {
     name: 'shutdown-grace-ms',
     key: 'shutdownGraceMs',
     inheritance: 'inherited',

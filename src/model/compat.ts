@@ -75,6 +75,8 @@ interface InRegions {
 export interface ListingView<T> {
   /** The cache key. Views with the same key must build the same response from the same scope. */
   readonly key: string;
+  /** Whether the view selects the leader of the service, if the service has candidates. */
+  readonly isForLeader?: boolean;
   /** @param foundingRevision converts the revision of an instance into an index (`consul/indexes.ts`) */
   make(instances: readonly Instance[], foundingRevision: number): Sliced<T>;
   bytesOf(made: T): number;
@@ -103,7 +105,7 @@ export interface CompatService {
   regions(): readonly SourceRecord[];
   /**
    * Adds a follower, until `options.signal` is aborted.
-   * @throws RegistryError `service_unavailable` if this member has not caught up with a leader since it started
+   * @throws RegistryError `service_unavailable` if this member cannot serve stale reads
    */
   follow(follower: Follower, options: ServedOptions): Promise<Following>;
   /**

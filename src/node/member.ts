@@ -286,6 +286,7 @@ export class Member {
       this.#hasCaughtUp = true;
       this.#environment.caughtUp?.();
     }
+    if (!this.#hasCaughtUp) this.#parts.replica.stored.tick();
     this.#parts.checks.tick(elapsedMs);
     this.#parts.snapshots.tick();
     this.#parts.localCluster.tick();
@@ -293,7 +294,8 @@ export class Member {
     if (nowMs - this.#lastReportMs >= reportEveryMs) {
       this.#lastReportMs = nowMs;
       this.#report();
-      if (!this.#parts.founding.isServing) this.#parts.cutOffReaders(true);
+      const hasUsableState = this.#hasCaughtUp || this.#parts.replica.stored.isUsable;
+      if (!this.#parts.founding.isServing || !hasUsableState) this.#parts.cutOffReaders(true);
       this.#parts.membership.tick();
       this.#parts.levels.tick();
       this.#parts.notes.tick();

@@ -246,6 +246,7 @@ export function settingsOf(options: MemberOptions): MemberSettings {
       maximumSeconds: options.ttlMaxSeconds,
     },
     replaceAfterMs: options.replaceAfterSeconds * 1_000,
+    maxDiskAgeMs: options.maxDiskAgeSeconds * 1_000,
     maxPendingWrites,
     heapLimitBytes,
     snapshotEveryBytes: Math.min(options.snapshotEveryBytes, processBudget.log),

@@ -46,6 +46,7 @@ const changed: Record<InheritedName, string> = {
   'max-state-bytes': '2000000',
   'request-timeout-ms': '9000',
   'leader-wait-ms': '3000',
+  'max-disk-age': '0',
   'shutdown-grace-ms': '500',
 };
 

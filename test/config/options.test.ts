@@ -80,6 +80,7 @@ describe('the options of a member', () => {
       snapshotEveryBytes: 64 * 1024 * 1024,
       requestTimeoutMs: 5_000,
       leaderWaitMs: 1_500,
+      maxDiskAgeSeconds: 86_400,
     });
   });
 

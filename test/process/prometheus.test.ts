@@ -126,7 +126,7 @@ test('Prometheus watches exactly the instances that are listed, and goes on whil
   await register(registration('billing', 'billing-3', { metadata: { tags: ['a', 'internal'] } }));
   await register(registration('ledger', 'ledger-1', { interfaces: { gRPC: '127.0.0.1:9' } }));
 
-  prometheus = await Prometheus.start(`${url}/v1/sd/prometheus?name=b`);
+  prometheus = await Prometheus.start(`${url}/v1/sd/prometheus?name=b&consistency=linearizable`);
   const targets = await prometheus.knows(['billing-1', 'billing-2']);
   const urls = targets.map(({ scrapeUrl }) => scrapeUrl).toSorted();
   expect(urls).toEqual(['http://127.0.0.1:9/internal/metrics', 'https://127.0.0.1:9/metrics']);
@@ -150,6 +150,10 @@ test('Prometheus watches exactly the instances that are listed, and goes on whil
     timeoutMs: 60_000,
     what: 'Prometheus to ask in vain',
   });
-  expect((await call(url, 'GET', '/v1/sd/prometheus')).status).toBe(503);
+  await prometheus.knows(['billing-1']);
+
+  // By default, a Prometheus that starts during the outage finds its targets too.
+  await prometheus.stop();
+  prometheus = await Prometheus.start(`${url}/v1/sd/prometheus?name=b`);
   await prometheus.knows(['billing-1']);
 });

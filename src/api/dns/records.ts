@@ -3,6 +3,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import { maxWeight } from '../../model/maintenance.ts';
+import { hasLeaderLabel } from '../name-labels.ts';
 import { parseHost, type ServiceName } from './names.ts';
 import { encodeNameless, type NamelessAnswer } from './packets.ts';
 import { findingTargets, hostOf, type Target } from './targets.ts';
@@ -32,6 +33,7 @@ const bytesPerAnswer = 400;
 export function answersView(name: ServiceName, type: string, domain: Domain): ListingView<Answers> {
   return {
     key: `dns ${type} ${domain.datacenter}.${domain.zone} ${JSON.stringify(name)}`,
+    isForLeader: hasLeaderLabel(name.conditions),
     *make(instances) {
       const targets = yield* findingTargets(instances, name, domain.datacenter);
       if (!targets) return null;

@@ -1,9 +1,10 @@
+import { RegistryError } from '../../model/errors.ts';
 import { parseInstanceFilter } from '../../model/queries/queries.ts';
 import { serviceFilters } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../model/records.ts';
-import type { InstancePage, ReadResponse } from '../../model/service.ts';
+import type { InstancePage, ListQuery, ReadResponse } from '../../model/service.ts';
 import { freshnessOf, queryOf } from '../http/requests.ts';
-import { type Route, route } from '../http/route.ts';
+import { type RestRequest, type Route, route } from '../http/route.ts';
 import { ListInPieces } from '../http/sliced-json.ts';
 import { operations } from '../operations.ts';
 import { textsOf } from '../prometheus-targets.ts';
@@ -15,7 +16,7 @@ import { conditions, show } from './reads.ts';
 export const discoveryRoutes: readonly Route[] = [
   route(getPrometheusTargets, async (request, reply) => {
     const filter = parseInstanceFilter(queryOf(request), [...serviceFilters, 'consistency']);
-    const pages = listPages((query) => request.call.run(operations.list, query, freshnessOf(request)), filter);
+    const pages = listPages(pageReaderOf(request), filter);
     // The first page provides the revision for the headers. If a later page fails, the connection is closed, so that
     // Prometheus does not use an incomplete list.
     const first = await pages.next();
@@ -25,6 +26,25 @@ export const discoveryRoutes: readonly Route[] = [
     return show(request, reply, first.value, ['prometheus', conditions(filter)], body);
   }),
 ];
+
+/**
+ * Monitoring is needed most during an outage. So a request that names no consistency gets a stale read if the
+ * linearizable read fails.
+ */
+function pageReaderOf(request: RestRequest): (query: ListQuery) => Promise<ReadResponse<InstancePage>> {
+  const mayFallBack = queryOf(request).consistency === undefined;
+  let freshness = freshnessOf(request);
+  return async (query) => {
+    try {
+      return await request.call.run(operations.list, query, freshness);
+    } catch (error) {
+      const isUnavailable = error instanceof RegistryError && error.code === 'service_unavailable';
+      if (!isUnavailable || !mayFallBack || freshness.consistency === 'stale') throw error;
+      freshness = { ...freshness, consistency: 'stale' };
+      return request.call.run(operations.list, query, freshness);
+    }
+  };
+}
 
 async function* targetTexts(
   first: readonly InstanceRecord[],

@@ -6,6 +6,7 @@ import { foundingTimeMs, revisionOfIndex } from '../../model/consul/indexes.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { Following } from '../../model/xds/following.ts';
 import type { ApiMetrics } from '../metrics/api-metrics.ts';
+import { hasLeaderLabel } from '../name-labels.ts';
 import { type Candidate, findingCandidates, grouping } from './groups.ts';
 import type { XdsMessages } from './messages.ts';
 import { parseXdsName, type XdsName } from './names.ts';
@@ -62,6 +63,9 @@ export interface AssignmentOptions {
   invalidName(text: string): void;
 }
 
+/** How often a stream checks whether the member can name the leaders of services again. */
+const retryLeadersMs = 1_000;
+
 /** Tracks which assignments one stream wants, and which of them it must be sent. */
 export class Assignments {
   readonly #options: AssignmentOptions;
@@ -73,6 +77,9 @@ export class Assignments {
   readonly #kept = new Set<string>();
   /** The names for which the client has only endpoints in peer regions, with their marks for the version. */
   readonly #remoteOnly = new Map<string, string>();
+  /** The names of leaders that the member cannot resolve yet. */
+  readonly #postponed = new Set<Wanted>();
+  #cancelRetry: (() => void) | undefined;
   #revision = 0;
   #isSettling = false;
   readonly #cancelTimers: (() => void)[] = [];
@@ -132,6 +139,7 @@ export class Assignments {
     for (const [text, wanted] of before) {
       if (names.has(text)) continue;
       this.#due.delete(wanted);
+      this.#postponed.delete(wanted);
       this.#kept.delete(text);
       this.#remoteOnly.delete(text);
     }
@@ -165,7 +173,7 @@ export class Assignments {
     for (const [position, wanted] of [...this.#due].entries()) {
       if (bytes >= responseBytes) break;
       if (position > 0 && !processScheduler.hasTime()) await processScheduler.turn('watch', this.#options.client);
-      if (!this.#due.delete(wanted)) continue;
+      if (!this.#due.delete(wanted) || this.#postpones(wanted)) continue;
       const { part, digest, confirmedBy, isRemoteOnly } = await this.#read(wanted);
       const isConfirmed = confirmedBy === 'local' || (confirmedBy === 'copy' && this.#expectsOnlyCopies(wanted));
       const staysKept = this.#kept.has(wanted.text) && (this.#isSettling || !isConfirmed);
@@ -179,6 +187,24 @@ export class Assignments {
     }
     const remoteOnly = this.#remoteOnly.values();
     return { version: versionText({ revision: this.#revision, isKeeping: this.#kept.size > 0, remoteOnly }), parts };
+  }
+
+  /**
+   * Postpones the name of a leader while the member serves from its disk. An error would end the stream for all other
+   * names too, and an empty assignment would claim that the service has no leader.
+   */
+  #postpones(wanted: Wanted): boolean {
+    const { following, wake } = this.#options;
+    const { name } = wanted;
+    if (!name || !hasLeaderLabel(name.conditions) || following.mayNameLeader(name.service)) return false;
+    this.#postponed.add(wanted);
+    this.#cancelRetry ??= following.clock.after(retryLeadersMs, () => {
+      this.#cancelRetry = undefined;
+      for (const each of this.#postponed) this.#due.add(each);
+      this.#postponed.clear();
+      wake();
+    });
+    return true;
   }
 
   /**
@@ -205,6 +231,7 @@ export class Assignments {
 
   close(): void {
     for (const cancel of this.#cancelTimers) cancel();
+    this.#cancelRetry?.();
     this.#due.clear();
   }
 }

@@ -47,9 +47,20 @@ export function findingsOf({ node, advice, findings = [], members }: Diagnosed):
       );
 }
 
-/** A reminder is not urgent: it matters only at the next start, names a setting that can be intended, or ends by itself. */
-export const isReminder = ({ code }: Finding) =>
-  code === 'peers-reminder' || code === 'serving-differs' || code === 'granting-paused';
+const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
+  'peers-reminder',
+  'serving-differs',
+  'granting-paused',
+  'serving-from-disk',
+  'disk-data-too-old',
+  'disk-data-from-future',
+]);
+
+/**
+ * A reminder is not urgent: it matters only at the next start, names a setting that can be intended, ends by itself, or
+ * ends with the outage that another finding reports.
+ */
+export const isReminder = ({ code }: Finding) => reminderCodes.has(code);
 
 /** Returns the findings that are current problems, which excludes reminders. */
 export const problemsOf = (status: Diagnosed) => findingsOf(status).filter((each) => !isReminder(each));

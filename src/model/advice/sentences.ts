@@ -14,9 +14,17 @@ const whileItLeads = (id?: string) =>
   ` While ${id} leads, all writes are slow and failed instances are detected late, so let another member lead: run ${memberCommand('transfer-leader NODE-ID')}.`;
 const checkNetwork = (id: string | undefined, leader: string) =>
   `the cluster works with the leader ${leader}. Check the network between ${id} and ${leader}, also for the loss of large packets (MTU)`;
+const dataOf = (time: string, ageMs: number) => `its data of ${time}, which is ${ageText(ageMs)} old`;
 const keepRestored = (old: Ids) => `To continue with the new cluster, stop ${moveAway(old)} with --join true.`;
 const restoredAndOld = (ids: Ids, old: Ids) =>
   `${names(ids)} began a new cluster with a backup, and ${namesWith(old, 'runs', 'run')} with the data of the old cluster`;
+
+/** Uses the largest unit that occurs at least twice in the age. */
+function ageText(ageMs: number): string {
+  const units = { days: 86_400_000, hours: 3_600_000, minutes: 60_000 };
+  const [unit, unitMs] = Object.entries(units).find(([, ms]) => ageMs >= 2 * ms) ?? ['seconds', 1_000];
+  return `${Math.floor(Math.max(0, ageMs) / unitMs)} ${unit}`;
+}
 
 /** Advises against removing a member whose name was used to try out a backup. The real member may merely be stopped. */
 const ifTrial = (ids: Ids) =>
@@ -203,6 +211,12 @@ const describe = {
     'no leader: fewer than a majority of the members are running and connected.' +
     (isChanging ? ' A change of the voters is not complete, so it also needs a majority of the earlier voters.' : '') +
     ` Start the missing members or restore the connections to them: ${ids.join(', ')}`,
+  'serving-from-disk': ([id], time: string, ageMs: number) =>
+    `${id} answers DNS, xDS and stale reads from ${dataOf(time, ageMs)}. Writes fail until it reaches a leader.`,
+  'disk-data-too-old': ([id], time: string, ageMs: number) =>
+    `${id} has not caught up with a leader since it started, and does not serve ${dataOf(time, ageMs)}. To serve data of that age without a leader, restart ${id} with a greater --max-disk-age.`,
+  'disk-data-from-future': ([id], time: string) =>
+    `${id} has not caught up with a leader since it started, and does not serve its data of ${time}, because that time is in the future. Check the clock of ${id}.`,
   'reads-unconfirmed': ([id], leader: string, leaderOfOthers: string | null) =>
     `the leader ${leader} does not confirm reads${leaderOfOthers ? `, although ${checkNetwork(id, leaderOfOthers)}` : ''}`,
   'writes-blocked': (ids) =>

@@ -26,6 +26,8 @@ export interface Following {
    * @param datacenter selects the regions, as in a `ListingScope`
    */
   read<T>(service: string, datacenter: string | undefined, view: ListingView<T>): Eventually<Listing<T>>;
+  /** Returns false if the service has candidates, and this member has only the data from its disk to name their leader. */
+  mayNameLeader(service: string): boolean;
   /**
    * Resolves when this member has applied all writes that were acknowledged before.
    * @throws RegistryError if the member reaches no leader

@@ -80,6 +80,8 @@ export interface MemberSettings {
   readonly requestTimeoutMs: number;
   /** How long a call waits for a leader to appear before it fails as `service_unavailable`. */
   readonly leaderWaitMs: number;
+  /** A member that starts without a leader serves stale reads from data up to this age; never if it is 0 or absent. */
+  readonly maxDiskAgeMs?: number | undefined;
   /** At most this many writes wait for their log entries. Further writes are rejected at once. */
   readonly maxPendingWrites: number;
 
@@ -124,6 +126,12 @@ export function ticksOf(durationMs: number, { tickMs }: MemberSettings): number 
  * every instance is `unknown` until its next heartbeat.
  */
 export const vouchMs = 60_000;
+
+/**
+ * A clock that differs from the other clocks by more than this is wrong, because message delays cannot explain the
+ * difference.
+ */
+export const maxClockOffsetMs = 5_000;
 
 /**
  * An idle leader writes its lease clock to the log this often, so that a change of leader extends no lease by more than

@@ -10,6 +10,7 @@ import { PendingCalls, type Position } from './pending-calls.ts';
 import type { Proposals } from './proposals.ts';
 import type { AppliedWrite, ReplicatedLog, StateMachine } from './replicated-log.ts';
 import type { SnapshotKeeper } from './snapshot-keeper.ts';
+import { type FoundingState, StoredState } from './stored-state.ts';
 
 /**
  * These limit the phases of one turn. They are checked between two pieces of work, so a single piece can exceed them.
@@ -22,7 +23,7 @@ interface ReplicaParts {
   readonly machine: StateMachine;
   readonly proposals: Pick<Proposals, 'receive' | 'flush'>;
   readonly snapshots: Pick<SnapshotKeeper, 'wanted' | 'takeIfDue'>;
-  readonly founding: { readonly isFounded: boolean; hasLeft(id: NodeId): boolean };
+  readonly founding: FoundingState & { readonly isFounded: boolean; hasLeft(id: NodeId): boolean };
   readonly load: { synced(durationMs: number): void; written(result: CommandResult, durationMs: number): void };
 }
 
@@ -33,6 +34,7 @@ interface ReplicaParts {
  */
 export class Replica implements ReplicatedLog, Position {
   readonly calls: PendingCalls;
+  readonly stored: StoredState;
   readonly #context: MemberContext;
   readonly #parts: ReplicaParts;
   readonly #raft: RaftCore;
@@ -55,6 +57,7 @@ export class Replica implements ReplicatedLog, Position {
     this.#machine = parts.machine;
     const limits = { ...settings, maxPendingBytes: memoryBudget(settings.heapLimitBytes).pendingWrites };
     this.calls = new PendingCalls(this, limits, environment.clock, environment.random, scheduler.backlog);
+    this.stored = new StoredState(context, parts.founding);
   }
 
   write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult> {

@@ -2,6 +2,7 @@ import type { Sliced } from '../../base/slices.ts';
 import type { Command, CommandResult, RenewedLease } from '../../model/machine.ts';
 import type { Entry } from '../../raft/types.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
+import type { StoredState } from './stored-state.ts';
 
 /**
  * All that the registry's calls need of consensus. `Replica` provides it with Raft.
@@ -31,6 +32,8 @@ export interface ReplicatedLog {
    * shown this since the process started (reads before catch-up).
    */
   readonly caughtUpAtMs: number | null;
+  /** The state from this member's disk. It matters only while `caughtUpAtMs` is `null`. */
+  readonly stored: Pick<StoredState, 'isUsable' | 'maxAgeMs' | 'refusal'>;
 }
 
 /** All that consensus needs of the registry. */

@@ -4,6 +4,7 @@ import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { Listing, ListingScope, ListingView, ServiceScope } from '../../model/compat.ts';
 import { indexOfRevision, revisionOfIndex } from '../../model/consul/indexes.ts';
+import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { ChangeType } from '../../model/records.ts';
 import { allDatacenters, nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -73,6 +74,10 @@ export class Listings {
   }
 
   read<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
+    if (view.isForLeader && scope.of === 'service' && !this.#readiness.mayNameLeader(scope.name)) {
+      const reason = 'This member has only the data on its disk, so it cannot name a leader. Ask another member.';
+      return Promise.reject(new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 }));
+    }
     if (!options.longPoll && this.#readiness.isReady(options)) return this.#respond(scope, view, options);
     return this.#wait(scope, options).then(() => this.#respond(scope, view, options));
   }

@@ -109,8 +109,9 @@ export class LocalReads {
   getInstances(
     name: string,
     filter: InstanceFilter,
-    options: ServedOptions = {},
+    given: ServedOptions = {},
   ): Eventually<ReadResponse<readonly InstanceRecord[]>> {
+    const options = this.#optionsFor(filter, given);
     if (filter.datacenter !== undefined || filter.source !== undefined)
       return this.#getFromRegions(name, filter, options);
     const bytes = () =>
@@ -148,7 +149,8 @@ export class LocalReads {
     return { ...answer, value, ...regions.copyAgeOf(found) };
   }
 
-  async list(query: ListQuery, options: ServedOptions = {}): Promise<ReadResponse<InstancePage>> {
+  async list(query: ListQuery, given: ServedOptions = {}): Promise<ReadResponse<InstancePage>> {
+    const options = this.#optionsFor(query, given);
     const {
       limit = defaultLimit,
       offset = 0,
@@ -300,7 +302,11 @@ export class LocalReads {
   watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
   watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
   watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncIterable<AnyWatchEvent> {
-    return this.#watching.watch(query, options);
+    return this.#watching.watch(query, this.#optionsFor(query, options));
+  }
+
+  #optionsFor({ leader }: InstanceFilter, options: ServedOptions): ServedOptions {
+    return leader === undefined ? options : this.#readiness.forHolders(options);
   }
 
   /**

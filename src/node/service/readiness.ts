@@ -1,32 +1,31 @@
 import type { Clock } from '../../base/clock.ts';
-import { adviceOf, type Finding } from '../../model/advice/findings.ts';
+import { adviceOf } from '../../model/advice/findings.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { MemberSettings } from '../context/settings.ts';
 import { isUpToDate, type ReplicatedLog } from '../log/replicated-log.ts';
+import type { FoundingState } from '../log/stored-state.ts';
 
 /** How often a waiting request checks whether the cluster has been founded. */
 const checkEveryMs = 20;
 
-/** Tells whether a member belongs to a founded cluster and may serve clients, and if not, why. */
-export interface FoundingState {
-  readonly isServing: boolean;
-  readonly findings: readonly Finding[];
-}
+export type { FoundingState };
 
 /** Lets requests wait until this member may serve them. */
 export class Readiness {
+  readonly #context: MemberContext;
   readonly #founding: FoundingState;
   readonly #settings: MemberSettings;
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
 
-  constructor({ settings, environment }: MemberContext, founding: FoundingState, log: ReplicatedLog) {
+  constructor(context: MemberContext, founding: FoundingState, log: ReplicatedLog) {
+    this.#context = context;
     this.#founding = founding;
-    this.#settings = settings;
+    this.#settings = context.settings;
     this.#log = log;
-    this.#clock = environment.clock;
+    this.#clock = context.environment.clock;
   }
 
   get isServing(): boolean {
@@ -60,25 +59,47 @@ export class Readiness {
 
   /** Whether this member may respond without waiting. */
   isReady({ consistency }: ServedOptions): boolean {
-    return consistency === 'stale' && this.isServing && this.#log.caughtUpAtMs !== null;
+    return consistency === 'stale' && this.isServing && this.#hasUsableState;
   }
 
   /** Waits until this member may respond. */
   ready(options: ServedOptions): Promise<void> {
     if (options.consistency !== 'stale') return this.catchUp(options);
     return this.untilServing(options).then(() => {
-      if (this.#log.caughtUpAtMs !== null) return;
-      throw new RegistryError(
-        'service_unavailable',
-        'This member has not caught up with a leader since it started, so the age of its state is unknown. Retry in a moment or ask another member.',
-        { retryAfterSeconds: 1 },
-      );
+      if (this.#hasUsableState) return;
+      throw new RegistryError('service_unavailable', this.#log.stored.refusal, { retryAfterSeconds: 1 });
     });
+  }
+
+  get #hasUsableState(): boolean {
+    return this.#log.caughtUpAtMs !== null || this.#log.stored.isUsable;
+  }
+
+  /** Whether stale reads get the state from this member's disk, which no leader has confirmed since the start. */
+  get #isFromDisk(): boolean {
+    return this.#log.caughtUpAtMs === null && this.#log.stored.isUsable;
+  }
+
+  /**
+   * Returns the options for a read that asks who leads a service or holds a lock. The holder on the disk may have been
+   * replaced hours ago, so such a read must be linearizable until this member has caught up.
+   */
+  forHolders(options: ServedOptions): ServedOptions {
+    return this.#isFromDisk ? { ...options, consistency: 'linearizable' } : options;
+  }
+
+  /** See `Following.mayNameLeader`. For a service without candidates, the label `leader` is only a tag. */
+  mayNameLeader(service: string): boolean {
+    if (!this.#isFromDisk) return true;
+    const instances = this.#context.state.catalog.service(service)?.sorted() ?? [];
+    return !instances.some(({ registration }) => registration.candidate);
   }
 
   /** Returns the maximum age of the data that this member reads now; `null` for a linearizable read. */
   stalenessMs({ consistency }: ServedOptions): number | null {
-    return consistency === 'stale' ? Math.ceil(this.#clock.monotonicMs() - (this.#log.caughtUpAtMs ?? 0)) : null;
+    if (consistency !== 'stale') return null;
+    const { caughtUpAtMs, stored } = this.#log;
+    return caughtUpAtMs === null ? stored.maxAgeMs : Math.ceil(this.#clock.monotonicMs() - caughtUpAtMs);
   }
 
   timeoutMs({ timeoutMs = this.#settings.requestTimeoutMs }: CallOptions): number {

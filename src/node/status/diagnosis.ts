@@ -7,6 +7,7 @@ import { memberIds } from '../../raft/membership.ts';
 import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
+import { maxClockOffsetMs } from '../context/settings.ts';
 import { differingOptions, servingOptions } from '../context/shared-options.ts';
 import { roomForNewInstances } from '../log/quotas.ts';
 import { isUpToDate } from '../log/replicated-log.ts';
@@ -14,12 +15,6 @@ import { canLoseNewVoter, canLoseReplacement, uselessReplacement, votesSoon } fr
 import { certificateCodes, credentialCodes, issuerCodes, ofRunningMembers } from './credential-findings.ts';
 import { type HeardReport, reachableMs } from './member-reports.ts';
 import type { RecentClients } from './recent-clients.ts';
-
-/**
- * A clock that differs from the other clocks by more than this is wrong, because message delays cannot explain the
- * difference.
- */
-const maxClockOffsetMs = 5_000;
 
 /** A disk that needs this long for a write is overloaded or defective, and delays all writes while its member leads. */
 export const slowDiskMs = 500;

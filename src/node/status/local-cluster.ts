@@ -72,7 +72,7 @@ export interface ObservedParts extends Stores {
     FoundingDriver,
     'isServing' | 'findings' | 'clusterIdentity' | 'founders' | 'isRestored' | 'isWaiting'
   >;
-  readonly replica: Pick<Replica, 'caughtUpAtMs' | 'writeAgeMs'>;
+  readonly replica: Pick<Replica, 'caughtUpAtMs' | 'writeAgeMs' | 'stored'>;
   readonly snapshots: Pick<SnapshotKeeper, 'current'>;
   readonly leases: Pick<LeaseKeeper, 'report'>;
   readonly watches: {
@@ -329,14 +329,16 @@ export class LocalCluster implements ClusterService, Reports {
 
   async status(options: StatusOptions = {}): Promise<ClusterStatus> {
     const { settings, environment, state } = this.#context;
-    const { founding } = this.#parts;
+    const { founding, replica } = this.#parts;
     const situation = this.#situation();
     const { raft, reports, members } = situation;
     const leader = reports.get(raft.leaderId ?? '')?.report;
     const ofTokens = tokenFindings(this.tokenExpiriesMs, environment.clock.wallMs());
     const ofPause = state.isGrantingPaused ? [finding('granting-paused', [], restorePauseMs / 1_000)] : [];
     const ofSources = sourceFindings(state.sources.records());
-    const findings = diagnose(situation, [...ofTokens, ...quotaFindings(this.#parts), ...ofSources, ...ofPause]);
+    const ofDisk = replica.caughtUpAtMs === null ? (replica.stored.finding ?? []) : [];
+    const ofState = [ofTokens, quotaFindings(this.#parts), ofSources, ofPause, ofDisk].flat();
+    const findings = diagnose(situation, ofState);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
       at: this.#byLeader(environment.clock.wallMs()),

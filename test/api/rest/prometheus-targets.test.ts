@@ -180,6 +180,27 @@ test('instances with a thousand labels are encoded a few at a time', () => {
   expect(JSON.parse(`[${pieces.join()}]`)).toHaveLength(100);
 });
 
+test('without a leader the targets come from a stale read, unless the request asks for a linearizable one', async () => {
+  const registry = {
+    async list(_: ListQuery, { consistency }: { consistency?: string }) {
+      if (consistency !== 'stale') throw new RegistryError('service_unavailable', 'No leader.');
+      return { value: { instances: [record], total: 1, next: null }, revision: 7, leader: null, staleness_ms: 9_000 };
+    },
+  } as unknown as ApiOptions['registry'];
+  const cluster = {} as ApiOptions['cluster'];
+  const logger = createLogger('silent');
+  const app = createRestServer({ registry, cluster, authToken: null, passTokenOn: false, logger });
+  try {
+    const url = `${await app.listen({ port: 0, host: '127.0.0.1' })}/v1/sd/prometheus`;
+    const response = await fetch(url);
+    expect(response.headers.get('x-manifest-staleness-ms')).toBe('9000');
+    expect(await response.json()).toEqual([targetOf(record)]);
+    expect((await fetch(`${url}?consistency=linearizable`)).status).toBe(503);
+  } finally {
+    await app.close();
+  }
+});
+
 test('a long list whose end cannot be confirmed is broken off, not cut short', async () => {
   const page = { instances: [record], total: 9, next: cursorAfter(record) };
   const pages = [page, null];

@@ -46,7 +46,7 @@ function memberBehind() {
     proposals: { receive: () => {}, flush: () => false },
     snapshots: { wanted: () => {}, takeIfDue: () => {} },
     load: { synced: () => {}, written: () => {} },
-    founding: { isFounded: true, hasLeft: () => false },
+    founding: { isFounded: true, isServing: true, findings: [], hasLeft: () => false },
   });
   return { world, raft, replica };
 }

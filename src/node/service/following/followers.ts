@@ -61,6 +61,7 @@ export class Followers {
       follow,
       position: () => this.#context.state.position,
       read: (name, datacenter, view) => this.#listings.read({ of: 'service', name, datacenter }, view, options),
+      mayNameLeader: (name) => this.#readiness.mayNameLeader(name),
       catchUp: () => this.#readiness.catchUp(options),
       keep: (bytes) => keep?.(bytes) ?? (() => {}),
     };

@@ -129,9 +129,10 @@ export class LocalLocks implements LockService {
     });
   }
 
-  async list(input: LocksQuery, options: ServedOptions = {}): Promise<ReadResponse<LocksPage>> {
+  async list(input: LocksQuery, given: ServedOptions = {}): Promise<ReadResponse<LocksPage>> {
     const { limit = defaultLocksPerPage, cursor, ...query } = parseLocksQuery(input);
     const { readiness } = this.#calls;
+    const options = readiness.forHolders(given);
     await readiness.ready(options);
     // A filter by environment alone passes over all locks.
     await this.#context.scheduler.turn(query.name === undefined ? 'long' : 'request', options.client);

@@ -45,10 +45,11 @@ function Connection() {
   const text = state.value === 'live' ? `Live from ${connection.value.member}` : connectionTexts[state.value];
   // If there is a leader again, the data stays old until it has been read again under that leader.
   const reason = status?.leader !== null ? 'Updating' : withoutLeader(status);
+  const fromDisk = isStale ? status?.findings?.find(({ code }) => code === 'serving-from-disk') : undefined;
   return (
-    <p class={`connection ${isStale ? 'lost' : state.value}`} role="status">
+    <p class={`connection ${isStale ? 'lost' : state.value}`} role="status" title={fromDisk?.message}>
       <i />
-      <span>{isStale ? `${reason}: old data` : text}</span>
+      <span>{isStale ? `${reason}: old data${fromDisk ? ' from disk' : ''}` : text}</span>
     </p>
   );
 }
