@@ -186,7 +186,7 @@ export class Watching {
     const { revision } = state.position;
     const { services, name } = filter;
     const regions = new ChosenRegions(state, filter);
-    const copyAges = ages.take();
+    const { copy_ages } = ages.take();
     const free = keep?.(bytesPerReference * regions.sum((catalog) => catalog.select({ services, name }, 0, 0).total));
     const kept: { instances: readonly Instance[] | null } = { instances: [] };
     const forget = this.#hub.whenOutdated(() => {
@@ -208,7 +208,8 @@ export class Watching {
       forget();
       free?.();
     }
-    yield { type: 'synced', revision, ...copyAges };
+    if (copy_ages) return yield { type: 'synced', revision, copy_ages };
+    yield { type: 'synced', revision };
   }
 
   /** @param from see `ClusterEventCursor` */
