@@ -14,6 +14,7 @@ import { markdownTable } from './markdown.ts';
 const stateNames: Readonly<Record<TrafficState, string>> = {
   up: 'up',
   warning: 'up, with a warning',
+  presumed: 'presumed up',
   unknown: 'unknown',
   unchecked: 'never checked',
   unhealthy: 'unhealthy',

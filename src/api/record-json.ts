@@ -23,7 +23,8 @@ function recordJson(record: InstanceRecord): string {
   const health = `${permanent ? ',"permanent":true' : ''}${checks ? `,"checks":${JSON.stringify(checks)}` : ''}`;
   // The instance of a source is never a candidate.
   const role = record.candidate ? candidacyJson(record) : record.source ? sourceJson(record) : '';
-  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${maintenance}${health}${role}}`;
+  const presumed = record.presumed ? `,"presumed":"${record.presumed}"` : '';
+  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${maintenance}${health}${role}${presumed}}`;
 }
 
 function sourceJson({ source, datacenter, distance, warning }: InstanceRecord): string {

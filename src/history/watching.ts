@@ -105,6 +105,8 @@ function differs(field: ShownField, instance: Instance, previous: Instance): boo
   if (field === 'status') return instance.status !== previous.status;
   if (field === 'lease_id') return instance.leaseId !== previous.leaseId;
   if (field === 'leader') return instance.leaderToken !== previous.leaderToken;
+  // A change of the status implies what becomes of the presumption.
+  if (field === 'presumed') return instance.status === previous.status && instance.presumed !== previous.presumed;
   if (field === 'maintenance') return isInMaintenance(instance) !== isInMaintenance(previous);
   if (field === 'warning') return instance.registration.reported?.warning !== previous.registration.reported?.warning;
   if (field === 'checks') {

@@ -10,7 +10,15 @@ import type { CheckUpdate } from './compat.ts';
 import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
 import type { LeaseCommand, LeaseResult } from './leases/lease-commands.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
-import type { ChangeType, MaintenanceUpdate, Registration, RegistrationResult, Status, Ttl } from './records.ts';
+import type {
+  ChangeType,
+  MaintenanceUpdate,
+  Presumption,
+  Registration,
+  RegistrationResult,
+  Status,
+  Ttl,
+} from './records.ts';
 import type { SourceCommand, SourceResult } from './sources/source-commands.ts';
 import type { Rights, StoredToken } from './tokens.ts';
 
@@ -132,6 +140,7 @@ export interface ExpiryItem {
   readonly leaseId: number;
   /** The log index of the lease's last renewal at the time when the leader decided on the expiry. */
   readonly heartbeatIndex: number;
+  /** `unhealthy` only ends the presumption of an `unknown` instance that has no checks. */
   readonly to: 'unhealthy' | 'removed';
 }
 
@@ -334,6 +343,8 @@ export interface Instance {
   readonly checks?: readonly CheckState[] | undefined;
   /** The fencing token of an elected leader. Other instances lack the property, so that it takes no memory in them. */
   readonly leaderToken?: number | undefined;
+  /** The state whose traffic an `unknown` instance keeps after a cold start. Other instances lack the property. */
+  readonly presumed?: Presumption | undefined;
 }
 
 /** Remembers a removed instance, so that a late heartbeat gets 410 and does not revive it (late heartbeat). */

@@ -7,6 +7,9 @@ import type { Maintenance } from './maintenance.ts';
 
 export type Status = 'up' | 'unhealthy' | 'unknown';
 
+/** The state that an instance had before a restart of the cluster. `warning` means `up` with a warning. */
+export type Presumption = 'up' | 'warning';
+
 /** A query may ask for `down`, but finds nothing, because an instance that is down is no longer listed. */
 export type QueryableStatus = Status | 'down';
 
@@ -114,6 +117,11 @@ export interface InstanceRecord extends Omit<Registration, 'origin' | 'compat' |
   readonly leader?: boolean | undefined;
   /** Only a leader has this fencing token. Each election gives a greater one. */
   readonly leader_token?: number | undefined;
+  /**
+   * The state that an `unknown` instance had before the cluster restarted. The instance keeps the traffic of that state.
+   * The field is absent once the registry has observed the instance again, or when that observation is overdue.
+   */
+  readonly presumed?: Presumption | undefined;
 }
 
 /** A record of the present state, as a watch delivers it. */
@@ -128,7 +136,7 @@ export interface WatchedRecord extends Omit<CurrentRecord, 'status'> {
   /**
    * The fields that this change affected, out of `status`, `lease_id`, `version`, `interfaces`, `metadata`, `ttl`,
    * `draining`, `weight`, `permanent`, `checks`, `candidate`, `confirms_handover`, `leader`, `maintenance` and
-   * `warning`. It is absent for a new instance.
+   * `warning`. It lists `presumed` only if the status stays the same. It is absent for a new instance.
    */
   readonly changed?: readonly string[] | undefined;
   /** `false` if the instance no longer meets the watch's filter. */

@@ -5,7 +5,7 @@
 
 import type { CheckState, CheckStatus } from './checks/checks.ts';
 import type { Instance } from './machine.ts';
-import type { InstanceRecord } from './records.ts';
+import type { InstanceRecord, Presumption } from './records.ts';
 
 /** An interface returns the instances with the lowest number that a service has. So 2 is a fallback for 1, and 3 for both. */
 export type Choice = number;
@@ -33,11 +33,14 @@ export type TrafficInterface = keyof TrafficRow;
 
 /**
  * - `warning`: the instance is `up`, and one of its checks has a warning, or its source reports one.
- * - `unknown`: the instance was observed before, but not since a restart of the cluster, or no member can probe it any more.
+ *   It also applies while such an instance is presumed after a restart of the cluster.
+ * - `presumed`: the instance was `up` until a restart of the cluster made it `unknown`, and its next heartbeat or result is
+ *   not overdue yet.
+ * - `unknown`: the instance was observed before, but nothing shows that it still runs.
  * - `unchecked`: the instance is `unknown`, because one of its checks has never had a result, or was critical before a
  *   restart of the cluster.
  */
-export type HealthState = 'up' | 'warning' | 'unknown' | 'unchecked' | 'unhealthy';
+export type HealthState = 'up' | 'warning' | 'presumed' | 'unknown' | 'unchecked' | 'unhealthy';
 
 /** `maintenance` is a drain through Consul's API. Consul never returns an instance in maintenance, not even the last one. */
 export type DrainState = 'draining' | 'maintenance';
@@ -47,6 +50,7 @@ export type TrafficState = HealthState | DrainState;
 export const traffic: Readonly<Record<TrafficState, TrafficRow>> = {
   up: { clients: 1, dns: 1, xds: 1, consul: 'passing', prometheus: 1, mcp: 1 },
   warning: { clients: 1, dns: 1, xds: 1, consul: 'warning', prometheus: 1, mcp: 1 },
+  presumed: { clients: 1, dns: 1, xds: 1, consul: 'passing', prometheus: 1, mcp: 1 },
   unknown: { clients: 3, dns: 2, xds: 2, consul: 'warning', prometheus: 1, mcp: never },
   unchecked: { clients: 3, dns: never, xds: never, consul: 'critical', prometheus: 1, mcp: never },
   unhealthy: { clients: 4, dns: never, xds: never, consul: 'critical', prometheus: 1, mcp: never },
@@ -86,13 +90,25 @@ function cellOf(state: TrafficState, through: TrafficInterface): Choice {
 }
 
 export function conditionOf(instance: Instance): Condition {
-  const { status, checks, maintenance } = instance;
+  const { status, presumed, checks, maintenance } = instance;
   const drain = !maintenance?.draining ? null : isInMaintenance(instance) ? 'maintenance' : 'draining';
-  if (status === 'up' && (checks ? checks.some(isWarning) : instance.registration.reported?.warning))
-    return { health: 'warning', drain };
+  if (isTakenAsUp(instance)) {
+    const hasWarning = checks ? checks.some(isWarning) : instance.registration.reported?.warning;
+    return { health: runningState(presumed, hasWarning), drain };
+  }
   if (status === 'unknown' && checks?.some((check) => isUnchecked(check, instance)))
     return { health: 'unchecked', drain };
   return { health: status, drain };
+}
+
+/** Returns whether an instance or a record is `up`, or keeps the traffic that it had before a restart of the cluster. */
+export function isTakenAsUp({ status, presumed }: { status: string; presumed?: Presumption | undefined }): boolean {
+  return status === 'up' || (status === 'unknown' && presumed !== undefined);
+}
+
+function runningState(presumed: Presumption | undefined, hasWarning: boolean | undefined): HealthState {
+  if (hasWarning || presumed === 'warning') return 'warning';
+  return presumed ? 'presumed' : 'up';
 }
 
 /** Returns whether an instance drains because of Consul's maintenance mode. Only such a drain has a `reason`. */
@@ -111,12 +127,12 @@ export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs }:
 
 /** Returns the same as `conditionOf` does for the instance, so that clients and members choose alike. */
 export function conditionOfRecord(record: InstanceRecord): Condition {
-  const { status, draining, maintenance, warning, checks, registered_at } = record;
+  const { status, presumed, draining, maintenance, warning, checks, registered_at } = record;
   const drain = !draining ? null : maintenance ? 'maintenance' : 'draining';
-  if (status === 'up' && (warning || checks?.some(isWarning))) return { health: 'warning', drain };
+  if (isTakenAsUp(record)) return { health: runningState(presumed, warning || checks?.some(isWarning)), drain };
   const isNew = checks?.some((check) => check.status === 'unknown' && check.since <= registered_at);
   if (status === 'unknown' && isNew) return { health: 'unchecked', drain };
-  return { health: status === 'up' || status === 'unknown' ? status : 'unhealthy', drain };
+  return { health: status === 'unknown' ? status : 'unhealthy', drain };
 }
 
 /** Returns the records of one service that get traffic through an interface, in their given order. */

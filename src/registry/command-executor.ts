@@ -1,5 +1,5 @@
 import type { Sliced } from '../base/slices.ts';
-import { type CheckResult, type CheckState, statusOfChecks } from '../model/checks/checks.ts';
+import { type CheckResult, type CheckState, needsHeartbeats, statusOfChecks } from '../model/checks/checks.ts';
 import type {
   CheckReport,
   Command,
@@ -17,7 +17,7 @@ import type {
   SetMaintenanceCommand,
   Tombstone,
 } from '../model/machine.ts';
-import type { ChangeType, Registration, Status } from '../model/records.ts';
+import type { ChangeType, Registration } from '../model/records.ts';
 import { registrationToJson } from '../model/stored/logged-registration.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { handOut } from './catalog/listed-service.ts';
@@ -49,12 +49,14 @@ import {
   firstLevel,
   keysLevel,
   locksLevel,
+  presumptionLevel,
   sourcesLevel,
 } from './levels.ts';
 import { Elections } from './locks/elections.ts';
 import { Locks } from './locks/locks.ts';
 import { maintenanceAfter, withWeightOf } from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
+import { presumptionOf, presumptionWith, withPresumption } from './presumptions.ts';
 import { Copies } from './sources/copies.ts';
 import { SourceTable } from './sources/source-table.ts';
 import { TokenTable } from './token-table.ts';
@@ -215,7 +217,7 @@ export class CommandExecutor {
     else this.sources.displaceCopy(name, id);
     if (leaseId !== undefined) this.#continueAfter(leaseId);
     const checks = registration.checks && firstStates(registration, before, this.#nextMoment());
-    const instance: Instance = {
+    const fresh: Instance = {
       registration,
       leaseId: this.nextLeaseId++,
       status: checks ? statusOfChecks(checks) : 'up',
@@ -229,6 +231,7 @@ export class CommandExecutor {
       maintenance: registration.compat ? withWeightOf(registration, before) : before?.maintenance,
       checks,
     };
+    const instance = withPresumption(fresh, checks && presumptionWith(before, checks));
     this.#catalog.add(instance);
     this.#tombstones.clear(name, id);
     this.#announce(before ? 'updated' : 'registered', instance, before ?? null);
@@ -260,8 +263,7 @@ export class CommandExecutor {
     // An update that changes nothing gets no revision, so it wakes no watch and no long poll.
     if (isSame(registration, previous)) return registered(previous, false);
     const instance = { ...previous, registration, revision: ++this.revision };
-    this.#catalog.replace(previous, instance);
-    this.#announce('updated', instance, previous);
+    this.#replace(previous, instance);
     return registered(instance, false);
   }
 
@@ -273,7 +275,8 @@ export class CommandExecutor {
       if (!entry) return this.locks.renew(leaseId);
       const { registration, checks } = entry.instance;
       if (registration.source) return null;
-      if (!checks && entry.instance.status !== 'up') this.#renewAs('up', handOut(entry), renewal);
+      if (!checks && entry.instance.status !== 'up')
+        this.#replace(handOut(entry), renewed(entry.instance, renewal, 'up', ++this.revision));
       else this.#catalog.renew(entry, renewal);
       const position = checks ? positionOfTtl(registration) : -1;
       if (position >= 0 && checks?.[position]?.status !== 'passing')
@@ -310,8 +313,7 @@ export class CommandExecutor {
     const { maintenance, stored, isChanged } = maintenanceAfter(command, previous.maintenance, this.featureLevel);
     if (!isChanged) return { type: 'maintenance', revision: previous.revision, ...maintenance };
     const instance = { ...previous, revision: ++this.revision, maintenance: stored };
-    this.#catalog.replace(previous, instance);
-    this.#announce('updated', instance, previous);
+    this.#replace(previous, instance);
     return { type: 'maintenance', revision: instance.revision, ...maintenance };
   }
 
@@ -333,22 +335,17 @@ export class CommandExecutor {
   }
 
   #setResult(previous: Instance, position: number, result: CheckResult): void {
-    this.#setResults(previous, (state, at) => (at === position ? result : state));
-  }
-
-  #setResults(previous: Instance, resultOf: (state: CheckState, position: number) => CheckResult): void {
     const now = this.#nextMoment();
-    this.#setStates(
-      previous,
-      (previous.checks ?? []).map((state, at) => withResult(state, resultOf(state, at), now)),
+    const checks = (previous.checks ?? []).map((state, at) =>
+      at === position ? withResult(state, result, now) : state,
     );
+    this.#setStates(previous, checks, presumptionWith(previous, checks));
   }
 
-  #setStates(previous: Instance, checks: readonly CheckState[]): void {
-    if (checks.every((state, at) => state === previous.checks?.[at])) return;
+  #setStates(previous: Instance, checks: readonly CheckState[], presumed: Instance['presumed']): void {
+    if (presumed === previous.presumed && checks.every((state, at) => state === previous.checks?.[at])) return;
     const instance = { ...previous, status: statusOfChecks(checks), revision: ++this.revision, checks };
-    this.#catalog.replace(previous, instance);
-    this.#announce(instance.status === previous.status ? 'updated' : 'status', instance, previous);
+    this.#replace(previous, withPresumption(instance, presumed));
   }
 
   #nextMoment(): Moment {
@@ -376,9 +373,10 @@ export class CommandExecutor {
     if (instance.registration.source) return;
     if (to === 'removed') this.#remove(instance, 'expired');
     else if (instance.checks) this.#setResult(instance, positionOfTtl(instance.registration), heartbeatsMissing);
-    else if (instance.status === 'up') {
-      this.#announceStatus(instance, { ...instance, status: 'unhealthy', revision: ++this.revision });
-    }
+    else if (instance.status === 'up')
+      this.#replace(instance, { ...instance, status: 'unhealthy', revision: ++this.revision });
+    else if (instance.presumed)
+      this.#replace(instance, withPresumption({ ...instance, revision: ++this.revision }, undefined));
   }
 
   #raiseLevel(featureLevel: number): CommandResult {
@@ -403,18 +401,16 @@ export class CommandExecutor {
       yield* this.locks.pausing();
       yield* this.elections.endingAll();
     }
-    if (coldStart || this.term === 0) yield* this.sources.restarting(this.#reason);
+    // A backup can be days old, so nothing is presumed about its instances.
+    const presumes = this.term !== 0 && this.featureLevel >= presumptionLevel;
+    if (coldStart || this.term === 0) yield* this.sources.restarting(this.#reason, presumes);
     if (coldStart) {
       // Another cluster may have run while this one was down. New lease ids must be greater than all of its ids.
       this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
       yield* this.locks.restarting();
       let count = 0;
       for (const before of this.#catalog.all()) {
-        const renewal = this.#renewal(before.lastHeartbeatMs);
-        if (before.checks) this.#forgetResults(before, renewal);
-        else if (before.status === 'unknown' || before.registration.permanent || before.registration.source) {
-          this.#catalog.replace(before, renewed(before, renewal));
-        } else this.#renewAs('unknown', before, renewal);
+        this.#restart(before, presumes ? presumptionOf(before) : undefined);
         if (++count % sliceInstances === 0) yield;
       }
     }
@@ -435,11 +431,22 @@ export class CommandExecutor {
     else if (command.leaderlessMs) this.#reason = 'the registry had no leader';
   }
 
-  #forgetResults(before: Instance, renewal: Renewal): void {
-    const checks = withoutResults(before, this.#nextMoment(), this.featureLevel >= extendedChecksLevel);
+  /** Restarts the lease of an instance after a cold start, and forgets what heartbeats and probes have shown. */
+  #restart(before: Instance, presumed: Instance['presumed']): void {
+    const renewal = this.#renewal(before.lastHeartbeatMs);
+    if (
+      needsHeartbeats(before.registration) &&
+      !before.checks &&
+      (before.status !== 'unknown' || before.presumed !== presumed)
+    ) {
+      this.#replace(before, withPresumption(renewed(before, renewal, 'unknown', ++this.revision), presumed));
+      return;
+    }
     const instance = renewed(before, renewal);
     this.#catalog.replace(before, instance);
-    this.#setStates(instance, checks);
+    if (!before.checks) return;
+    const marksFailures = this.featureLevel >= extendedChecksLevel;
+    this.#setStates(instance, withoutResults(before, this.#nextMoment(), marksFailures), presumed);
   }
 
   /** Returns the values that restart a lease at the current log entry. */
@@ -447,14 +454,10 @@ export class CommandExecutor {
     return { lastHeartbeatMs, leaseRenewedAtMs: this.leaseMs, lastHeartbeatIndex: this.entryIndex };
   }
 
-  /** Renews the lease and changes the status. Readers see the new status, so the change gets its own revision. */
-  #renewAs(status: Status, before: Instance, renewal: Renewal): void {
-    this.#announceStatus(before, renewed(before, renewal, status, ++this.revision));
-  }
-
-  #announceStatus(previous: Instance, instance: Instance): void {
+  /** Lists the next version of an instance, which has the current revision, and records the event. */
+  #replace(previous: Instance, instance: Instance): void {
     this.#catalog.replace(previous, instance);
-    this.#announce('status', instance, previous);
+    this.#announce(instance.status === previous.status ? 'updated' : 'status', instance, previous);
   }
 
   #remove(instance: Instance, cause: Tombstone['cause']): void {

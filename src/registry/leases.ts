@@ -1,4 +1,5 @@
 import type { Instance } from '../model/machine.ts';
+import { isTakenAsUp } from '../model/traffic.ts';
 import { positionOfTtl, removalByCheck } from './check-states.ts';
 import { type BareLease, isRenewable } from './locks/bare-leases.ts';
 
@@ -19,9 +20,8 @@ export interface Deadline {
 
 /** Returns what happens to an instance next if no heartbeat arrives, and when it happens. */
 export function deadline(instance: Instance): Deadline {
-  const { status, leaseRenewedAtMs, lastHeartbeatIndex: heartbeatIndex } = instance;
+  const { leaseRenewedAtMs, lastHeartbeatIndex: heartbeatIndex } = instance;
   const { unhealthy_after, remove_after } = instance.registration.ttl;
-  // An `unknown` instance never becomes unhealthy. The cluster was down, so it gets all of `remove_after` to report.
   const leastMs = unhealthy_after * 1_000;
   if (instance.checks || instance.registration.permanent || instance.registration.source) {
     const position = positionOfTtl(instance.registration);
@@ -30,7 +30,9 @@ export function deadline(instance: Instance): Deadline {
       ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }
       : { to: 'removed', atLeaseMs: removalByCheck(instance, position), heartbeatIndex, leastMs };
   }
-  return status === 'up'
+  // An `unknown` instance never becomes unhealthy, and only loses its presumption. The cluster was down, so the instance
+  // gets all of `remove_after` to report.
+  return isTakenAsUp(instance)
     ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }
     : { to: 'removed', atLeaseMs: leaseRenewedAtMs + remove_after * 1_000, heartbeatIndex, leastMs };
 }

@@ -120,6 +120,8 @@ interface Extras {
   readonly note?: string | undefined;
   /** The fencing token of an elected leader, from feature level 9 on. */
   readonly leaderToken?: number | undefined;
+  /** The presumption after a cold start, from feature level 10 on. */
+  readonly presumed?: Instance['presumed'];
 }
 
 /** Encodes a snapshot lazily, in chunks of about `chunkBytes`. The same state always gives the same bytes. */
@@ -169,12 +171,12 @@ function* linesOf(capture: RegistryCapture): Generator<string, void, undefined> 
 /** Encodes an instance as one line of a snapshot, including the newline. */
 export function lineOf(instance: Instance, registrationJson = registrationToJson(instance.registration)): string {
   const { leaseId, status, registeredAtMs, lastHeartbeatMs, leaseRenewedAtMs, lastHeartbeatIndex, revision } = instance;
-  const { maintenance, checks, leaderToken } = instance;
+  const { maintenance, checks, leaderToken, presumed } = instance;
   const reason = maintenance?.reason;
   const note = maintenance?.note;
   const extras =
-    checks || reason || note || leaderToken
-      ? `\t${JSON.stringify({ checks, reason, note, leaderToken } satisfies Extras)}`
+    checks || reason || note || leaderToken || presumed
+      ? `\t${JSON.stringify({ checks, reason, note, leaderToken, presumed } satisfies Extras)}`
       : '';
   const set = maintenance ? `,${maintenance.draining ? 1 : 0},${maintenance.weight}` : '';
   // A template is faster than `JSON.stringify`, which matters with a million instances.
@@ -300,7 +302,7 @@ const noExtras: Extras = {};
 export function instanceIn(text: string, known?: Instance['registration']): Instance {
   const tab = text.endsWith('}') ? text.lastIndexOf('\t') : -1;
   const line = tab < 0 ? text : text.slice(0, tab);
-  const { checks, reason, note, leaderToken } = tab < 0 ? noExtras : parsed<Extras>(text.slice(tab + 1));
+  const { checks, reason, note, leaderToken, presumed } = tab < 0 ? noExtras : parsed<Extras>(text.slice(tab + 1));
   // The registration begins at the first brace, because none of the values before it is an object.
   const at = line.indexOf(',{');
   if (at < 0 || !line.endsWith(']')) throw new Error('The snapshot is damaged: an instance is cut short.');
@@ -336,9 +338,11 @@ export function instanceIn(text: string, known?: Instance['registration']): Inst
     maintenance: orDefault({ draining: draining === 1, weight, ...(reason && { reason }), ...(note && { note }) }),
     checks,
   };
-  if (leaderToken === undefined) return instance;
-  checkCounts(leaderToken);
-  return { ...instance, leaderToken };
+  if (leaderToken === undefined && presumed === undefined) return instance;
+  if (leaderToken !== undefined) checkCounts(leaderToken);
+  if (presumed !== undefined && !(status === 'unknown' && (presumed === 'up' || presumed === 'warning')))
+    throw new Error(`The snapshot is damaged: an instance with the status '${status}' is presumed '${presumed}'.`);
+  return { ...instance, ...(leaderToken !== undefined && { leaderToken }), ...(presumed && { presumed }) };
 }
 
 function tombstoneIn(line: string): Tombstone {

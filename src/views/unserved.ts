@@ -59,7 +59,7 @@ function* examining(service: ListedService): Sliced<Unserved | null> {
     const condition = conditionOf(instance);
     const state = condition.drain ?? condition.health;
     // Nearly every service returns here, at its first instance.
-    if (state === 'up' && (service.size === 1 || hasPort(instance))) return null;
+    if ((state === 'up' || state === 'presumed') && (service.size === 1 || hasPort(instance))) return null;
     const listing = lacking.filter((each) => canList[each](instance));
     for (const each of listing) applicable.add(each);
     states.add(state);

@@ -13,6 +13,7 @@ import {
   traffic,
   trafficInterfaces,
 } from '../../src/model/traffic.ts';
+import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import { runPython } from '../process/python.ts';
 import { call } from '../process/rest.ts';
 import { serveDns, startMember } from './dns/dns-member.ts';
@@ -42,17 +43,18 @@ let client: ManifestClient;
 const get = async (path: string) => (await call(running.url, 'GET', path)).body;
 
 beforeAll(async () => {
-  running = await startMember(async ({ id }) => ({ status: results.get(id) ?? 'passing', output: 'probed' }));
-  dns = await serveDns(running.member);
-  xds = await serveXds(running.member);
-  client = new ManifestClient(running.url, { discover: false });
+  const files = new MemoryFiles();
+  const start = () =>
+    startMember(async ({ id }) => ({ status: results.get(id) ?? 'passing', output: 'probed' }), files);
+  running = await start();
   for (const { name, has } of services) {
     for (const state of has) {
       const address = `127.0.0.1:${portOf(state)}`;
       const interfaces = { REST: `http://${address}`, MCP: `http://${address}/mcp`, gRPC: address };
-      const checks = [{ id: state, type: 'tcp', target: address, interval: 1 }];
+      const checks = [{ id: state, type: 'tcp', target: address, interval: state === 'presumed' ? 600 : 1 }];
       await running.register(name, `${name}-${state}`, address, { interfaces, checks });
-      if (state === 'draining') await client.setMaintenance({ name, id: `${name}-${state}`, draining: true });
+      if (state === 'draining')
+        await running.member.registry.setMaintenance({ name, id: `${name}-${state}`, draining: true });
       if (state === 'maintenance')
         await running.member.registry.compat.drain({ name, id: `${name}-${state}` }, 'why', {});
     }
@@ -68,6 +70,15 @@ beforeAll(async () => {
   for (const state of states) await until(state, results.get(state) ?? 'passing');
   results.set('unknown', 'unknown');
   await until('unknown', 'unknown');
+  // After the restart, one check has no result. Its long interval keeps the result from being overdue.
+  await running.stop();
+  results.set('presumed', 'unknown');
+  running = await start();
+  await running.clock.advance(12_000);
+  for (const state of states) await until(state, results.get(state) ?? 'passing');
+  dns = await serveDns(running.member);
+  xds = await serveXds(running.member);
+  client = new ManifestClient(running.url, { discover: false });
 });
 
 afterAll(async () => {
@@ -201,6 +212,11 @@ test.each(states)("Consul's API shows the status of the table for an instance th
   expect(worst).toBe(traffic[state].consul);
 });
 
+test("Consul's API says that the result of a presumed instance is old", async () => {
+  const [check] = await get('/v1/health/checks/svcpresumedpresumed');
+  expect(check.Output).toContain('from before the restart');
+});
+
 test('the overview names each interface that has no instance of a service to return', async () => {
   const { problems } = await client.overview();
   for (const { name, has } of services) {
@@ -235,8 +251,8 @@ test('a service without an address for xDS is not reported for xDS', async () =>
 
 describe('in a record and in its copy', () => {
   const stateOf = (record: InstanceRecord) => conditionOfRecord(record).drain ?? conditionOfRecord(record).health;
-  /** A copy has no checks, so it cannot be `unchecked`. */
-  const copied = (state: TrafficState) => (state === 'unchecked' ? 'unhealthy' : state);
+  /** A copy has no checks and gets no presumption from its original. */
+  const copied = (state: TrafficState) => (state === 'unchecked' ? 'unhealthy' : state === 'presumed' ? 'up' : state);
   const originals = new Map<string, InstanceRecord>();
   let leaseId: number | undefined;
 

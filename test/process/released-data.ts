@@ -24,6 +24,7 @@ export async function contentOf(url: string): Promise<readonly object[]> {
         status: _status,
         revision: _revision,
         last_heartbeat: _heartbeat,
+        presumed: _presumed,
         leader: _leader,
         leader_token: _token,
         checks,

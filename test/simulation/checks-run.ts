@@ -1,6 +1,7 @@
 import type { CheckResult } from '../../src/model/checks/checks.ts';
 import type { Probes } from '../../src/model/checks/probes.ts';
 import type { Status } from '../../src/model/records.ts';
+import { isTakenAsUp } from '../../src/model/traffic.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import { type Scenario, withLongTicks } from './scenario.ts';
@@ -36,6 +37,8 @@ export class ChecksRun {
   #cutOff: Host | null = null;
   /** Probes end without a result. */
   #isOverloaded = false;
+  /** While only the members have faults, a target that was never dead must keep its traffic. */
+  #keepsTraffic = false;
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, scenario: Scenario) {
     this.#world = world;
@@ -98,11 +101,14 @@ export class ChecksRun {
   readonly #loseMajority = async () => {
     const target = await this.#failOne();
     const survivor = this.#random.pick([...this.#hosts, null]);
+    this.#keepsTraffic = true;
     for (const host of this.#hosts) if (host !== survivor) this.#operated.kill(host);
     target.isAlive = true;
-    await this.#pass(ttl.remove_after + 5);
+    // After the longer time, the survivor no longer vouches for the statuses.
+    await this.#pass(this.#random.pick([ttl.remove_after + 5, 70]));
     await this.#recover('after the loss of the majority');
     await this.#expect(this.#targets, 'up', 'after the loss of the majority');
+    this.#keepsTraffic = false;
   };
 
   readonly #loseAllTargets = async () => {
@@ -184,6 +190,9 @@ export class ChecksRun {
             this.#world.violate('false-expiry', `${target.id} was removed`);
           if (status === 'unhealthy' && !target.isSuspect)
             this.#world.violate('false-expiry', `${target.id} is unhealthy`);
+          const hasTraffic = value.some((record) => record.id === target.id && isTakenAsUp(record));
+          if (this.#keepsTraffic && !target.isSuspect && !hasTraffic)
+            this.#world.violate('moved-traffic', `${target.id} has lost its traffic`);
         }
       },
     );

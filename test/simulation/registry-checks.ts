@@ -4,6 +4,7 @@ import type { Entry, RaftStatus } from '../../src/raft/types.ts';
 import { requestIdOf } from '../../src/registry/commands.ts';
 import { type Journal, type JournalEntry, keyOf } from './journal.ts';
 import { ServingTime } from './serving-time.ts';
+import { checkTraffic } from './traffic-checks.ts';
 import type { SimulatedWorld } from './world.ts';
 
 /** Request ids of commands that no member may take begin with this. */
@@ -116,6 +117,7 @@ export class RegistryChecks {
     this.#checkOnce(applied);
     this.#checkDisplayedTime(applied);
     this.#checkEvents(applied);
+    checkTraffic(this.#world, this.#journal.state, command, applied.outcome.events);
     if (command.type === 'heartbeats') for (const leaseId of command.leaseIds) this.#unreported.delete(leaseId);
     if (command.type === 'open-term') this.#checkOpening(command.coldStart, entry, proposal);
     this.#checkUnreported(index);

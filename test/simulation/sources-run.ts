@@ -1,3 +1,4 @@
+import { isTakenAsUp } from '../../src/model/traffic.ts';
 import { Disturbances } from './disturbances.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
@@ -161,7 +162,7 @@ export class SourcesRun {
     const checks = this.#checks;
     this.#killSyncs();
     await this.#expect(`instances stay up for more than ${sourceTimes.unknown_after} s without a holder`, () => {
-      return checks.source?.state === 'stale' && checks.listed.every(({ status }) => status !== 'up');
+      return checks.source?.state === 'stale' && !checks.listed.some(isTakenAsUp);
     });
     if (this.#random.chance(0.3))
       await this.#expect('the abandoned source is not removed', () => !checks.source && checks.listed.length === 0);

@@ -76,8 +76,11 @@ export interface HealthCheck {
   readonly [field: string]: unknown;
 }
 
+const presumedOutput = 'This result is from before the restart of the registry. There is no newer result yet.';
+
 /** Consul has no status `unknown`. The table in `model/traffic.ts` says what stands in for it. */
 function statusOfCheck(state: CheckState | undefined, instance: Instance): string {
+  if (state?.status === 'unknown' && instance.presumed) return traffic[conditionOf(instance).health].consul;
   if (!state || isUnchecked(state, instance)) return traffic.unchecked.consul;
   return state.status === 'unknown' ? traffic.unknown.consul : state.status;
 }
@@ -104,15 +107,18 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
     Definition: {},
     ...indexesOf(entry),
   });
+  const withoutResult = instance.presumed ? presumedOutput : '';
   const all = checks.map(({ id, type }, position) => {
     const state = states[position];
     const nativeId = checks.length === 1 ? `service:${service.id}` : `service:${service.id}:${position + 1}`;
     const own = compat?.consul.checks[position];
-    return shown(compat ? id : nativeId, type, statusOfCheck(state, instance), state?.output ?? '', own);
+    const output = state?.output || (state?.status === 'unknown' ? withoutResult : '');
+    return shown(compat ? id : nativeId, type, statusOfCheck(state, instance), output, own);
   });
   const showsStatus = !compat || registration.source !== undefined;
   const { health, drain } = conditionOf(instance);
-  if (showsStatus && all.length === 0) all.push(shown(`service:${service.id}`, 'ttl', traffic[health].consul, ''));
+  if (showsStatus && all.length === 0)
+    all.push(shown(`service:${service.id}`, 'ttl', traffic[health].consul, withoutResult));
   if (drain === null) return all;
   const own = { name: 'Service Maintenance Mode', notes: maintenance?.reason ?? 'An operator drains this instance.' };
   return [shown(`_service_maintenance:${service.id}`, 'maintenance', traffic[drain].consul, '', own), ...all];

@@ -42,6 +42,7 @@ export function recordBytes(record: InstanceRecord): Uint8Array {
     const { source, datacenter, distance, warning } = record;
     parts.push(instance.serialize({ source, datacenter, distance, warning }));
   }
+  if (record.presumed) parts.push(instance.serialize({ presumed: record.presumed }));
   return Buffer.concat(parts);
 }
 

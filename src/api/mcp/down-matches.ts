@@ -10,6 +10,7 @@ import type { CapabilityQuery } from '../../model/service.ts';
 import { descriptionIn } from '../../model/tasks/description.ts';
 import { searchedTextOf } from '../../model/tasks/searched-text.ts';
 import { fitOf, weightedTermsOf } from '../../model/tasks/terms.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, oneOfEachService } from './lookups.ts';
 import type { Reader } from './reader.ts';
@@ -71,7 +72,7 @@ function* ranking(
   for (const record of [...running, ...candidates]) {
     const fit = fitOf(searchedTextOf(record), weights);
     best = Math.max(best, fit);
-    if (fit > 0 && record.status !== 'up') scored.push({ record, fit });
+    if (fit > 0 && !isTakenAsUp(record)) scored.push({ record, fit });
     if (slice.isOver(longStep)) yield;
   }
   return scored

@@ -47,6 +47,7 @@ export function instanceOf(record: InstanceRecord): Result {
     id,
     version: cutName(version),
     status,
+    presumed: record.presumed,
     draining,
     // A candidate that does not lead has `leader: false`, so an agent can also see that a service has no leader.
     leader: candidate ? leader === true : undefined,

@@ -1,9 +1,10 @@
 import semver from 'semver';
 import type { InstanceRecord } from '../../model/records.ts';
-import { nearestDatacenter, placeOf } from '../../model/regions/datacenters.ts';
+import { allDatacenters, nearestDatacenter, placeOf } from '../../model/regions/datacenters.ts';
+import { nearestRecords } from '../../model/regions/nearest.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { isPreRelease } from '../../model/tasks/rank.ts';
-import { chosenRecords } from '../../model/traffic.ts';
+import { chosenRecords, isTakenAsUp } from '../../model/traffic.ts';
 import { operations } from '../operations.ts';
 import { stopping } from '../stopping.ts';
 import { similarService } from './lookups.ts';
@@ -40,10 +41,13 @@ async function instanceThatIsUp(
   wanted: Wanted,
   timeoutMs: number,
 ): Promise<InstanceRecord | undefined> {
-  const query = { name, filter: { ...wanted, status: 'up' } } as const;
+  // No filter selects the instances that are up or presumed, so this function chooses the nearest region among them.
+  const isNearest = wanted.datacenter === nearestDatacenter;
+  const query = { name, filter: isNearest ? { ...wanted, datacenter: allDatacenters } : wanted };
   const untilMs = performance.now() + timeoutMs;
   for (let found = await reader.run(operations.instances, query); ; ) {
-    const chosen = chosenRecords(found.value, 'mcp');
+    const running = found.value.filter(isTakenAsUp);
+    const chosen = chosenRecords(isNearest ? nearestRecords(running) : running, 'mcp');
     const waitMs = Math.floor(untilMs - performance.now());
     if (chosen.length > 0 || waitMs <= 0) return chosen.find(({ version }) => !isPreRelease(version)) ?? chosen[0];
     if (reader.signal.aborted) throw stopping();

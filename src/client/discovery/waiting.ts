@@ -3,6 +3,7 @@ import { checkFilters, rejectFilters } from '../../model/queries/query-parameter
 import type { InstanceRecord, Status } from '../../model/records.ts';
 import { placeOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadOptions } from '../../model/service.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { Ending } from '../calls/ending.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
@@ -216,7 +217,7 @@ function distinct<Name extends string>(names: readonly Name[]): readonly Name[] 
 function stateOf(name: string, instances: readonly InstanceRecord[], rotation: Rotation): ServiceState {
   const best = rotation.choose(instances);
   if (!best) return { name, found: 'missing' };
-  return { name, found: best.status === 'up' ? best : best.status };
+  return { name, found: isTakenAsUp(best) ? best : best.status };
 }
 
 function allUp<Name extends string>(states: readonly ServiceState[]): Resolved<Name> | null {

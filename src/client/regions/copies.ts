@@ -4,10 +4,10 @@ import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { hashOf } from '../../model/consul/mapping.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
-import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
+import type { InstanceRecord, Status, WatchedRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { maxChangeBytes, type SourceInstance } from '../../model/sources/sources.ts';
-import { conditionOfRecord } from '../../model/traffic.ts';
+import { conditionOfRecord, type HealthState } from '../../model/traffic.ts';
 import { checkJson } from '../../model/validation/json-values.ts';
 import { instanceId, maxIdCharacters, serviceName } from '../../model/validation/registration-schemas.ts';
 
@@ -59,11 +59,20 @@ export function copyOf(record: RegionRecord, key: InstanceKey): Copy | string {
   }
 }
 
-/** A copy has no checks. An instance that has never passed its checks must get no traffic, so its copy is `unhealthy`. */
+/** A copy has neither checks nor a presumption, so it gets the status that gives it the same traffic as its original. */
+const statusOfCopy: Readonly<Record<HealthState, Status>> = {
+  up: 'up',
+  warning: 'up',
+  presumed: 'up',
+  unknown: 'unknown',
+  unchecked: 'unhealthy',
+  unhealthy: 'unhealthy',
+};
+
 function stateOf(record: RegionRecord): Pick<SourceInstance, 'status' | 'maintenance' | 'warning'> {
   const { health, drain } = conditionOfRecord(record as InstanceRecord);
   return {
-    status: health === 'warning' ? 'up' : health === 'unchecked' ? 'unhealthy' : health,
+    status: statusOfCopy[health],
     ...(drain === 'maintenance' && { maintenance: true }),
     ...(health === 'warning' && { warning: true }),
   };

@@ -6,6 +6,7 @@ import {
   type SourceChangeResult,
   type SourceInstance,
 } from '../../model/sources/sources.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { keyOf, type WantedInstance, type WantedState } from './wanted-state.ts';
 
 export type Refusal = SourceChangeResult['refused'][number];
@@ -40,7 +41,7 @@ const encoder = new TextEncoder();
 interface Listed extends InstanceKey {
   /** The put that the instance equals, or `null` if no such put is known. */
   readonly json: string | null;
-  /** Whether a doubt would change the instance, which it does only while the instance is `up`. */
+  /** Whether a doubt would change the instance, which it does only while the instance is `up` or presumed. */
   readonly needsDoubt: boolean;
 }
 
@@ -102,7 +103,7 @@ export class Differences {
     for (const record of records) {
       const wanted = this.#wanted.get(keyOf(record));
       const json = wanted && provesEqual(record, wanted.instance) ? wanted.json : null;
-      this.#listed.set(keyOf(record), { name: record.name, id: record.id, json, needsDoubt: record.status === 'up' });
+      this.#listed.set(keyOf(record), { name: record.name, id: record.id, json, needsDoubt: isTakenAsUp(record) });
     }
   }
 

@@ -8,6 +8,7 @@ import { interfaceNames, type TrafficInterface, type TrafficState } from '../tra
 const statePhrases: Readonly<Record<TrafficState, string>> = {
   up: 'up without a port',
   warning: 'up with a warning',
+  presumed: 'not heard from since the restart',
   unknown: 'unknown',
   unchecked: 'not checked yet',
   unhealthy: 'unhealthy',

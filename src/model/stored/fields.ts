@@ -99,6 +99,7 @@ export const fields: Readonly<Record<FieldName, Field>> = {
   datacenter: { type: 'string', level: 9, setBy: 'member', isOptional: true },
   distance: { type: 'number', level: 9, setBy: 'member', isOptional: true },
   warning: { type: 'boolean', level: 9, setBy: 'registry', isOptional: true },
+  presumed: { type: 'string', level: 10, setBy: 'registry', isOptional: true },
   reported: { type: 'object', level: 9, setBy: 'member', isOptional: true, isHidden: true },
   origin: { type: 'object', level: 8, setBy: 'member', isOptional: true, isHidden: true },
   compat: { type: 'object', level: 8, setBy: 'member', isOptional: true, isHidden: true },
@@ -168,6 +169,7 @@ export const comparedFields: readonly ShownField[] = [
   'leader',
   'maintenance',
   'warning',
+  'presumed',
 ];
 
 /** Whether a registration has none of the optional fields, as most do. */

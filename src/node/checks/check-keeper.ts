@@ -239,7 +239,9 @@ export class CheckKeeper {
     // A check that has no output yet shows the reason at once, if that leaves its status as it is.
     const stored = this.#stateOf(duty);
     const isUnexplained = stored?.output === '' && (stored.status === 'unknown' || stored.status === 'critical');
-    if (isUnexplained && output !== nobodyProbes) this.#reportSilence(duty);
+    // The report would end a presumption, which must last until the result is overdue.
+    const isPresumed = this.#instanceOf(duty.leaseId)?.presumed !== undefined;
+    if (isUnexplained && !isPresumed && output !== nobodyProbes) this.#reportSilence(duty);
   }
 
   /** Reports that the check has no result. A critical check stays critical, because an `unknown` instance can get traffic. */

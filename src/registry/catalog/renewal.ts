@@ -26,5 +26,7 @@ export function renewed(
     maintenance: before.maintenance,
     checks: before.checks,
   };
-  return before.leaderToken === undefined ? after : { ...after, leaderToken: before.leaderToken };
+  const { leaderToken, presumed } = before;
+  const withToken = leaderToken === undefined ? after : { ...after, leaderToken };
+  return presumed && status === before.status ? { ...withToken, presumed } : withToken;
 }

@@ -55,8 +55,8 @@ export function newRecord(instance: Instance): InstanceRecord {
     lease_id: leaseId,
   };
   const { permanent, checks, candidate, confirms_handover, source, datacenter, distance } = registration;
-  if (!maintenance && !permanent && !checks && !candidate && !source) return record;
-  const { leaderToken } = instance;
+  const { leaderToken, presumed } = instance;
+  if (!maintenance && !permanent && !checks && !candidate && !source && !presumed) return record;
   return {
     ...record,
     ...(maintenance && shownOf(maintenance)),
@@ -69,6 +69,7 @@ export function newRecord(instance: Instance): InstanceRecord {
     ...(source && { source }),
     ...(datacenter && { datacenter, distance }),
     ...(registration.reported?.warning && { warning: true }),
+    ...(presumed && { presumed }),
   };
 }
 

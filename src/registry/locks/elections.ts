@@ -2,6 +2,7 @@ import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../model/machine.ts';
 import type { ChangeType, Environment } from '../../model/records.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { environments } from '../../model/validation/registration-schemas.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { causeOfLoss, type Loss } from './leader-losses.ts';
@@ -268,7 +269,8 @@ function lossOf(type: ChangeType, instance: Instance, previous: Instance, isCold
   if (instance.maintenance?.draining) return 'drained';
   if (instance.registration.metadata.environment !== previous.registration.metadata.environment) return 'moved';
   if (instance.status === 'unhealthy') return 'unhealthy';
-  return instance.status === 'unknown' && previous.status === 'up' && !isColdStart ? 'unknown' : null;
+  if (isColdStart || isTakenAsUp(instance) || !isTakenAsUp(previous)) return null;
+  return instance.checks ? 'unknown' : 'silent';
 }
 
 function withoutToken(instance: Instance): Instance {

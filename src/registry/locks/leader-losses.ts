@@ -9,6 +9,7 @@ const texts = {
   drained: 'was drained',
   unhealthy: 'became unhealthy',
   unknown: 'has a check without a result',
+  silent: 'sent no heartbeat after the registry restarted',
   moved: 'moved to another environment',
   registered: 'was registered again',
   deregistered: 'was deregistered',

@@ -7,9 +7,11 @@ import type { ChangeSourceCommand, RefusedItem, SourcePut } from '../../model/so
 import { asCopy } from '../../model/sources/source-puts.ts';
 import { memoryOf, registrationToJson } from '../../model/stored/logged-registration.ts';
 import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
+import { presumptionOf, withPresumption } from '../presumptions.ts';
 import type { Copies } from './copies.ts';
 import { excessOf } from './source-quota.ts';
 
@@ -52,6 +54,7 @@ export class SourceInstances {
   /** The lease ids ascend, also after a snapshot, so that all members change the instances in the same order. */
   readonly #leaseIds = new Set<number>();
   #bytes = 0;
+  #presumed = 0;
 
   constructor(name: string, host: SourceHost, catalog: Catalog) {
     this.#name = name;
@@ -61,6 +64,11 @@ export class SourceInstances {
 
   get size(): number {
     return this.#leaseIds.size;
+  }
+
+  /** Whether some instances still keep their traffic from before a cold start. */
+  get hasPresumed(): boolean {
+    return this.#presumed > 0;
   }
 
   /** The iteration may continue after a change. */
@@ -76,6 +84,7 @@ export class SourceInstances {
     this.#catalog.add(instance);
     this.#leaseIds.add(instance.leaseId);
     this.#bytes += bytesOf(instance.registration);
+    if (instance.presumed) this.#presumed++;
   }
 
   /**
@@ -127,8 +136,7 @@ export class SourceInstances {
   move(before: Instance, distance: number): void {
     const registration = asCopy(before.registration, distance);
     const instance = { ...before, registration, revision: ++this.#host.counters.revision };
-    this.#catalog.replace(before, instance);
-    this.#bytes += bytesOf(registration) - bytesOf(before.registration);
+    this.#replace(before, instance);
     this.#host.record('updated', instance, before, this.#actor);
   }
 
@@ -137,16 +145,28 @@ export class SourceInstances {
     this.#catalog.remove(instance);
     this.#leaseIds.delete(instance.leaseId);
     this.#bytes -= bytesOf(instance.registration);
+    if (instance.presumed) this.#presumed--;
     this.#host.counters.revision++;
     this.#host.record(type, instance, instance, actor, reason);
   }
 
-  /** An `unhealthy` instance keeps its status, because it would otherwise be preferred to other unhealthy instances. */
-  makeUnknown(before: Instance, reason: string | undefined): void {
-    if (before.status !== 'up') return;
-    const instance: Instance = { ...before, status: 'unknown', revision: ++this.#host.counters.revision };
-    this.#catalog.replace(before, instance);
-    this.#host.record('status', instance, before, undefined, reason);
+  /**
+   * An `unhealthy` instance keeps its status, because it would otherwise be preferred to other unhealthy instances.
+   * @param presumes whether the instance keeps its traffic
+   */
+  makeUnknown(before: Instance, reason: string | undefined, presumes = false): void {
+    if (!isTakenAsUp(before)) return;
+    const unknown: Instance = { ...before, status: 'unknown', revision: ++this.#host.counters.revision };
+    const instance = withPresumption(unknown, presumes ? presumptionOf(before) : undefined);
+    this.#replace(before, instance);
+    this.#host.record(before.status === 'up' ? 'status' : 'updated', instance, before, undefined, reason);
+  }
+
+  #replace(before: Instance, after: Instance): void {
+    this.#catalog.replace(before, after);
+    if (before.registration !== after.registration)
+      this.#bytes += bytesOf(after.registration) - bytesOf(before.registration);
+    this.#presumed += (after.presumed ? 1 : 0) - (before.presumed ? 1 : 0);
   }
 
   get #actor(): string {
@@ -190,15 +210,15 @@ export class SourceInstances {
     const { counters } = this.#host;
     const { status } = put;
     const isSame = registrationToJson(put.registration) === registrationToJson(before.registration);
-    if (isSame && status === before.status) return;
+    if (isSame && status === before.status && !before.presumed) return;
     const registration = isSame ? before.registration : put.registration;
     const maintenance = this.#maintenanceAfter(registration, before);
-    const instance = { ...before, registration, status, maintenance, revision: ++counters.revision };
-    this.#catalog.replace(before, instance);
-    this.#bytes += bytesOf(registration) - bytesOf(before.registration);
-    const isWorse = status !== before.status && status !== 'up';
+    const revision = ++counters.revision;
+    const instance = withPresumption({ ...before, registration, status, maintenance, revision }, undefined);
+    this.#replace(before, instance);
+    const isWorse = status !== 'up' && (status !== before.status || before.presumed !== undefined);
     const reason = isWorse ? `the source ${this.#name} reports it as ${status}` : undefined;
-    this.#host.record(isSame ? 'status' : 'updated', instance, before, this.#actor, reason);
+    this.#host.record(isSame && status !== before.status ? 'status' : 'updated', instance, before, this.#actor, reason);
   }
 
   /** An operator's drain or weight stays in force until the source reports another value than it did before. */

@@ -11,6 +11,7 @@ import type {
   SourceResult,
 } from '../../model/sources/source-commands.ts';
 import { maxSources, type SourceRecord } from '../../model/sources/sources.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { type SourceHost, SourceInstances } from './source-instances.ts';
 import { activeHolder, dueExpiry, recordOfSource, type StoredSource, withProgress } from './stored-source.ts';
 
@@ -71,8 +72,9 @@ export class SourceTable {
 
   /** Returns the items for an `expire` command at this time on the lease clock. */
   dueAt(leaseMs: number): ExpiryItem[] {
-    return this.stored().flatMap((source) => {
-      const to = dueExpiry(source, leaseMs) ?? (this.#isPartlyDistrusted(source) ? 'unhealthy' : null);
+    return [...this.#rows.values()].flatMap((row) => {
+      const { source } = row;
+      const to = dueExpiry(source, leaseMs) ?? (this.#isPartlyDistrusted(row) ? 'unhealthy' : null);
       return to ? { leaseId: source.expiryId, heartbeatIndex: source.deadlinesIndex, to } : [];
     });
   }
@@ -125,9 +127,20 @@ export class SourceTable {
     }
   }
 
-  /** Makes all sources stale after a cold start or a restore, because their origins may have changed meanwhile. */
-  *restarting(reason: string | undefined): Sliced<void> {
-    for (const row of this.#rows.values()) yield* this.#distrusting(row, reason, Number.POSITIVE_INFINITY);
+  /**
+   * Makes all sources stale after a cold start or a restore, because their origins may have changed meanwhile.
+   * @param presumes whether the instances keep their traffic until their source is in sync again, or until its
+   *   `unknown_after` has passed. A source whose `unknown_after` had passed before gets no further time.
+   */
+  *restarting(reason: string | undefined, presumes: boolean): Sliced<void> {
+    const { entryIndex: deadlinesIndex, leaseMs: trustedAtMs } = this.#host.counters;
+    for (const row of this.#rows.values()) {
+      if (presumes && row.source.trustedAtMs !== null) {
+        row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs, isStale: true };
+        const presume = (instance: Instance): void => row.instances.makeUnknown(instance, reason, true);
+        yield* sweeping(row, ({ status }) => status === 'up', presume, Number.POSITIVE_INFINITY);
+      } else yield* this.#distrusting(row, reason, Number.POSITIVE_INFINITY);
+    }
   }
 
   /** Fills an empty table from a snapshot. `restoreInstance` must follow for each instance of a source. */
@@ -169,8 +182,7 @@ export class SourceTable {
       const rival = activeHolder(before.source, leaseMs);
       if (rival && rival.id !== holderId) return { type: 'source-opened', source: this.#recordOf(before) };
       // An opening restarts `unknown_after`, so the copies that are overdue must become `unknown` first.
-      if (this.#isPartlyDistrusted(before.source) && !(yield* this.#distrusting(before, notRenewed(name))))
-        return unfinished;
+      if (this.#isPartlyDistrusted(before) && !(yield* this.#distrusting(before, notRenewed(name)))) return unfinished;
     } else if (this.#rows.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
     const expiryId = before?.source.expiryId ?? counters.nextLeaseId++;
     const leaseId = counters.nextLeaseId++;
@@ -224,6 +236,7 @@ export class SourceTable {
       if (item) refused.push(item);
       yield;
     }
+    if (command.inSync && row.instances.hasPresumed) yield* this.#endingPresumptions(row);
     const { leaseMs, wallMs, entryIndex, revision } = this.#host.counters;
     // A holder that may not remove an instance would keep it `up` for ever, so it loses the source, which then ages.
     if (refused.length > refusedPuts) {
@@ -243,6 +256,13 @@ export class SourceTable {
       ...(command.inSync && { ...synced, isStale: false }),
     };
     return { type: 'source-changed', revision, refused };
+  }
+
+  /** A holder that is in sync has put every instance that its origin confirms. Each further change ends the next part. */
+  *#endingPresumptions(row: Row): Sliced<void> {
+    const reason = `the source ${row.source.name} has not confirmed it since the registry restarted`;
+    const isPresumed = ({ presumed }: Instance): boolean => presumed !== undefined;
+    yield* sweeping(row, isPresumed, (instance) => row.instances.makeUnknown(instance, reason));
   }
 
   *#deleting(command: DeleteSourceCommand): Sliced<SourceResult> {
@@ -279,13 +299,12 @@ export class SourceTable {
   *#distrusting(row: Row, reason: string | undefined, limit?: number): Sliced<boolean> {
     const deadlinesIndex = this.#host.counters.entryIndex;
     row.source = { ...row.source, deadlinesIndex, holder: null, trustedAtMs: null, isStale: true };
-    const isUp = ({ status }: Instance): boolean => status === 'up';
-    return yield* sweeping(row, isUp, (instance) => row.instances.makeUnknown(instance, reason), limit);
+    return yield* sweeping(row, isTakenAsUp, (instance) => row.instances.makeUnknown(instance, reason), limit);
   }
 
-  /** Whether the copies of a source have begun to become `unknown`, and some of them are still `up`. */
-  #isPartlyDistrusted({ name, trustedAtMs }: StoredSource): boolean {
-    return trustedAtMs === null && (this.#host.copies.of(name)?.counts().up ?? 0) > 0;
+  /** Whether the copies of a source have begun to become `unknown`, and some of them are still `up` or presumed. */
+  #isPartlyDistrusted({ source: { name, trustedAtMs }, instances }: Row): boolean {
+    return trustedAtMs === null && (instances.hasPresumed || (this.#host.copies.of(name)?.counts().up ?? 0) > 0);
   }
 
   /** @returns whether the source is gone */

@@ -10,7 +10,7 @@ import { readOptions } from '../../../src/config/options.ts';
 import type { Probes } from '../../../src/model/checks/probes.ts';
 import { Member } from '../../../src/node/member.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
-import { memoryStorage } from '../../../src/storage/memory-files.ts';
+import { MemoryFiles, memoryStorage } from '../../../src/storage/memory-files.ts';
 import { MovableClock } from '../../../src/testing/movable-clock.ts';
 import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
 import { silentMetrics } from '../../node/silent-metrics.ts';
@@ -27,14 +27,14 @@ function apisOf(member: Member) {
 }
 
 /** One member in this process. Its probes connect to nothing. By default they have no result, so probed instances stay `unknown`. */
-export async function startMember(probe: Probes['probe'] = async () => null) {
+export async function startMember(probe: Probes['probe'] = async () => null, files = new MemoryFiles()) {
   const clock = new MovableClock();
   const member = await Member.start(
     { ...settingsOf(options), restAddress: '', grpcAddress: '' },
     {
       clock,
       random: systemRandom,
-      storage: memoryStorage(),
+      storage: memoryStorage(files),
       transport: new MemoryNetwork((delayMs, deliver) => clock.after(delayMs, deliver)).transport(options.nodeId),
       probes: { vet: async () => 'allowed', probe, avoid() {}, close() {} },
       logger,

@@ -7,6 +7,7 @@ import { membershipMutations } from './membership.ts';
 import { memberMutations } from './node.ts';
 import { operationMutations } from './operation.ts';
 import { overloadMutations } from './overload.ts';
+import { presumptionMutations } from './presumptions.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
 import { regionMutations } from './regions.ts';
@@ -28,6 +29,7 @@ const layers = [
   sourceMutations,
   regionMutations,
   registryMutations,
+  presumptionMutations,
   storageMutations,
   typescriptClientMutations,
   pythonClientMutations,

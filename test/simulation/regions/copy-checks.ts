@@ -104,7 +104,8 @@ export class CopyChecks {
     if (command.type !== 'change-source' && instance.status !== 'unknown')
       this.#violate('needless-event', `the command ${command.type} makes ${key} ${instance.status}`);
     if (!previous) return;
-    if (previous.status === instance.status && descriptionOf(previous) === description)
+    const isSameState = previous.status === instance.status && previous.presumed === instance.presumed;
+    if (isSameState && descriptionOf(previous) === description)
       this.#violate('needless-event', `${key} has not changed, and gets the event ${type}`);
     const [before, after] = [registeredStep(past, previous), registeredStep(past, instance)];
     // A restore takes the origin itself back to older versions.

@@ -4,6 +4,7 @@ import type { SourceRecord, SourceTimes } from '../../../src/model/sources/sourc
 import type { Entry } from '../../../src/raft/types.ts';
 import { decodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { checkTraffic } from '../traffic-checks.ts';
 import type { SimulatedWorld } from '../world.ts';
 import { generationOf, type Origin, sourceName, sourceTimes } from './origin.ts';
 
@@ -72,6 +73,7 @@ export class SourceChecks {
     const existed = this.source !== undefined;
     const outcome = this.#state.apply(index, data);
     this.#nowMs = Math.max(this.#nowMs, stamp.leaseMs);
+    checkTraffic(this.#world, this.#state, command, outcome.events);
     if (!this.#isRepetition(command, outcome.requestId)) this.#checkLease(command, outcome.result);
     else if (outcome.events.length > 0)
       this.#world.violate('applied-twice', `request ${outcome.requestId} has an effect again at ${index}`);
@@ -134,9 +136,10 @@ export class SourceChecks {
   }
 
   #checkEvent(command: Command, event: RegistryEvent): void {
-    const { type, instance } = event;
+    const { type, instance, previous } = event;
     const { id } = instance.registration;
-    const becomesUnknown = type === 'status' && instance.status === 'unknown';
+    const endsPresumption = type === 'updated' && previous?.presumed && !instance.presumed;
+    const becomesUnknown = (type === 'status' || endsPresumption) && instance.status === 'unknown';
     if (command.type === 'change-source') {
       if (type === 'deregistered') this.#checkRemoval(event);
       else this.#checkPut(event);

@@ -103,6 +103,9 @@ class ServiceRecord(_ServiceRecordBase, total=False):
     distance: int
     #: The source of the instance reports that a check has a warning. Absent otherwise.
     warning: bool
+    #: ``up`` or ``warning``: the state that an ``unknown`` instance had before the registry restarted. The instance keeps the
+    #: traffic of that state. Absent once the instance has been observed again, or when that observation is overdue.
+    presumed: str
 
 
 class Maintenance(TypedDict):
@@ -302,7 +305,8 @@ class WatchedRecord(ServiceRecord, total=False):
     """A record in an event of a watch. ``status`` is ``down`` if the instance is no longer registered."""
 
     #: Which parts differ from before: ``status``, ``lease_id``, ``version``, ``interfaces``, ``metadata``, ``ttl``,
-    #: ``draining``, ``weight``, ``permanent``, ``checks``, ``maintenance``, ``warning``.
+    #: ``draining``, ``weight``, ``permanent``, ``checks``, ``maintenance``, ``warning``, and ``presumed`` if the status
+    #: stays the same.
     changed: List[str]
     #: ``False`` if the instance no longer meets the filter of the watch.
     matches: bool

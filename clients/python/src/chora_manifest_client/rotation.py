@@ -8,7 +8,7 @@ from .environment import system_random
 from .recent_map import RecentMap
 from .records import ServiceRecord
 
-# After a cold start of the registry all instances are "unknown" until their next heartbeat, and most of them are healthy.
+# An "unknown" instance may well be running, so it comes before an unhealthy one.
 _HEALTH_ORDER = {"up": 0, "unknown": 1, "unhealthy": 2}
 _DEFAULT_WEIGHT = 100
 
@@ -68,7 +68,12 @@ def _usable_of(records: Sequence[ServiceRecord]) -> _Usable:
 
 
 def _rank(record: ServiceRecord) -> Tuple[int, bool]:
-    return health_rank(record), record.get("draining", False)
+    return 0 if is_taken_as_up(record) else health_rank(record), record.get("draining", False)
+
+
+def is_taken_as_up(record: ServiceRecord) -> bool:
+    """Returns whether an instance is ``up``, or keeps the traffic that it had before a restart of the registry."""
+    return record["status"] == "up" or (record["status"] == "unknown" and "presumed" in record)
 
 
 def list_order(record: ServiceRecord) -> Tuple[bool, int, str]:

@@ -18,7 +18,7 @@ from .member import Query
 from .nearest import place_of
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
-from .rotation import Rotation
+from .rotation import Rotation, is_taken_as_up
 from .service_view import ServiceView
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -64,7 +64,7 @@ class Resolution:
         self.waiting: Dict[str, str] = {}
         for name, instances in found.items():
             best = rotation.choose(instances) if instances else None
-            if best is not None and best["status"] == "up":
+            if best is not None and is_taken_as_up(best):
                 self.records[name] = copy.deepcopy(best)
             else:
                 self.waiting[name] = UNCHECKED if instances is None else best["status"] if best else MISSING

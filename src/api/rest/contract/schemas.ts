@@ -126,6 +126,12 @@ const record = {
     .describe('The region from which the instance was copied. Absent for a local instance.'),
   distance: count.optional().describe('The distance of that region. nearest prefers the lowest distance.'),
   warning: z.boolean().optional().describe('true: the source reports that a check has a warning. Otherwise absent.'),
+  presumed: z
+    .enum(['up', 'warning'])
+    .optional()
+    .describe(
+      'The state that an unknown instance had before the cluster restarted. The instance keeps the traffic of that state. Absent once the instance has been observed again, or when that observation is overdue.',
+    ),
 };
 const instance = fieldsOf<InstanceRecord>()(record).describe('One instance.');
 const warnings = z

@@ -54,7 +54,9 @@ export function Unreported() {
               its status.{' '}
             </>
           )}
-          Clients can still discover unknown instances.
+          {instances.some(({ presumed }) => presumed)
+            ? 'The instances that were up before keep their traffic meanwhile.'
+            : 'Clients can still discover unknown instances.'}
         </p>
       </div>
     </>

@@ -33,7 +33,7 @@ _HTTP_URL = re.compile(r"https?://[^/\s]\S*", re.IGNORECASE)
 _GRPC_URI = re.compile(r"(grpcs?|https?|dns|ipv4|ipv6|unix|tcp):\S+", re.IGNORECASE)
 READ_ONLY = (
     "status", "last_heartbeat", "registered_at", "revision", "lease_id", "heartbeat_interval", "heartbeat_timeout",
-    "warnings", "draining", "weight", *LEADER_FIELDS,
+    "warnings", "draining", "weight", "presumed", *LEADER_FIELDS,
 )  # fmt: skip
 ENVIRONMENTS = ("development", "staging", "production")
 #: A record has these fields of a registration only if they are true.
@@ -196,7 +196,7 @@ class State:
             record = self.instances[key]
             silence_seconds = self.now() - beat_at
             if silence_seconds >= _seconds_to_unhealthy(record):
-                record = self._change("status", {**record, "status": "unhealthy"})
+                record = self._fail(record)
             if silence_seconds >= _seconds_to_removal(record):
                 self._remove(key, "expired")
                 continue
@@ -204,6 +204,12 @@ class State:
             next_seconds = min(next_seconds, max(0.01, limit_seconds - silence_seconds))
         self._elect()
         return min(next_seconds, max(0.01, min(self.claims.expire(), self._elections.seconds_to_next_handover())))
+
+    def _fail(self, record: Record) -> Record:
+        """Notes that the heartbeats are overdue. An ``unknown`` instance without checks only loses its presumption."""
+        if record["status"] == "up" or "checks" in record:
+            return self._change("status", {**record, "status": "unhealthy"})
+        return self._change("updated", {name: value for name, value in record.items() if name != "presumed"}, "no heartbeat")
 
     def _elect(self) -> None:
         for record, reason in self._elections.winners(self.instances.values()):
@@ -382,7 +388,9 @@ class State:
         with self.changed:
             self.journal.add("restarted", time_text(self.now()), self.revision)
             for key in list(self._beats):
-                self._change("status", {**self.instances[key], "status": "unknown"})
+                record = self.instances[key]
+                presumption = {"presumed": "up"} if record["status"] == "up" else {}
+                self._change("status", {**record, "status": "unknown", **presumption})
                 self._beats[key] = self.now()
             self.claims.postpone(math.inf)
             self.end_streams()
@@ -433,6 +441,8 @@ class State:
         changed["revision"] = self.revision
         changed["lease_id"] = record["lease_id"]
         changed.update({name: record[name] for name in _MAINTENANCE if name in record})
+        if "presumed" in record and record["status"] in ("unknown", "down"):
+            changed["presumed"] = record["presumed"]
         self.instances[key] = changed
         reason = reason or observed_reason(kind, record["status"])
         self.history.append(Event(self.revision, kind, changed, previous, self.now(), reason))
@@ -479,7 +489,7 @@ def _ttl_check(record: Record) -> Record:
 
 def _seconds_to_unhealthy(record: Record) -> float:
     """From the last heartbeat."""
-    can_fail = record["status"] == "up" or (record["status"] == "unknown" and "checks" in record)
+    can_fail = record["status"] == "up" or (record["status"] == "unknown" and ("checks" in record or "presumed" in record))
     return float(record["ttl"]["unhealthy_after"]) if can_fail else math.inf
 
 
@@ -515,6 +525,8 @@ def shown(event: Event, conditions: Filter) -> Tuple[str, int, Record]:
         names = ("status", "lease_id", "version", "interfaces", "metadata", "ttl", *_MAINTENANCE, "permanent", "checks")
         names += ("candidate", "confirms_handover", "leader")
         record["changed"] = [name for name in names if record.get(name) != previous.get(name)]
+        if record["status"] == previous["status"] and record.get("presumed") != previous.get("presumed"):
+            record["changed"].append("presumed")
     if record["status"] != "down" and not conditions.matches(event.record):
         record["matches"] = False
     return event.type, event.revision, record

@@ -2,7 +2,7 @@ import { needsHeartbeats } from '../../../../model/checks/checks.ts';
 import { endpointsOf } from '../../../../model/endpoints.ts';
 import { defaultWeight } from '../../../../model/maintenance.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
-import { chosenRecords, interfaceNames, type TrafficInterface } from '../../../../model/traffic.ts';
+import { chosenRecords, interfaceNames, isTakenAsUp, type TrafficInterface } from '../../../../model/traffic.ts';
 import type { Action } from './actions.ts';
 
 /** One sentence about what an action will do. */
@@ -24,7 +24,7 @@ const canList: Readonly<Partial<Record<TrafficInterface, (instance: InstanceReco
   mcp: ({ interfaces }) => interfaces.MCP !== undefined,
 };
 
-const isServing = ({ status, draining }: InstanceRecord): boolean => status === 'up' && !draining;
+const isServing = (instance: InstanceRecord): boolean => isTakenAsUp(instance) && !instance.draining;
 
 const environmentOf = ({ metadata }: InstanceRecord): string => metadata.environment ?? 'production';
 
@@ -42,7 +42,7 @@ export function effectsOf(
   const others = instances.filter(({ id }) => id !== instance.id);
   if (kind === 'weigh') return [shareOf(instance, others, weight)];
   if (kind === 'undrain') {
-    const when = instance.status === 'up' ? '' : ` as soon as it is up. It is ${instance.status} now`;
+    const when = isTakenAsUp(instance) ? '' : ` as soon as it is up. It is ${instance.status} now`;
     return [{ text: `Clients send requests to this instance again${when}.` }];
   }
   const after = kind === 'drain' ? [...others, { ...instance, draining: true }] : others;

@@ -1,0 +1,36 @@
+/**
+ * A cold start makes instances `unknown`, although nearly all of them still run. If they lost their traffic, the first
+ * instance that reports again would get the traffic of all others. So an instance that was `up` is *presumed* to be as it
+ * was, until the registry observes it again or that observation is overdue (docs/traffic.md).
+ */
+
+import type { CheckState } from '../model/checks/checks.ts';
+import type { Instance } from '../model/machine.ts';
+import type { Presumption } from '../model/records.ts';
+import { conditionOf } from '../model/traffic.ts';
+
+/** Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first. */
+export function presumptionOf(instance: Instance): Presumption | undefined {
+  const { health } = conditionOf(instance);
+  if (health === 'up' || health === 'presumed') return 'up';
+  return health === 'warning' ? health : undefined;
+}
+
+/** Sets or removes the presumption. Only an `unknown` instance can have one. */
+export function withPresumption(instance: Instance, presumption: Presumption | undefined): Instance {
+  const presumed = instance.status === 'unknown' ? presumption : undefined;
+  if (presumed === instance.presumed) return instance;
+  const { presumed: _presumed, ...others } = instance;
+  return presumed ? { ...others, presumed } : others;
+}
+
+/**
+ * Returns the presumption of an instance whose checks get these states. The presumption lasts while each check without a
+ * result is still as the cold start left it. So it ends when a member reports that the result of a probe is overdue, and
+ * when a registration adds a check.
+ */
+export function presumptionWith(before: Instance | undefined, states: readonly CheckState[]): Presumption | undefined {
+  if (!before?.presumed) return undefined;
+  const isAwaited = ({ status, revision }: CheckState): boolean => status !== 'unknown' || revision <= before.revision;
+  return states.every(isAwaited) ? before.presumed : undefined;
+}

@@ -1,0 +1,48 @@
+import type { Mutation } from '../mutation.ts';
+
+const executor = 'src/registry/command-executor.ts';
+const unitTests = 'test/registry/presumptions.test.ts';
+
+/** The traffic of instances after a cold start. */
+export const presumptionMutations: readonly Mutation[] = [
+  {
+    problem: 36,
+    title: 'A cold start takes the traffic from running instances',
+    file: executor,
+    search: 'presumes ? presumptionOf(before) : undefined',
+    replacement: 'undefined',
+    caughtBy: [{ simulatorSeeds: 30 }, { simulatorSeeds: 12, world: 'checks' }],
+  },
+  {
+    problem: 36,
+    title: 'A cold start takes the traffic from the instances of a source',
+    file: executor,
+    search: 'this.sources.restarting(this.#reason, presumes)',
+    replacement: 'this.sources.restarting(this.#reason, false)',
+    caughtBy: [{ simulatorSeeds: 12, world: 'sources' }],
+  },
+  {
+    problem: null,
+    title: 'A cold start gives traffic to an instance that was unhealthy',
+    file: 'src/registry/presumptions.ts',
+    search: "return health === 'warning' ? health : undefined;",
+    replacement: "return health === 'warning' ? health : 'up';",
+    caughtBy: [{ test: unitTests, named: 'gets no traffic back' }],
+  },
+  {
+    problem: null,
+    title: 'The instances of a backup get traffic after a restore',
+    file: executor,
+    search: 'const presumes = this.term !== 0 && ',
+    replacement: 'const presumes = ',
+    caughtBy: [{ test: unitTests, named: 'after a restore' }],
+  },
+  {
+    problem: null,
+    title: 'The first probe without a result ends the traffic of a presumed instance',
+    file: 'src/node/checks/check-keeper.ts',
+    search: 'isUnexplained && !isPresumed && ',
+    replacement: 'isUnexplained && ',
+    caughtBy: [{ test: 'test/api/traffic.test.ts' }],
+  },
+];

@@ -1,0 +1,30 @@
+import type { Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
+import { choiceOf, conditionOf, firstChoice, trafficInterfaces } from '../../src/model/traffic.ts';
+import { presumptionLevel } from '../../src/registry/levels.ts';
+import type { RegistryState } from '../../src/registry/registry-state.ts';
+import type { SimulatedWorld } from './world.ts';
+
+/** Returns the interfaces that have the instance as their first choice. */
+const trafficOf = (instance: Instance) =>
+  trafficInterfaces.filter((through) => choiceOf(conditionOf(instance), through) === firstChoice).join(', ');
+
+/**
+ * Checks that nothing which happens to the members moves traffic. What happens to them reaches the state only through
+ * `open-term`, `expire` and the reports of probes. This function checks the first, and each world checks that no expiry and
+ * no report comes early. Together, an instance that keeps reporting never loses its traffic.
+ * @param state the state after the command. It must not come from a backup that this command has restored.
+ */
+export function checkTraffic(
+  world: SimulatedWorld,
+  state: RegistryState,
+  command: Command,
+  events: readonly RegistryEvent[],
+): void {
+  if (command.type !== 'open-term' || state.position.featureLevel < presumptionLevel) return;
+  for (const { instance, previous } of events) {
+    const [before, after] = [previous && trafficOf(previous), trafficOf(instance)];
+    if (before === after) continue;
+    const { name, id } = instance.registration;
+    world.violate('moved-traffic', `term ${command.term} moves ${name}/${id} from "${before}" to "${after}"`);
+  }
+}
