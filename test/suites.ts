@@ -104,6 +104,7 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['process/printed-commands', 'process/installation', 'node/membership/membership'],
   },
   { file: 'process/client-cases', titles: ['under overload, the'], coveredBy: ['client-cases/cases'] },
+  { file: 'process/outage/traffic', coveredBy: ['api/traffic', 'process/cold-start', 'process/dns-clients'] },
   { file: 'process/regions/origin-leader', coveredBy: ['process/regions/three-regions', 'process/watch'] },
   { file: 'process/flood', titles: ['a listed instance can register again'], coveredBy: ['node/log/proposals'] },
   ...['clients', 'data', 'rolling-upgrade', 'surface'].map((name) => ({
