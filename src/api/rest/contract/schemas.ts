@@ -426,7 +426,17 @@ export const schemas = {
       services: count.optional().describe('Number of services with this tag, owner or region.'),
     }),
   ),
-  Position: z.object({ revision: count }).describe('Position in the history.'),
+  Position: z
+    .object({
+      revision: count,
+      copy_ages: z
+        .array(z.object({ datacenter: name, age: z.number() }))
+        .optional()
+        .describe(
+          'For each other region that the watch covers: the seconds since its copy was last known to equal it.',
+        ),
+    })
+    .describe('Position in the history.'),
   Compacted: z
     .object({ revision: count, new_cluster: z.literal(true).optional() })
     .describe('Revision of the state that follows, and whether you resumed after a revision of another cluster.'),

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { ManifestClient } from '../../../../src/client/index.ts';
 import type { WatchEvent } from '../../../../src/model/records.ts';
 import type { WatchQuery } from '../../../../src/model/service.ts';
 import { startWithRegions } from '../../../api/dns/region-member.ts';
@@ -55,4 +56,13 @@ test('a watch reports the age of a new region together with its first instance',
   const put = [{ name: 'web', id: 'eu-a', version: '1.0.0', interfaces: { TCP: '10.3.0.1:80' } }];
   await member.sources.change({ name: 'eu', lease_id, in_sync: true, put });
   await vi.waitFor(() => expect(reports().at(-1)).toHaveProperty('eu', 0));
+});
+
+test('a view of the nearest region has the age of a copy as soon as it is ready', async () => {
+  const { url } = await start({});
+  const client = new ManifestClient(url);
+  onTestFinished(() => client.close());
+  const view = await client.follow({ datacenter: 'nearest' }).ready();
+  expect(view.ageMs).toBe(0);
+  expect(view.ageMsOf('web')).toBeGreaterThanOrEqual(3_000);
 });
