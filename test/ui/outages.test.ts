@@ -229,6 +229,30 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
+  it('shows the data on the disk of a member that starts without a majority, and its age', async () => {
+    const cluster = await startCluster();
+    try {
+      await call(cluster.url(0), 'POST', '/v1/services', registration('billing', 'billing-1'));
+      // The disk learns that an entry is committed only with the next write.
+      await call(cluster.url(0), 'POST', '/v1/services', registration('ledger', 'ledger-1'));
+      for (const i of [0, 1, 2]) await cluster.kill(i);
+      cluster.startMember(0);
+      const isRunning = async () => (await call(cluster.url(0), 'GET', '/livez')).status === 200 || undefined;
+      await waitFor(isRunning, { timeoutMs: 60_000, what: 'the first member' });
+      await using page = await openUi(cluster.url(0), { path: '/services' });
+      await page.getByText('No leader: old data from disk').waitFor({ timeout: 30_000 });
+      await page.getByRole('link', { name: 'billing', exact: true }).first().waitFor();
+      await page
+        .getByText(/^\d+ s ago:/)
+        .first()
+        .waitFor();
+      await page.getByRole('link', { name: 'Cluster', exact: true }).click();
+      await page.getByText(/node-1 answers DNS, xDS and stale reads from its data of/).waitFor();
+    } finally {
+      await cluster.stop();
+    }
+  });
+
   it('shows nothing of a cluster that has lost all its data once a new one replaces it', async () => {
     const cluster = await startCluster({ nodes: 1 });
     try {

@@ -4,6 +4,7 @@ import { isForeign } from '../../client/calls/call-errors.ts';
 import { sleep, systemEnvironment } from '../../client/calls/environment.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
+import { has } from '../../model/advice/findings.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, ReadResponse } from '../../model/service.ts';
 import { registryUrl } from '../registry-url.ts';
@@ -302,7 +303,7 @@ export class Feed {
       reason: null,
       needsLogin: false,
       refusal: null,
-      isStatusOnly: isStatusOnly && status.leader === null,
+      isStatusOnly: isStatusOnly && mayLackData(status),
     });
   }
 
@@ -443,7 +444,7 @@ export class Feed {
    */
   async #respondsWithoutLeader(): Promise<boolean> {
     const status = await this.#calls.status().catch(() => null);
-    return status?.leader === null;
+    return status !== null && mayLackData(status);
   }
 
   /**
@@ -485,6 +486,11 @@ export class Feed {
       return { update, revision: leastRevision };
     }
   }
+}
+
+/** A member without a leader can have no data to show, unless it says that it answers from its disk. */
+function mayLackData({ leader, findings = [] }: ClusterStatus): boolean {
+  return leader === null && !has(findings, 'serving-from-disk');
 }
 
 function isOutdated({ outdated }: SharedView): boolean {
