@@ -157,7 +157,7 @@ export class Faults {
       case 'crash':
         return this.#crash([this.#preferred()]);
       case 'crash-all':
-        return this.#crash(this.#machines);
+        return this.#crashAll();
       case 'crash-in-a-step':
         return this.#crashInAStep();
       case 'pause':
@@ -334,6 +334,24 @@ export class Faults {
       this.#cluster.resume(machine);
       this.#later(() => {
         for (const { from, to } of directions) this.#cluster.network.heal(from, to);
+      });
+    });
+    return true;
+  }
+
+  #crashAll(): boolean {
+    const { aloneMs } = this.#scenario;
+    if (!this.#crash(this.#machines)) return false;
+    if (aloneMs === undefined) return true;
+    const first = this.#some();
+    const others = this.#machines.filter((machine) => machine !== first);
+    for (const machine of others) this.#cluster.holdDown(machine);
+    // Further faults would restart the first member before it answers from its disk.
+    this.#isHeld = true;
+    this.#world.after(aloneMs, () => {
+      if (this.#active) for (const machine of others) this.#cluster.release(machine);
+      this.#world.after(aloneMs / 4, () => {
+        this.#isHeld = false;
       });
     });
     return true;

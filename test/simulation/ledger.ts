@@ -38,6 +38,8 @@ export class Ledger {
     overQuota: 0,
     reads: 0,
     staleReads: 0,
+    /** Stale reads that claimed an age of 10 s or more. */
+    oldReads: 0,
     unavailable: 0,
   };
   readonly #world: SimulatedWorld;
@@ -161,6 +163,7 @@ export class Ledger {
     const { revision, staleness_ms } = value;
     if (stale) this.counts.staleReads++;
     else this.counts.reads++;
+    if ((staleness_ms ?? 0) >= 10_000) this.counts.oldReads++;
     const atLeast = stale
       ? this.#journal.revisionAt(answeredAtMs - (staleness_ms ?? 0) / this.#minRate - stalenessSlackMs)
       : floor;

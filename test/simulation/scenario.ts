@@ -47,6 +47,8 @@ export interface Overrides {
   /** Of the phase with faults. */
   readonly durationMs?: number;
   readonly duplicatesEverything?: boolean;
+  /** After a crash of all members, only one member runs for this long. */
+  readonly aloneMs?: number;
 }
 
 /** One seed's world: how many, how fast, how much goes wrong. */
@@ -69,6 +71,7 @@ export interface Scenario {
   /** Mean length of a fault that lasts. */
   readonly faultForMs: number;
   readonly durationMs: number;
+  readonly aloneMs: number | undefined;
   readonly services: number;
   readonly rivals: number;
   readonly readers: number;
@@ -193,6 +196,7 @@ export function scenarioOf(seed: number, overrides: Overrides = {}): Scenario {
     chosen.length > 2 ? chosen : firstFaultKinds.filter((kind) => chosen.includes(kind) || usual.includes(kind));
   const laterFaults = new SimulatedRandom(`later faults ${seed}`);
   const addedFaults = seed < laterClientsFrom ? [] : laterFaultKinds.filter(() => laterFaults.chance(0.5));
+  const allFaults = [...faults, ...addedFaults].filter((kind) => !overrides.without?.includes(kind));
   const worlds = overrides.world ? [overrides.world] : worldsOf(seed);
   const hasSlowSnapshots = worlds.includes('catch-up');
   const historyEvents = random.pick([3, 30, 50_000]);
@@ -223,6 +227,8 @@ export function scenarioOf(seed: number, overrides: Overrides = {}): Scenario {
       validateDependencies: false,
       requestTimeoutMs: random.pick([1_000, 3_000, 5_000]),
       leaderWaitMs: random.pick([300, 1_500, 3_000]),
+      // The age of the data on a disk is measured with the wall clock, so a jump of that clock would falsify it.
+      maxDiskAgeMs: allFaults.includes('wall-clock-jump') ? 0 : 86_400_000,
       watchLimits,
       maxPendingWrites: random.pick([3, 20, 1_000]),
       heapLimitBytes: 2 ** 32,
@@ -243,10 +249,11 @@ export function scenarioOf(seed: number, overrides: Overrides = {}): Scenario {
     minRate: 1 - spread,
     turnMs: random.pick([0.02, 0.2, 1]),
     latenessMs: random.pick([0.1, 1, tickMs / 4]),
-    faults: [...faults, ...addedFaults].filter((kind) => !overrides.without?.includes(kind)),
+    faults: allFaults,
     faultEveryMs: electionTimeoutMs * random.pick([0.3, 1, 3]),
     faultForMs: electionTimeoutMs * random.pick([0.5, 2, 5]),
     durationMs: overrides.durationMs ?? electionTimeoutMs * random.pick([20, 40, 80]),
+    aloneMs: overrides.aloneMs,
     services: Math.min(overrides.clients ?? 99, 1 + random.integer(4)),
     rivals: Math.min(overrides.clients ?? 99, random.integer(4)),
     readers: Math.min(overrides.clients ?? 99, 1 + random.integer(4)),

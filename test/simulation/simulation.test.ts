@@ -63,6 +63,13 @@ describe('a simulated cluster keeps its promises while everything fails', () => 
     expect((await simulate(11_510_906, { world: 'membership' })).violation).toBeNull();
   });
 
+  test('while a member that started alone answers stale reads from its disk', { timeout: limitMs }, async () => {
+    const overrides = { world: 'faults', aloneMs: 9_000, durationMs: 25_000, without: ['wall-clock-jump'] } as const;
+    const { violation, counts } = await simulate(10_000_016, overrides);
+    expect(violation).toBeNull();
+    expect(counts.oldReads).toBeGreaterThan(0);
+  });
+
   test('while two regions copy each other, and one of them loses its data', { timeout: limitMs }, async () => {
     const { violation, counts } = await simulate(4, { world: 'regions' });
     expect(violation).toBeNull();
