@@ -413,6 +413,17 @@ class Interrupted(Base):
         self.client.heartbeat("s", "s-2")
         self.registry.await_that(lambda: self.cache.get_service("s")["status"] == "up")
 
+    def test_presumed_instances_keep_their_share_and_meet_a_filter_by_up(self) -> None:
+        for id in ("s-2", "s-3"):
+            self.client.register("s", "1.0.0", {"CLI": "s"}, instance_id=id)
+        self.registry.remove_instance("s", "s-1")
+        self.registry.state.restart()
+        self.client.heartbeat("s", "s-2")
+        self.assertEqual({self.client.resolve(["s"])["s"]["id"] for _ in range(2)}, {"s-2", "s-3"})
+        self.cache.get_instances("s", status="up")
+        self.await_watches()
+        self.registry.await_that(lambda: len(self.cache.get_instances("s", status="up")) == 2)
+
     def test_a_filter_by_up_keeps_instances_that_are_unknown_after_a_restart_of_the_registry(self) -> None:
         for id in ("s-2", "s-3"):
             self.client.register("s", "1.0.0", {"CLI": "s"}, instance_id=id)

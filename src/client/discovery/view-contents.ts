@@ -1,6 +1,7 @@
 import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { allDatacenters, nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import type { Difference } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
 import { NearestTable } from './nearest-table.ts';
@@ -124,12 +125,13 @@ export class ViewContents {
 
   /**
    * Returns whether the view holds this instance. After a restart of the whole registry, each instance is `unknown`
-   * until its next heartbeat. A view of `up` instances therefore keeps an instance that it already has when it becomes
-   * `unknown`.
+   * until its next heartbeat. A view of `up` instances therefore includes the presumed instances. It also keeps any
+   * instance that it already has when that becomes `unknown`.
    */
-  #includes({ name, id, status, source }: InstanceRecord): boolean {
+  #includes(record: InstanceRecord): boolean {
+    const { name, id, status, source } = record;
     if (source !== undefined && source === this.#exceptSource) return false;
-    if (this.#status !== 'up' || status === 'up') return true;
+    if (this.#status !== 'up' || isTakenAsUp(record)) return true;
     return status === 'unknown' && this.#held.find(name, id) !== null;
   }
 

@@ -50,7 +50,10 @@ export class CopyChecks {
 
   /** Returns the instances that only the origin has or only the copy has, or that differ between them. */
   get differences(): readonly string[] {
-    const lineOf = (key: string, instance: Instance) => `${key} ${instance.status} ${descriptionOf(instance)}`;
+    // The copy of a presumed instance is `up`, so that it gets the same traffic.
+    const statusOf = (instance: Instance) =>
+      instance.presumed && !instance.registration.datacenter ? 'up' : instance.status;
+    const lineOf = (key: string, instance: Instance) => `${key} ${statusOf(instance)} ${descriptionOf(instance)}`;
     const originals = [...this.#origin.state.catalog.all()]
       .filter(({ registration }) => registration.name !== uncopiedService)
       .map((instance) => lineOf(this.#keyOfCopy(instance), instance));

@@ -13,6 +13,7 @@ from .nearest import LOCAL, region_of
 from .read_only import read_only
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
+from .rotation import is_taken_as_up
 from .viewed_service import Records, ViewedService
 from .watch import Watch
 from .watch_events import WatchEvent
@@ -259,10 +260,10 @@ class ServiceView:
     def _includes(self, record: ServiceRecord, service: ViewedService) -> bool:
         """Whether an instance meets a filter by ``up``.
 
-        After a restart of the whole registry, each instance is ``unknown`` until its next heartbeat. Those that are known stay.
+        After a restart of the whole registry, each instance is ``unknown`` until its next heartbeat. The presumed
+        instances count as ``up``, and the instances that the view already has stay.
         """
-        status = record["status"]
-        return not self._has_only_up or status == "up" or (status == "unknown" and record in service)
+        return not self._has_only_up or is_taken_as_up(record) or (record["status"] == "unknown" and record in service)
 
     def _grow(self, now: float) -> None:
         """Includes a new service in the watch, and drops those that nobody reads any more."""
