@@ -47,25 +47,32 @@ export function findingsOf({ node, advice, findings = [], members }: Diagnosed):
       );
 }
 
+/** These findings say whether a member without a leader answers from its disk, and how old that data is. */
+const diskCodes: readonly string[] = [
+  'serving-from-disk',
+  'disk-data-too-old',
+  'disk-data-from-future',
+] satisfies FindingCode[];
+
 const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
   'peers-reminder',
   'serving-differs',
   'granting-paused',
-  'serving-from-disk',
-  'disk-data-too-old',
-  'disk-data-from-future',
 ]);
 
 /**
  * A reminder is not urgent: it matters only at the next start, names a setting that can be intended, ends by itself, or
  * ends with the outage that another finding reports.
  */
-export const isReminder = ({ code }: Finding) => reminderCodes.has(code);
+export const isReminder = ({ code }: Finding) => reminderCodes.has(code) || diskCodes.includes(code);
 
 /** Returns the findings that are current problems, which excludes reminders. */
 export const problemsOf = (status: Diagnosed) => findingsOf(status).filter((each) => !isReminder(each));
 
 export const problemTextOf = (status: Diagnosed) => adviceOf(problemsOf(status));
+
+export const diskTextOf = (status: Diagnosed) =>
+  adviceOf(findingsOf(status).filter(({ code }) => diskCodes.includes(code)));
 
 export const reminderOf = (status: Diagnosed) => adviceOf(findingsOf(status).filter(isReminder));
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { namesWith } from '../../../model/advice/advice-text.ts';
-import { problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
+import { diskTextOf, problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../model/advice/next-step.ts';
 import { unservedText } from '../../../model/advice/unserved.ts';
 import { roleOf } from '../../../model/member-role.ts';
@@ -112,7 +112,10 @@ function renderStatus(
   const region =
     status.datacenter && sources.some(({ remote }) => remote) ? `, region ${printable(status.datacenter)}` : '';
   const level = `feature level ${status.feature_level}${region}`;
-  return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderSources(sources, colour)}${renderNextStep(status)}`;
+  // With a leader, the next step includes this text.
+  const ofDisk = status.leader === null ? diskTextOf(status) : null;
+  const disk = ofDisk === null ? '' : `${paint(printable(ofDisk), 'yellow', colour)}\n`;
+  return `${heading}\n${disk}${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderSources(sources, colour)}${renderNextStep(status)}`;
 }
 
 /**

@@ -271,3 +271,13 @@ test('a reminder for the next start is a warning, and hides no problem of its me
   responses[1] = { advice: `The disk of node-2 is slow. ${reminder.message}` };
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-2: problem: .*: The disk of node-2 is slow\.$/)]);
 });
+
+test('status and doctor say that a member without a leader answers from its disk', async () => {
+  const fromDisk = finding('serving-from-disk', ['node-1'], '2026-03-02T14:02:11.204Z', 9 * 60_000);
+  responses[0] = { leader: null, findings: [finding('no-majority', ['node-2', 'node-3'], false), fromDisk] };
+  const { out } = await run(['status', '--url', urls[0] ?? '']);
+  expect(out.split('\n')[1]).toBe(fromDisk.message);
+  expect(out).toContain('which is 9 minutes old');
+  responses[1] = responses[2] = { leader: null };
+  expect(await complaints()).toContain(`node-1: warning: ${fromDisk.message}`);
+});
