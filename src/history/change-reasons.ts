@@ -18,7 +18,7 @@ export function reasonOf(event: RegistryEvent, withOutput = true): string | unde
   // Consul's reason is stored with the drain, so it is also known below the feature level that records reasons.
   if (maintenance?.reason !== previous.maintenance?.reason) return maintenance?.reason;
   if (!checks) {
-    if (status === 'unknown' && previous.presumed && !instance.presumed) return noHeartbeat;
+    if (previous.presumed === 'up' && instance.presumed === 'unhealthy') return noHeartbeat;
     if (type !== 'status' || status === 'up') return undefined;
     return status === 'unhealthy' ? noHeartbeat : registryRestarted;
   }

@@ -140,7 +140,7 @@ export interface ExpiryItem {
   readonly leaseId: number;
   /** The log index of the lease's last renewal at the time when the leader decided on the expiry. */
   readonly heartbeatIndex: number;
-  /** `unhealthy` only ends the presumption of an `unknown` instance that has no checks. */
+  /** An `unknown` instance without checks keeps its status, and is only presumed to be `unhealthy`. */
   readonly to: 'unhealthy' | 'removed';
 }
 
@@ -343,7 +343,7 @@ export interface Instance {
   readonly checks?: readonly CheckState[] | undefined;
   /** The fencing token of an elected leader. Other instances lack the property, so that it takes no memory in them. */
   readonly leaderToken?: number | undefined;
-  /** The state whose traffic an `unknown` instance keeps after a cold start. Other instances lack the property. */
+  /** The state whose traffic an `unknown` instance gets after a cold start. Other instances lack the property. */
   readonly presumed?: Presumption | undefined;
 }
 

@@ -7,8 +7,11 @@ import type { Maintenance } from './maintenance.ts';
 
 export type Status = 'up' | 'unhealthy' | 'unknown';
 
-/** The state that an instance had before a restart of the cluster. `warning` means `up` with a warning. */
-export type Presumption = 'up' | 'warning';
+/** `warning` means `up` with a warning. */
+export const presumptions = ['up', 'warning', 'unhealthy'] as const;
+
+/** The state that the registry presumes for an `unknown` instance after a restart of the cluster. */
+export type Presumption = (typeof presumptions)[number];
 
 /** A query may ask for `down`, but finds nothing, because an instance that is down is no longer listed. */
 export type QueryableStatus = Status | 'down';
@@ -118,8 +121,8 @@ export interface InstanceRecord extends Omit<Registration, 'origin' | 'compat' |
   /** Only a leader has this fencing token. Each election gives a greater one. */
   readonly leader_token?: number | undefined;
   /**
-   * The state that an `unknown` instance had before the cluster restarted. The instance keeps the traffic of that state.
-   * The field is absent once the registry has observed the instance again, or when that observation is overdue.
+   * After a restart of the cluster, an `unknown` instance gets the traffic of this state. It is the state from before the
+   * restart, or `unhealthy` if the heartbeats are overdue. The field is absent once the registry has a new observation.
    */
   readonly presumed?: Presumption | undefined;
 }

@@ -39,6 +39,7 @@ export type TrafficInterface = keyof TrafficRow;
  * - `unknown`: the instance was observed before, but nothing shows that it still runs.
  * - `unchecked`: the instance is `unknown`, because one of its checks has never had a result, or was critical before a
  *   restart of the cluster.
+ * - `unhealthy`: the instance has this status, or is presumed to be unhealthy after a restart of the cluster.
  */
 export type HealthState = 'up' | 'warning' | 'presumed' | 'unknown' | 'unchecked' | 'unhealthy';
 
@@ -98,12 +99,12 @@ export function conditionOf(instance: Instance): Condition {
   }
   if (status === 'unknown' && checks?.some((check) => isUnchecked(check, instance)))
     return { health: 'unchecked', drain };
-  return { health: status, drain };
+  return { health: presumed ?? status, drain };
 }
 
 /** Returns whether an instance or a record is `up`, or keeps the traffic that it had before a restart of the cluster. */
 export function isTakenAsUp({ status, presumed }: { status: string; presumed?: Presumption | undefined }): boolean {
-  return status === 'up' || (status === 'unknown' && presumed !== undefined);
+  return status === 'up' || (status === 'unknown' && (presumed === 'up' || presumed === 'warning'));
 }
 
 function runningState(presumed: Presumption | undefined, hasWarning: boolean | undefined): HealthState {
@@ -132,7 +133,7 @@ export function conditionOfRecord(record: InstanceRecord): Condition {
   if (isTakenAsUp(record)) return { health: runningState(presumed, warning || checks?.some(isWarning)), drain };
   const isNew = checks?.some((check) => check.status === 'unknown' && check.since <= registered_at);
   if (status === 'unknown' && isNew) return { health: 'unchecked', drain };
-  return { health: status === 'unknown' ? status : 'unhealthy', drain };
+  return { health: status === 'unknown' && presumed !== 'unhealthy' ? status : 'unhealthy', drain };
 }
 
 /** Returns the records of one service that get traffic through an interface, in their given order. */

@@ -375,8 +375,8 @@ export class CommandExecutor {
     else if (instance.checks) this.#setResult(instance, positionOfTtl(instance.registration), heartbeatsMissing);
     else if (instance.status === 'up')
       this.#replace(instance, { ...instance, status: 'unhealthy', revision: ++this.revision });
-    else if (instance.presumed)
-      this.#replace(instance, withPresumption({ ...instance, revision: ++this.revision }, undefined));
+    else if (instance.presumed === 'up')
+      this.#replace(instance, withPresumption({ ...instance, revision: ++this.revision }, 'unhealthy'));
   }
 
   #raiseLevel(featureLevel: number): CommandResult {

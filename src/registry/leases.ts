@@ -30,7 +30,7 @@ export function deadline(instance: Instance): Deadline {
       ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }
       : { to: 'removed', atLeaseMs: removalByCheck(instance, position), heartbeatIndex, leastMs };
   }
-  // An `unknown` instance never becomes unhealthy, and only loses its presumption. The cluster was down, so the instance
+  // An `unknown` instance keeps its status, and is only presumed to be unhealthy. The cluster was down, so the instance
   // gets all of `remove_after` to report.
   return isTakenAsUp(instance)
     ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }

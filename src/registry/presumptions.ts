@@ -1,7 +1,8 @@
 /**
  * A cold start makes instances `unknown`, although nearly all of them still run. If they lost their traffic, the first
  * instance that reports again would get the traffic of all others. So an instance that was `up` is *presumed* to be as it
- * was, until the registry observes it again or that observation is overdue (docs/traffic.md).
+ * was, until the registry observes it again or that observation is overdue (docs/traffic.md). Likewise, an
+ * instance whose heartbeats are missing is presumed to be unhealthy, so that it is no fallback.
  */
 
 import type { CheckState } from '../model/checks/checks.ts';
@@ -13,7 +14,8 @@ import { conditionOf } from '../model/traffic.ts';
 export function presumptionOf(instance: Instance): Presumption | undefined {
   const { health } = conditionOf(instance);
   if (health === 'up' || health === 'presumed') return 'up';
-  return health === 'warning' ? health : undefined;
+  // A failed check is remembered in its own state: see `withoutResults`.
+  return health === 'warning' || (health === 'unhealthy' && !instance.checks) ? health : undefined;
 }
 
 /** Sets or removes the presumption. Only an `unknown` instance can have one. */

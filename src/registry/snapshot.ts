@@ -5,7 +5,7 @@ import { clusterEventTypes } from '../model/causes/cluster-events.ts';
 import { type CheckState, checkStatuses } from '../model/checks/checks.ts';
 import type { CommandResult, Instance, NotedMember, Refusal, Tombstone } from '../model/machine.ts';
 import { defaultWeight, orDefault } from '../model/maintenance.ts';
-import type { Status } from '../model/records.ts';
+import { presumptions, type Status } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import type { StoredToken } from '../model/tokens.ts';
 import { isAuditReport, type StoredAuditEntry } from './journal/audit-journal.ts';
@@ -340,7 +340,7 @@ export function instanceIn(text: string, known?: Instance['registration']): Inst
   };
   if (leaderToken === undefined && presumed === undefined) return instance;
   if (leaderToken !== undefined) checkCounts(leaderToken);
-  if (presumed !== undefined && !(status === 'unknown' && (presumed === 'up' || presumed === 'warning')))
+  if (presumed !== undefined && !(status === 'unknown' && presumptions.includes(presumed)))
     throw new Error(`The snapshot is damaged: an instance with the status '${status}' is presumed '${presumed}'.`);
   return { ...instance, ...(leaderToken !== undefined && { leaderToken }), ...(presumed && { presumed }) };
 }

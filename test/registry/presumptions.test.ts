@@ -87,14 +87,19 @@ describe('an instance with heartbeats', () => {
       to: 'removed',
       atLeaseMs: machine.leaseMs + ttl.remove_after * 1_000,
     });
+    expect(shown('a')).toBe('unknown unhealthy');
     coldStart();
-    expect(shown('a')).toBe('unknown unknown');
+    expect(shown('a')).toBe('unknown unhealthy');
   });
 
-  test('gets no traffic back if it was unhealthy', () => {
-    machine.expire(register('a'), 'unhealthy');
+  test('gets no traffic back if it was unhealthy, until it sends a heartbeat', () => {
+    const leaseId = register('a');
+    machine.expire(leaseId, 'unhealthy');
     coldStart();
-    expect(shown('a')).toBe('unknown unknown');
+    expect(shown('a')).toBe('unknown unhealthy');
+    expect(deadline(listed('a'))).toMatchObject({ to: 'removed' });
+    machine.heartbeat(leaseId);
+    expect(shown('a')).toBe('up up');
   });
 
   test('stays presumed when it is drained', () => {

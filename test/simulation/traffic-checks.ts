@@ -4,9 +4,14 @@ import { presumptionLevel } from '../../src/registry/levels.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import type { SimulatedWorld } from './world.ts';
 
-/** Returns the interfaces that have the instance as their first choice. */
+/** Returns the choice of each interface. The clients return even an unhealthy instance, so only their first choice counts. */
 const trafficOf = (instance: Instance) =>
-  trafficInterfaces.filter((through) => choiceOf(conditionOf(instance), through) === firstChoice).join(', ');
+  trafficInterfaces
+    .map((through) => {
+      const choice = choiceOf(conditionOf(instance), through);
+      return `${through} ${through === 'clients' ? choice === firstChoice : choice}`;
+    })
+    .join(', ');
 
 /**
  * Checks that nothing which happens to the members moves traffic. What happens to them reaches the state only through

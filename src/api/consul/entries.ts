@@ -5,7 +5,7 @@ import { indexOfRevision } from '../../model/consul/indexes.ts';
 import { nodeOf, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
-import { conditionOf, isUnchecked, traffic } from '../../model/traffic.ts';
+import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
 
 /** Builds the objects of Consul's responses. Manifest stores no nodes, so each instance brings its own (`nodeOf`). */
 
@@ -107,7 +107,7 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
     Definition: {},
     ...indexesOf(entry),
   });
-  const withoutResult = instance.presumed ? presumedOutput : '';
+  const withoutResult = instance.presumed && isTakenAsUp(instance) ? presumedOutput : '';
   const all = checks.map(({ id, type }, position) => {
     const state = states[position];
     const nativeId = checks.length === 1 ? `service:${service.id}` : `service:${service.id}:${position + 1}`;

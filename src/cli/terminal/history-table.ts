@@ -83,7 +83,7 @@ function changesIn(change: PastChange): string {
   if (change.before === null) return change.count === 1 ? `${version} ${interfacesIn(interfaces)}` : version;
   const differences = commonDifferences(change);
   const parts = differences.map(({ field, before, after }) => {
-    const [earlier, later] = [before ?? '-', after ?? '-'].map((text) =>
+    const [earlier, later] = [before || '-', after || '-'].map((text) =>
       field === 'status' ? instanceState(text) : text,
     );
     return `${field}: ${earlier} → ${later}`;

@@ -39,7 +39,8 @@ const columns: readonly Column<InstanceRecord>[] = [
   { title: 'ID', value: ({ id }) => id },
   {
     title: 'STATUS',
-    value: ({ status, draining }) => (draining ? `${status},draining` : status),
+    value: ({ status, presumed, draining }) =>
+      [status, presumed && `presumed-${presumed}`, draining && 'draining'].filter(Boolean).join(),
     colour: ({ status, draining }) => (draining && status === 'up' ? 'yellow' : colourOfStatus(status)),
   },
   { title: 'VERSION', value: ({ version }) => version },

@@ -126,13 +126,13 @@ export class ViewContents {
   /**
    * Returns whether the view holds this instance. After a restart of the whole registry, each instance is `unknown`
    * until its next heartbeat. A view of `up` instances therefore includes the presumed instances. It also keeps any
-   * instance that it already has when that becomes `unknown`.
+   * instance that it already has when that becomes `unknown`, unless it is presumed to be unhealthy.
    */
   #includes(record: InstanceRecord): boolean {
-    const { name, id, status, source } = record;
+    const { name, id, status, presumed, source } = record;
     if (source !== undefined && source === this.#exceptSource) return false;
     if (this.#status !== 'up' || isTakenAsUp(record)) return true;
-    return status === 'unknown' && this.#held.find(name, id) !== null;
+    return status === 'unknown' && presumed !== 'unhealthy' && this.#held.find(name, id) !== null;
   }
 
   /** Adds the last known instances of each service and region that the new cluster does not list yet. */

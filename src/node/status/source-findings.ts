@@ -13,9 +13,9 @@ export function sourceFindings(sources: readonly SourceRecord[]): readonly Findi
   return [...late, ...incomplete];
 }
 
-/** A source gets `takeover_after` to become current, so that the first sync or the restart of a holder raises no alarm. */
+/** A source gets `takeover_after` to become current, so that its first sync, or a restart of its holder or of the cluster, raises no alarm. */
 function isLate({ state, age, takeover_after }: SourceRecord): boolean {
-  return state === 'stale' || (state === 'behind' && age > takeover_after);
+  return state !== 'current' && age > takeover_after;
 }
 
 /** An abandoned source without instances is not reported, because it cannot mislead any reader. */

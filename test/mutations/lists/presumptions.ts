@@ -25,9 +25,9 @@ export const presumptionMutations: readonly Mutation[] = [
     problem: null,
     title: 'A cold start gives traffic to an instance that was unhealthy',
     file: 'src/registry/presumptions.ts',
-    search: "return health === 'warning' ? health : undefined;",
-    replacement: "return health === 'warning' ? health : 'up';",
-    caughtBy: [{ test: unitTests, named: 'gets no traffic back' }],
+    search: " || (health === 'unhealthy' && !instance.checks) ? health",
+    replacement: ' ? health',
+    caughtBy: [{ test: unitTests, named: 'gets no traffic back' }, { simulatorSeeds: 30 }],
   },
   {
     problem: null,

@@ -50,9 +50,9 @@ export class CopyChecks {
 
   /** Returns the instances that only the origin has or only the copy has, or that differ between them. */
   get differences(): readonly string[] {
-    // The copy of a presumed instance is `up`, so that it gets the same traffic.
+    // The copy of a presumed instance has the presumed status, so that it gets the same traffic.
     const statusOf = (instance: Instance) =>
-      instance.presumed && !instance.registration.datacenter ? 'up' : instance.status;
+      (!instance.registration.datacenter && instance.presumed) || instance.status;
     const lineOf = (key: string, instance: Instance) => `${key} ${statusOf(instance)} ${descriptionOf(instance)}`;
     const originals = [...this.#origin.state.catalog.all()]
       .filter(({ registration }) => registration.name !== uncopiedService)

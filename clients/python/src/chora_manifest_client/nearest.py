@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Optional, Sequence, Tuple
 
 from .records import ServiceRecord
-from .rotation import is_taken_as_up
+from .rotation import traffic_status
 
 #: The name that ``region_of`` gives to the local region.
 LOCAL = ""
@@ -40,12 +40,13 @@ def _preference(record: ServiceRecord) -> Optional[Tuple[int, int, str]]:
 
     The order is: local ``up``, local ``unknown``, remote ``up``, remote ``unknown``, local draining, remote draining. Within
     each step the lower distance wins, and then the name of the region. Local ``unknown`` comes before remote ``up``, because
-    a restart of the registry must not send all traffic abroad. A presumed instance counts as ``up``.
+    a restart of the registry must not send all traffic abroad. A presumed status counts like an observed one.
     """
     if record.get("maintenance"):
         return None
-    is_unknown = not is_taken_as_up(record)
-    if is_unknown and (record["status"] != "unknown" or _is_unchecked(record)):
+    status = traffic_status(record)
+    is_unknown = status == "unknown"
+    if status != "up" and (not is_unknown or _is_unchecked(record)):
         return None
     region = region_of(record)
     step = 4 if record.get("draining") else (0 if region == LOCAL else 2) + is_unknown

@@ -103,8 +103,8 @@ class ServiceRecord(_ServiceRecordBase, total=False):
     distance: int
     #: The source of the instance reports that a check has a warning. Absent otherwise.
     warning: bool
-    #: ``up`` or ``warning``: the state that an ``unknown`` instance had before the registry restarted. The instance keeps the
-    #: traffic of that state. Absent once the instance has been observed again, or when that observation is overdue.
+    #: ``up``, ``warning`` or ``unhealthy``. After a restart of the registry, an ``unknown`` instance gets the traffic of this
+    #: state: the state from before, or ``unhealthy`` if its heartbeats are overdue. Absent once there is a new observation.
     presumed: str
 
 

@@ -68,12 +68,18 @@ def _usable_of(records: Sequence[ServiceRecord]) -> _Usable:
 
 
 def _rank(record: ServiceRecord) -> Tuple[int, bool]:
-    return 0 if is_taken_as_up(record) else health_rank(record), record.get("draining", False)
+    return _HEALTH_ORDER.get(traffic_status(record), len(_HEALTH_ORDER)), record.get("draining", False)
+
+
+def traffic_status(record: ServiceRecord) -> str:
+    """Returns the status whose traffic an instance gets. After a restart of the registry, that is the presumed status."""
+    status = record.get("presumed", "unknown") if record["status"] == "unknown" else record["status"]
+    return "up" if status == "warning" else status
 
 
 def is_taken_as_up(record: ServiceRecord) -> bool:
     """Returns whether an instance is ``up``, or keeps the traffic that it had before a restart of the registry."""
-    return record["status"] == "up" or (record["status"] == "unknown" and "presumed" in record)
+    return traffic_status(record) == "up"
 
 
 def list_order(record: ServiceRecord) -> Tuple[bool, int, str]:

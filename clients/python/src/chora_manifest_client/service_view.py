@@ -13,7 +13,7 @@ from .nearest import LOCAL, region_of
 from .read_only import read_only
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
-from .rotation import is_taken_as_up
+from .rotation import traffic_status
 from .viewed_service import Records, ViewedService
 from .watch import Watch
 from .watch_events import WatchEvent
@@ -261,9 +261,10 @@ class ServiceView:
         """Whether an instance meets a filter by ``up``.
 
         After a restart of the whole registry, each instance is ``unknown`` until its next heartbeat. The presumed
-        instances count as ``up``, and the instances that the view already has stay.
+        statuses count, and the other instances that the view already has stay.
         """
-        return not self._has_only_up or is_taken_as_up(record) or (record["status"] == "unknown" and record in service)
+        status = traffic_status(record)
+        return not self._has_only_up or status == "up" or (status == "unknown" and record in service)
 
     def _grow(self, now: float) -> None:
         """Includes a new service in the watch, and drops those that nobody reads any more."""

@@ -20,6 +20,7 @@ import type {
   Ttl,
   WatchedRecord,
 } from '../../../model/records.ts';
+import { presumptions } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { comparedFields } from '../../../model/stored/fields.ts';
 import {
@@ -127,10 +128,10 @@ const record = {
   distance: count.optional().describe('The distance of that region. nearest prefers the lowest distance.'),
   warning: z.boolean().optional().describe('true: the source reports that a check has a warning. Otherwise absent.'),
   presumed: z
-    .enum(['up', 'warning'])
+    .enum(presumptions)
     .optional()
     .describe(
-      'The state that an unknown instance had before the cluster restarted. The instance keeps the traffic of that state. Absent once the instance has been observed again, or when that observation is overdue.',
+      'After a restart of the cluster, an unknown instance gets the traffic of this state: the state from before the restart, or unhealthy if its heartbeats are overdue. Absent once the registry has a new observation.',
     ),
 };
 const instance = fieldsOf<InstanceRecord>()(record).describe('One instance.');

@@ -3,6 +3,7 @@ import type { ServiceView } from '../../../client/discovery/service-view.ts';
 import { leastResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../model/queries/query-parameters.ts';
 import { placeOf } from '../../../model/regions/datacenters.ts';
+import { isTakenAsUp } from '../../../model/traffic.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { durationMsOf, wholeNumberOf } from '../../options/flag-values.ts';
@@ -66,8 +67,7 @@ async function wait(
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
   // `keepMs: 0` drops cached instances at once if the registry has lost its data, so that they do not count as up.
   const view = client.follow(filter, { keepMs: 0, waitMs });
-  const isUp = (name: string) =>
-    view.state === 'live' && view.get(name).filter(({ status }) => status === 'up').length >= count;
+  const isUp = (name: string) => view.state === 'live' && view.get(name).filter(isTakenAsUp).length >= count;
   const deadline = () => (view.state === 'live' ? ending : response);
   let hasCheckedRegion = false;
   try {
@@ -102,7 +102,12 @@ async function wait(
 
 /** Names the regions in which a service is up, with a space before them. It is empty if a local instance is up. */
 function regionsOf(view: ServiceView, name: string): string {
-  const regions = new Set(view.get(name).flatMap(({ status, datacenter }) => (status === 'up' ? [datacenter] : [])));
+  const regions = new Set(
+    view
+      .get(name)
+      .filter(isTakenAsUp)
+      .map(({ datacenter }) => datacenter),
+  );
   return regions.has(undefined) ? '' : printable(` in ${[...regions].join(', ')}`);
 }
 
@@ -120,7 +125,7 @@ function timedOut(
   const describe = (name: string) => {
     const instances = view.get(name);
     if (instances.length === 0) return `  ${name}: no matching instance is registered`;
-    const others = instances.filter(({ status }) => status !== 'up');
+    const others = instances.filter((record) => !isTakenAsUp(record));
     const named = others.slice(0, maxNamed).map((record) => {
       const problem = checkProblem(record);
       return `, ${record.id} is ${record.status}${problem && ` because check ${printable(problem)}`}`;

@@ -1,5 +1,6 @@
 import { Fragment } from 'preact';
 import { isProbed, needsHeartbeats } from '../../../model/checks/checks.ts';
+import { isTakenAsUp } from '../../../model/traffic.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
@@ -54,7 +55,7 @@ export function Unreported() {
               its status.{' '}
             </>
           )}
-          {instances.some(({ presumed }) => presumed)
+          {instances.some(isTakenAsUp)
             ? 'The instances that were up before keep their traffic meanwhile.'
             : 'Clients can still discover unknown instances.'}
         </p>

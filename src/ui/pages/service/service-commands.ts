@@ -15,8 +15,8 @@ export function commandsFor(
   const server = servers.find(({ metadata }) => (metadata.environment ?? 'production') === 'production') ?? servers[0];
   const mcp = server?.interfaces.MCP;
   return {
-    curl: `# instances that are up
-curl -s '${url}/v1/services/${service}/instances?status=up'
+    curl: `# instances, with the healthy ones first
+curl -s '${url}/v1/services/${service}/instances'
 # changes as they happen
 curl -sN '${url}/v1/watch?service=${service}'`,
     CLI: cliProgram(url, [command('get', [service]), command('watch', [service])]),

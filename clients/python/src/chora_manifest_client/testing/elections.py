@@ -91,7 +91,7 @@ def loss_of(kind: str, record: Record, previous: Record) -> Optional[str]:
         "was drained": "draining" in record,
         "moved to another environment": _group_of(record) != _group_of(previous),
         "became unhealthy": record["status"] == "unhealthy",
-        "sent no heartbeat after the registry restarted": "presumed" in previous and "presumed" not in record,
+        "sent no heartbeat after the registry restarted": record.get("presumed") == "unhealthy",
     }
     return next((loss for loss, applies in losses.items() if applies), None)
 

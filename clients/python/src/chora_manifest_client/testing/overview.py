@@ -43,9 +43,9 @@ def _unserved(records: Sequence[Record]) -> Optional[Record]:
     """The interfaces of a real registry that would have no instance to return, by the table in ``docs/traffic.md``."""
     with_port = [record for record in records if _has_port(record)]
     is_served = {
-        "dns": not with_port or any(record["status"] != "unhealthy" for record in with_port),
+        "dns": not with_port or any(_health_of(record) != "unhealthy" for record in with_port),
         "consul": not with_port or any(_state_of(record) in ("up", "presumed") for record in with_port),
-        "mcp": any(record["status"] == "up" or "presumed" in record for record in records),
+        "mcp": any(_health_of(record) in ("up", "presumed") for record in records),
     }
     interfaces = [name for name in is_served if not is_served[name]]
     candidates = [record for record in records if "candidate" in record]
@@ -62,7 +62,11 @@ def _leader_lookup_of(record: Record) -> str:
 
 
 def _state_of(record: Record) -> str:
-    return "draining" if "draining" in record else "presumed" if "presumed" in record else str(record["status"])
+    return "draining" if "draining" in record else _health_of(record)
+
+
+def _health_of(record: Record) -> str:
+    return "presumed" if record.get("presumed") == "up" else str(record.get("presumed", record["status"]))
 
 
 def _has_port(record: Record) -> bool:

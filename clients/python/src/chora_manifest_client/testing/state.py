@@ -206,10 +206,10 @@ class State:
         return min(next_seconds, max(0.01, min(self.claims.expire(), self._elections.seconds_to_next_handover())))
 
     def _fail(self, record: Record) -> Record:
-        """Notes that the heartbeats are overdue. An ``unknown`` instance without checks only loses its presumption."""
+        """Notes that the heartbeats are overdue. An ``unknown`` instance without checks keeps its status."""
         if record["status"] == "up" or "checks" in record:
             return self._change("status", {**record, "status": "unhealthy"})
-        return self._change("updated", {name: value for name, value in record.items() if name != "presumed"}, "no heartbeat")
+        return self._change("updated", {**record, "presumed": "unhealthy"}, "no heartbeat")
 
     def _elect(self) -> None:
         for record, reason in self._elections.winners(self.instances.values()):
@@ -389,7 +389,8 @@ class State:
             self.journal.add("restarted", time_text(self.now()), self.revision)
             for key in list(self._beats):
                 record = self.instances[key]
-                presumption = {"presumed": "up"} if record["status"] == "up" else {}
+                is_presumed = record["status"] == "up" or (record["status"] == "unhealthy" and "checks" not in record)
+                presumption = {"presumed": record["status"]} if is_presumed else {}
                 self._change("status", {**record, "status": "unknown", **presumption})
                 self._beats[key] = self.now()
             self.claims.postpone(math.inf)
@@ -489,7 +490,7 @@ def _ttl_check(record: Record) -> Record:
 
 def _seconds_to_unhealthy(record: Record) -> float:
     """From the last heartbeat."""
-    can_fail = record["status"] == "up" or (record["status"] == "unknown" and ("checks" in record or "presumed" in record))
+    can_fail = "up" in (record["status"], record.get("presumed")) or (record["status"] == "unknown" and "checks" in record)
     return float(record["ttl"]["unhealthy_after"]) if can_fail else math.inf
 
 
