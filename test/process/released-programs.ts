@@ -14,6 +14,9 @@ export const releasedCommits = { '0.1.0': '501206137b8d16113119beb5628b923f663e6
 /** This release has checks and Consul's API at feature level 8, without thresholds. */
 export const firstCommitWithChecks = '1be5c1965ec67993680063bb64dad8db892762b1';
 
+/** This is the release 0.2.0, whose feature level is 9. */
+export const commitOfLevelNine = 'd89fd7f691e7b146f1ede8868b467dce2774d773';
+
 /** Builds a commit once, with the packages that are installed now. @returns the path of its program */
 export async function buildRelease(commit: string): Promise<string> {
   const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);

@@ -1,13 +1,14 @@
 /** The clients and the command line of each published build, unchanged, against a member of this build. */
 
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type * as Rest from '../../../src/client/index.ts';
 import { Cluster, clusterSecret, freePorts } from '../cluster.ts';
-import { runPython } from '../python.ts';
+import { outputOf, runPython, startPython } from '../python.ts';
 import { call, registration } from '../rest.ts';
-import { buildPackage, builds, commandOf, importFrom, programOf } from './packages.ts';
+import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, programOf } from './packages.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -18,17 +19,20 @@ afterAll(() => cluster?.stop());
 const secret = { MANIFEST_CLUSTER_SECRET: clusterSecret };
 const nameOf = (...parts: readonly string[]) => parts.join('-').replaceAll(' ', '-');
 
-// The gRPC client of format 5 is missing, because its protobuf files differ. `first-release.test.ts` runs its programs.
-test.each([
-  ['level 6', 'rest'],
-  ['level 6', 'grpc'],
-  ['level 8', 'rest'],
-  ['level 8', 'grpc'],
-] as const)('the TypeScript client of %s works over %s', async (build, protocol) => {
+const typeScriptClients = buildsWithLevels.flatMap((build) =>
+  ['rest', 'grpc'].map((protocol) => [build, protocol] as const),
+);
+
+async function connect(build: keyof typeof builds, protocol: string): Promise<Rest.ManifestClient> {
   const entry = protocol === 'rest' ? 'client/index.js' : 'client/grpc/index.js';
   const { ManifestClient } = await importFrom<typeof Rest>(await buildPackage(builds[build]), entry);
   const client = new ManifestClient(protocol === 'rest' ? cluster.urls : cluster.grpcAddresses);
   onTestFinished(() => client.close());
+  return client;
+}
+
+test.each(typeScriptClients)('the TypeScript client of %s works over %s', async (build, protocol) => {
+  const client = await connect(build, protocol);
   const name = nameOf(protocol, build);
   const key = { name, id: 'a' };
   const kept = await client.keepRegistered(registration(name, 'a', { metadata: { dependencies: ['manifest'] } }));
@@ -91,7 +95,7 @@ test.each(Object.entries(builds))('the command line of %s works', async (build, 
   expect(await run('list')).not.toContain(name);
 });
 
-test.each(['level 6', 'level 8'] as const)('the gateway of %s works', async (build) => {
+test.each(buildsWithLevels)('the gateway of %s works', async (build) => {
   const [port] = await freePorts(1);
   const flags = ['--endpoints', cluster.grpcAddresses.join(), '--port', String(port)];
   const program = programOf(await buildPackage(builds[build]));
@@ -103,4 +107,69 @@ test.each(['level 6', 'level 8'] as const)('the gateway of %s works', async (bui
   expect((await call(url, 'POST', '/v1/services', registration(name, 'a'))).status).toBe(201);
   expect((await call(url, 'PUT', `/v1/services/${name}/a/heartbeat`)).status).toBe(204);
   expect((await call(url, 'GET', `/v1/services?name=${name}`)).body).toMatchObject([{ id: 'a', status: 'up' }]);
+});
+
+const keptTtl = { heartbeat_interval: 1, unhealthy_after: 120, remove_after: 3_600 };
+
+/** Registers the instance `silent`, which sends no heartbeat, and so stays `unknown` after a restart. */
+async function registerSilent(name: string): Promise<void> {
+  const record = registration(name, 'silent', { ttl: { ...keptTtl, heartbeat_interval: 60, unhealthy_after: 600 } });
+  expect((await call(cluster.url(0), 'POST', '/v1/services', record)).status).toBe(201);
+}
+
+/** Restarts the cluster, and checks that the record of `silent` has a field that no published client knows. */
+async function restart(name: string): Promise<void> {
+  await cluster.kill(0);
+  cluster.startMember(0);
+  await cluster.ready();
+  const { body } = await call(cluster.url(0), 'GET', `/v1/services?name=${name}`);
+  expect(body).toContainEqual(expect.objectContaining({ id: 'silent', status: 'unknown', presumed: 'up' }));
+}
+
+test.each(typeScriptClients)(
+  'the TypeScript client of %s continues over %s after a restart',
+  async (build, protocol) => {
+    const client = await connect(build, protocol);
+    const name = nameOf('restart', protocol, build);
+    await registerSilent(name);
+    const kept = await client.keepRegistered(registration(name, 'kept', { ttl: keptTtl }), { onFailure() {} });
+    const view = await client.follow({ services: [name] }).ready();
+    await restart(name);
+    const statusesIn = (records: readonly Rest.InstanceRecord[]) =>
+      records.map(({ id, status }) => `${id} ${status}`).sort();
+    const expected = ['kept up', 'silent unknown'];
+    await expect.poll(() => statusesIn(view.get(name)), { timeout: 60_000 }).toEqual(expected);
+    expect(statusesIn(await client.list({ name }))).toEqual(expected);
+    await kept.stop();
+    expect((await client.getService(name)).id).toBe('silent');
+    await expect.poll(() => view.pick(name)?.id).toBe('silent');
+  },
+);
+
+test.each(buildsWithLevels)('the Python client of %s continues after a restart', async (build) => {
+  const program = `import sys, time
+from chora_manifest_client import CachedRegistry, ManifestClient
+client, name = ManifestClient(sys.argv[1]), sys.argv[2]
+cache = CachedRegistry(client)
+def statuses(records):
+    return sorted(record["id"] + " " + record["status"] for record in records)
+with client.registered(name, "1.0.0", {"REST": "http://127.0.0.1:9"}, instance_id="kept", ttl=${JSON.stringify(keptTtl)}):
+    print(", ".join(statuses(cache.get_instances(name))))
+    sys.stdin.read()
+    deadline = time.monotonic() + 60
+    while statuses(cache.get_instances(name)) != ["kept up", "silent unknown"] and time.monotonic() < deadline:
+        time.sleep(0.1)
+    print(", ".join(statuses(cache.get_instances(name))))
+    print(", ".join(statuses(client.get_instances(name))))
+print(client.get_service(name)["id"])`;
+  const name = nameOf('restart-python', build);
+  await registerSilent(name);
+  const env = { PYTHONPATH: join(await buildPackage(builds[build]), 'clients/python/src') };
+  const child = startPython(['-c', program, cluster.url(0), name], env);
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const output = outputOf(child, 'the Python program');
+  await Promise.race([once(child.stdout, 'data'), output]);
+  await restart(name);
+  child.stdin.end();
+  expect(await output).toBe(`kept up, silent up\n${'kept up, silent unknown\n'.repeat(2)}silent\n`);
 });

@@ -5,16 +5,20 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { projectDirectory } from '../python.ts';
-import { checkOut, firstCommitWithChecks, releasedCommits } from '../released-programs.ts';
+import { checkOut, commitOfLevelNine, firstCommitWithChecks, releasedCommits } from '../released-programs.ts';
 
 const run = promisify(execFile);
 
-/** The published builds that call themselves 0.1.0. `docs/upgrade.md` tells them apart in the same way. */
+/** The published builds. The first three call themselves 0.1.0, and `docs/upgrade.md` tells them apart in the same way. */
 export const builds = {
   'format 5': 'c62372a2f014894cf61b447e4c661407c75b232b',
   'level 6': releasedCommits['0.1.0'],
   'level 8': firstCommitWithChecks,
+  'level 9': commitOfLevelNine,
 } as const;
+
+/** The build of format 5 is missing, because its protobuf files differ. `first-release.test.ts` runs its programs. */
+export const buildsWithLevels = ['level 6', 'level 8', 'level 9'] as const;
 
 /**
  * Compiles a commit once, with its clients and their types. `buildRelease` bundles only the program.

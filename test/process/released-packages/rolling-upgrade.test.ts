@@ -59,10 +59,14 @@ async function resolve(name: string, [port, ...others]: readonly number[]): Prom
   });
 }
 
-test.each(['plain', 'secure'])(
-  'a %s cluster of level 8 is upgraded member by member under load, and no running instance changes',
-  async (mode) => {
-    const old = await buildPackage(builds['level 8']);
+test.each([
+  ['plain', 8],
+  ['secure', 8],
+  ['plain', 9],
+] as const)(
+  'a %s cluster of level %i is upgraded member by member under load, and no running instance changes',
+  async (mode, level) => {
+    const old = await buildPackage(builds[`level ${level}`]);
     const env = { ...patientRequests, MANIFEST_SECURE: String(mode === 'secure'), MANIFEST_DNS_ALLOW: '127.0.0.0/8' };
     const cluster = await Cluster.start({ manual: true, env });
     onTestFinished(() => cluster.stop());
@@ -96,7 +100,7 @@ test.each(['plain', 'secure'])(
         return /^3 of 3 members, leader \S+ one more failure tolerated/.test(status);
       });
     await allAreBack();
-    await until('level 8', async () => (await send(0, 'GET', 'cluster')).feature_level === 8);
+    await until(`level ${level}`, async () => (await send(0, 'GET', 'cluster')).feature_level === level);
     const { token } = await send(0, 'POST', 'tokens', { name: 'apps', write: ['app-*', 'load'] });
 
     const settings = { authToken: token, timeoutMs: 60_000, retries: 10, ...(mode === 'secure' && { ca }) };
@@ -164,7 +168,7 @@ test.each(['plain', 'secure'])(
       // Each restart ends a leadership, so that old and new members both lead a mixed cluster.
       await until('the transfer', async () => (await send(i, 'PUT', `cluster/leader/node-${i + 1}`)) === '');
       await loadGoesOn();
-      expect((await send(i, 'GET', 'cluster')).feature_level).toBe(8);
+      expect((await send(i, 'GET', 'cluster')).feature_level).toBe(level);
       expect(await cluster.kill(i, 'SIGTERM')).toBe(0);
       start(i, program);
       await until('the restarted member', async () => Array.isArray(await send(i, 'GET', 'services')));

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { projectDirectory } from '../python.ts';
-import { buildPackage, builds, compiler } from './packages.ts';
+import { buildPackage, builds, buildsWithLevels, compiler } from './packages.ts';
 import { entryPoints, exportsOf, surface } from './surface.ts';
 
 /** @returns what a program of Node.js prints, also if it fails */
@@ -41,7 +41,7 @@ declare function none<T extends never>(): void;
 /** These types need an argument. */
 const generic = /^(Read(Response|Answer)|Resolved)$/;
 
-describe.each(['level 6', 'level 8'] as const)('the build of %s', (build) => {
+describe.each(buildsWithLevels)('the build of %s', (build) => {
   test.each(Object.entries(surface))('still has its %s', async (_, linesOf) => {
     const old = new Set(await linesOf(await buildPackage(builds[build])));
     const current = new Set(await linesOf(projectDirectory));
