@@ -41,10 +41,13 @@ declare function none<T extends never>(): void;
 /** These types need an argument. */
 const generic = /^(Read(Response|Answer)|Resolved)$/;
 
+/** The changelog announces these new defaults. Without `keep`, a cache now lasts through an outage of 24 hours. */
+const changedDefaults = ['chora_manifest_client.CachedRegistry.__init__(keep=300.0)'];
+
 describe.each(buildsWithLevels)('the build of %s', (build) => {
   test.each(Object.entries(surface))('still has its %s', async (_, linesOf) => {
     const old = new Set(await linesOf(await buildPackage(builds[build])));
-    const current = new Set(await linesOf(projectDirectory));
+    const current = new Set([...(await linesOf(projectDirectory)), ...changedDefaults]);
     expect(old.size).toBeGreaterThan(20);
     const isDemand = (line: string) => line.startsWith('required ');
     expect([...old].filter((line) => !isDemand(line) && !current.has(line))).toEqual([]);
