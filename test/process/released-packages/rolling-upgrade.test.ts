@@ -126,9 +126,12 @@ test.each([
     }
     const service = { Name: 'app-consul', Address: '127.0.0.1', Port: 9, Check: { TTL: `${ttl.unhealthy_after}s` } };
     await send(0, 'PUT', 'agent/service/register', service, token);
-    const pass = (i: number) => send(i, 'PUT', 'agent/check/pass/service:app-consul', undefined, token);
-    // A client of Consul knows one agent, so it misses the heartbeats while that member restarts.
-    const passes = repeat("Consul's heartbeats", 500, (count) => pass(count % members.length).catch(() => {}));
+    const pass = (i: number) => send(i, 'PUT', 'agent/check/pass/service:app-consul?agent=node-1', undefined, token);
+    // A restart can take longer than the TTL. So the heartbeats go to each member in turn, name the agent of the
+    // registration, and do not wait long for a member that is starting.
+    const passes = repeat("Consul's heartbeats", 500, (count) =>
+      Promise.race([pass(count % members.length).catch(() => {}), sleep(2_000)]),
+    );
 
     const apps = async () =>
       (await rest.list({ name: 'app-' })).map(({ name, status, lease_id }) => ({ name, status, lease_id }));
