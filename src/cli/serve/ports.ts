@@ -25,6 +25,16 @@ export function portsOf(
   ];
 }
 
+/**
+ * Returns the address to listen on. `::` stands for all addresses of both families, so a kernel without IPv6 gets
+ * `0.0.0.0` instead. One setting then works on every machine.
+ */
+export async function availableHost(host: string): Promise<string> {
+  if (host !== '::') return host;
+  const code = await tryToListen(0, host);
+  return code === 'EAFNOSUPPORT' || code === 'EADDRNOTAVAIL' ? '0.0.0.0' : host;
+}
+
 /** Checks all ports before anything is started. @throws CommandError that lists all ports that are not available */
 export async function checkPorts(ports: readonly ListeningPort[], host: string): Promise<void> {
   const looks = await Promise.all(

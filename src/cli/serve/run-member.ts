@@ -17,7 +17,7 @@ import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
 import { servingOptionsFrom } from './client-token.ts';
-import { checkPorts, portsOf } from './ports.ts';
+import { availableHost, checkPorts, portsOf } from './ports.ts';
 import { explainStartFailure } from './start-failure.ts';
 
 /** Runs a member in this process, until a signal stops it. @throws CommandError */
@@ -113,7 +113,8 @@ function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
   );
 }
 
-async function start(options: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {
+async function start(given: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {
+  const options = { ...given, host: await availableHost(given.host), peerHost: await availableHost(given.peerHost) };
   // A cluster of one member opens its peer port only if it has a cluster secret, with which other members can join.
   const ports = portsOf(options, options.peers.size > 1 || options.clusterSecrets !== null);
   await checkPorts(ports, options.host);

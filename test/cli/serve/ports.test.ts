@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram';
-import { createServer, type Server } from 'node:net';
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { createServer, Server } from 'node:net';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { memberOptionsFrom } from '../../../src/cli/options/member-flags.ts';
-import { checkPorts, portsOf } from '../../../src/cli/serve/ports.ts';
+import { availableHost, checkPorts, portsOf } from '../../../src/cli/serve/ports.ts';
 import { CommandError } from '../../../src/cli/terminal/exit-codes.ts';
 import { freePorts } from '../../process/cluster.ts';
 
@@ -70,4 +70,17 @@ describe('the ports of a process that is about to begin', () => {
       hint: expect.stringContaining('set --peer-host to'),
     });
   });
+});
+
+it.each([
+  ['::', 'EAFNOSUPPORT', '0.0.0.0'],
+  ['::', 'EMFILE', '::'],
+  ['::1', 'EAFNOSUPPORT', '::1'],
+])('the host %s, on which listening fails with %s, becomes %s', async (host, code, expected) => {
+  const listen = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (this: Server) {
+    this.emit('error', Object.assign(new Error(code), { code }));
+    return this;
+  });
+  onTestFinished(() => listen.mockRestore());
+  expect(await availableHost(host)).toBe(expected);
 });

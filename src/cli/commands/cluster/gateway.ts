@@ -8,6 +8,7 @@ import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../conf
 import { variableOf } from '../../../config/option-table.ts';
 import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
 import { caOf, caOption } from '../../options/connection-options.ts';
+import { availableHost } from '../../serve/ports.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import { watchStopSignals, within } from '../../terminal/stop-signals.ts';
@@ -126,7 +127,7 @@ async function gateway(options: GatewayOptions): Promise<void> {
 async function start(options: GatewayOptions, logger: Logger): Promise<RunningGateway> {
   const { serveGateway } = await import('../../../server/serve-gateway.ts');
   try {
-    return await serveGateway(options, logger);
+    return await serveGateway({ ...options, host: await availableHost(options.host) }, logger);
   } catch (error) {
     const xds = options.xdsPort === undefined ? [] : [{ port: options.xdsPort, option: '--xds-port' }];
     throw explainStartFailure(error, [{ port: options.port, option: '--port' }, ...xds], options.host);
