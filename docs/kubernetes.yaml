@@ -7,6 +7,8 @@ metadata:
   name: "manifest"
 spec:
   maxUnavailable: 1
+  # Otherwise no pod could be evicted after a mistake in the options has stopped all members.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: { app.kubernetes.io/name: "manifest" }
 ---
@@ -61,7 +63,8 @@ spec:
     matchLabels: { app.kubernetes.io/name: "manifest" }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: "manifest" }
+      labels:
+        app.kubernetes.io/name: manifest
     spec:
       # This time must be longer than MANIFEST_SHUTDOWN_GRACE_MS.
       terminationGracePeriodSeconds: 15
@@ -94,6 +97,9 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: DOMAIN
               value: manifest-members.$(NAMESPACE).svc.cluster.local
+            # The member listens on all IPv6 and IPv4 addresses, or only on IPv4 if the node has no IPv6.
+            - name: MANIFEST_HOST
+              value: "::"
             # With "true", clients need TLS and a token. The probes need neither.
             - name: MANIFEST_SECURE
               value: "false"
@@ -156,10 +162,13 @@ spec:
             - { name: data, mountPath: /var/lib/manifest }
             - { name: backups, mountPath: /var/backups }
             - { name: secrets, mountPath: /run/manifest, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
       volumes:
         - name: secrets
           # 288 is the mode 0440.
           secret: { secretName: "manifest", defaultMode: 288 }
+        # The root file system is read-only, but commands such as "snapshot inspect" need temporary files.
+        - { name: tmp, emptyDir: {} }
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

@@ -13,6 +13,10 @@ image:
 # The DNS names of Services end with this domain.
 clusterDomain: cluster.local
 
+# All pods run as this user and this group. On OpenShift, set both values to null, so that the platform chooses them.
+userId: 1000
+groupId: 1000
+
 members:
   # With false, the chart runs only the sync, for a registry that runs elsewhere.
   enabled: true
@@ -35,6 +39,18 @@ members:
   mountServiceAccountToken: false
   # Further options of docs/configuration.md go here as variables, such as MANIFEST_LOG_LEVEL: debug.
   env: {}
+  # This Service offers REST and gRPC to clients. See "Machines outside Kubernetes" in docs/kubernetes.md.
+  service:
+    # ClusterIP, NodePort or LoadBalancer.
+    type: ClusterIP
+    annotations: {}
+    # A load balancer accepts clients only from these networks. If the list is empty, it accepts all clients.
+    loadBalancerSourceRanges: []
+  # This Service exists if env has MANIFEST_DNS_PORT. It takes the same values as the Service above.
+  dnsService:
+    type: ClusterIP
+    annotations: {}
+    loadBalancerSourceRanges: []
   # The defaults are enough for 100,000 instances. Set no CPU limit, because a throttled leader loses its leadership.
   resources:
     # The memory request is the memory limit, unless you set it.
@@ -57,6 +73,11 @@ members:
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
+  podLabels: {}
+  priorityClassName: ""
+  # These are further volumes and their mounts, in the format of a pod, for example for your own certificate.
+  extraVolumes: []
+  extraVolumeMounts: []
   # A restore needs an init container.
   initContainers: []
 
@@ -80,8 +101,8 @@ sync:
   caSecret: ""
   # These are further options of the command, such as --unknown-after=30m.
   extraArgs: []
-  # Further pods wait as standbys.
-  replicas: 1
+  # One pod works, and the others wait as standbys, on other nodes if possible.
+  replicas: 2
   resources:
     requests:
       cpu: 100m
@@ -90,3 +111,7 @@ sync:
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
+  podLabels: {}
+  priorityClassName: ""
+  extraVolumes: []
+  extraVolumeMounts: []

@@ -1,14 +1,25 @@
 import { readFileSync } from 'node:fs';
 import { parse, parseAllDocuments } from 'yaml';
 
-/** Returns the text of a YAML block of the manual. */
-export function yamlUnder(heading: string, page = 'kubernetes.md', position = 0): string {
+function blockUnder(language: string, heading: string, page: string, position: number): string {
   const sections = readFileSync(new URL(`../../docs/${page}`, import.meta.url), 'utf8').split(/^#+ /m);
   const section = sections.find((each) => each.startsWith(`${heading}\n`)) ?? '';
-  const [, code] = [...section.matchAll(/^```yaml\n(.*?)^```$/gms)][position] ?? [];
-  if (!code) throw new Error(`${page} has no YAML block number ${position + 1} under "${heading}".`);
+  const [, code] = [...section.matchAll(new RegExp(`^\`{3}${language}\\n(.*?)^\`{3}$`, 'gms'))][position] ?? [];
+  if (!code) throw new Error(`${page} has no ${language} block number ${position + 1} under "${heading}".`);
   return code;
 }
+
+/** Returns the text of a YAML block of the manual. */
+export const yamlUnder = (heading: string, page = 'kubernetes.md', position = 0): string =>
+  blockUnder('yaml', heading, page, position);
+
+/** Returns the lines of a shell block of kubernetes.md. */
+export const commandsUnder = (heading: string): string[] =>
+  blockUnder('sh', heading, 'kubernetes.md', 0).trim().split('\n');
+
+/** Moves the absolute paths of a container's script below the directory that stands for the container's root. */
+export const belowRoot = (script: string, root: string): string =>
+  script.replaceAll(/(?<=\s)\/(?=var|run|tmp)/g, `${root}/`);
 
 export const objectsIn = (text: string) => parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
 
@@ -16,6 +27,10 @@ const placement = {
   nodeSelector: { pool: 'system' },
   tolerations: [{ key: 'dedicated', operator: 'Exists' }],
   podAnnotations: { 'example.com/team': 'platform' },
+  podLabels: { team: 'platform' },
+  priorityClassName: 'system-cluster-critical',
+  extraVolumes: [{ name: 'certificate', secret: { secretName: 'certificate' } }],
+  extraVolumeMounts: [{ name: 'certificate', mountPath: '/run/certificate' }],
 };
 
 /** These sets of values are the examples of the manual, and further sets that reach the other branches of the templates. */
@@ -25,6 +40,11 @@ export const valueSets = {
   'the sync': parse(yamlUnder('The sync')),
   'the sync with workload identity': parse(yamlUnder('The sync with workload identity')),
   'the sync without members': parse(yamlUnder('The sync without members')),
+  dns: parse(yamlUnder('DNS')),
+  'a load balancer': parse(yamlUnder('Machines outside Kubernetes')),
+  'a restore': parse(yamlUnder('Restore a backup')),
+  'a recovery': parse(yamlUnder('Recover from one volume')),
+  'ids from the platform': { userId: null, groupId: null, members: { service: { type: 'NodePort' } } },
   'one open member': {
     members: { replicas: 1, secure: false, antiAffinity: 'none' },
     sync: { enabled: true, source: 'dev' },
@@ -32,6 +52,8 @@ export const valueSets = {
   'unusual values': {
     image: { repository: 'localhost:5000/manifest', tag: '1.10', pullPolicy: 'Always', pullSecrets: ['images'] },
     clusterDomain: 'k8s.example',
+    userId: 1_000_650_000,
+    groupId: 0,
     members: {
       ...placement,
       replicas: 5,

@@ -1,7 +1,9 @@
 /** These tests need only Helm. `process/kubernetes/chart` gives the chart to a real API server. */
-import { readFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import {
   chartDirectory,
@@ -13,7 +15,7 @@ import {
 } from '../../scripts/chart/helm.ts';
 import { hostNamesOf } from '../../src/config/addresses.ts';
 import { readOptions } from '../../src/config/options.ts';
-import { objectsIn, valueSets } from './chart-examples.ts';
+import { belowRoot, commandsUnder, objectsIn, valueSets } from './chart-examples.ts';
 
 const read = (path: string) => readFileSync(join(chartDirectory, path), 'utf8');
 const ofKind = (text: string, wanted: string) => objectsIn(text).filter(({ kind }) => kind === wanted);
@@ -59,6 +61,32 @@ test('kubernetes.yaml keeps the names and the immutable fields of existing insta
     [claim('data', '4Gi'), claim('backups', '8Gi')],
   ]);
 });
+
+test('the manual builds and pushes the image that the chart asks for', () => {
+  const image = `${valueSets['the defaults'].image.repository}:${parse(read('Chart.yaml')).appVersion}`;
+  expect(commandsUnder('Install')).toEqual([`docker build -t ${image} .`, `docker push ${image}`]);
+});
+
+test.skipIf(process.platform === 'win32').each(['a restore', 'a recovery'] as const)(
+  'the init container for %s works only in one pod, repeats a failed attempt, and never repeats a success',
+  (name) => {
+    const root = mkdtempSync(join(tmpdir(), 'manifest-init-'));
+    onTestFinished(() => rmSync(root, { recursive: true }));
+    for (const path of ['var/lib/manifest/data', 'tmp']) mkdirSync(join(root, path), { recursive: true });
+    writeFileSync(join(root, 'tmp/backup.snapshot'), '');
+    const [{ command, args }] = valueSets[name].members.initContainers;
+    const start = (pod: string, exitCode: number) => {
+      writeFileSync(join(root, 'chora-manifest'), `#!/bin/sh\nprintf called; exit ${exitCode}`, { mode: 0o755 });
+      const env = { HOSTNAME: pod, PATH: `${root}:${process.env.PATH}` };
+      const { status, stdout } = spawnSync(command[0], [command[1], belowRoot(args[0], root)], { env });
+      return [status, String(stdout)];
+    };
+    expect(start('manifest-1', 0)).toEqual([0, '']);
+    expect(start('manifest-0', 1)).toEqual([1, 'called']);
+    expect(start('manifest-0', 0)).toEqual([0, 'called']);
+    expect(start('manifest-0', 0)).toEqual([0, '']);
+  },
+);
 
 describe.skipIf(!helmPath)('the chart (needs helm)', () => {
   test('generates kubernetes.yaml', () => {
@@ -110,6 +138,55 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     ]);
   });
 
+  const podsOf = (values: object) => objectsIn(renderChart(values)).flatMap(({ spec }) => spec?.template ?? []);
+
+  test('listens on both address families, unless the values name a host', () => {
+    const hostsWith = (env: object) =>
+      podsOf({ members: { env } })[0].spec.containers[0].env.filter(
+        ({ name }: { name: string }) => name === 'MANIFEST_HOST',
+      );
+    expect(hostsWith({})).toMatchObject([{ value: '::' }]);
+    expect(hostsWith({ MANIFEST_HOST: '0.0.0.0' })).toMatchObject([{ value: '0.0.0.0' }]);
+  });
+
+  test('gives all pods their labels, priority and ids, and all containers /tmp and the further volumes', () => {
+    const pods = podsOf(valueSets['unusual values']);
+    expect(pods).toHaveLength(2);
+    for (const { metadata, spec } of pods) {
+      expect(metadata.labels).toEqual({ team: 'platform', 'app.kubernetes.io/name': expect.any(String) });
+      expect(spec.priorityClassName).toBe('system-cluster-critical');
+      expect(spec.securityContext).toMatchObject({ runAsUser: 1_000_650_000, runAsGroup: 0, fsGroup: 0 });
+      expect(spec.volumes).toContainEqual({ name: 'tmp', emptyDir: {} });
+      expect(spec.volumes).toContainEqual({ name: 'certificate', secret: { secretName: 'certificate' } });
+      for (const { volumeMounts } of [...spec.containers, ...(spec.initContainers ?? [])]) {
+        expect(volumeMounts).toContainEqual({ name: 'tmp', mountPath: '/tmp' });
+        expect(volumeMounts).toContainEqual({ name: 'certificate', mountPath: '/run/certificate' });
+      }
+    }
+  });
+
+  test('leaves the user and the group to the platform if they are null', () => {
+    const [{ spec }] = podsOf(valueSets['ids from the platform']);
+    expect(Object.keys(spec.securityContext)).toEqual(['runAsNonRoot', 'fsGroupChangePolicy', 'seccompProfile']);
+  });
+
+  test('offers DNS over UDP and TCP, but not through the load balancer for clients', () => {
+    const members = { ...valueSets.dns.members, ...valueSets['a load balancer'].members };
+    const [, clients, dns] = ofKind(renderChart({ members }), 'Service');
+    expect(clients.spec).toMatchObject({
+      type: 'LoadBalancer',
+      externalTrafficPolicy: 'Local',
+      loadBalancerSourceRanges: ['10.0.0.0/8'],
+      ports: [{ port: 8500 }, { port: 8502 }],
+    });
+    expect([dns.metadata.name, dns.spec.type]).toEqual(['manifest-dns', undefined]);
+    expect(dns.spec.ports).toMatchObject(['UDP', 'TCP'].map((protocol) => ({ port: 8600, protocol })));
+  });
+
+  test('runs a standby of the sync', () => {
+    expect(ofKind(renderChart(valueSets['the sync']), 'Deployment')).toMatchObject([{ spec: { replicas: 2 } }]);
+  });
+
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
 
   test.each([
@@ -118,6 +195,12 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     [{ members: { resources: { limits: { memory: '2GB' } } } }, /limits\.memory is "2GB"\. Give at least 256Mi/],
     [{ members: { env: { MANIFEST_SECURE: false } } }, /use members\.secure instead/],
     [{ members: { env: { MANIFEST_REST_PORT: 80 } } }, /MANIFEST_REST_PORT, but the Services/],
+    [{ members: { env: { MANIFEST_DNS_PORT: 8600 } } }, /Add MANIFEST_DNS_ALLOW/],
+    [{ members: { env: { MANIFEST_DNS_PORT: 'dns' } } }, /Use a port such as 8600/],
+    [{ members: { env: { MANIFEST_DNS_PORT: 8500 } } }, /Use a port such as 8600/],
+    [{ members: { dnsService: { loadBalancerSourceRanges: ['10.0.0.0/8'] } } }, /Set its type to LoadBalancer/],
+    [{ members: { podLabels: { 'app.kubernetes.io/name': 'a' } } }, /by which the chart selects its pods/],
+    [{ members: { extraVolumes: [{ name: 'data' }] } }, /Choose another name/],
     [{ members: { replicas: 1, join: true } }, /no cluster to join/],
     [{ members: { enabled: false } }, /would install nothing/],
     [{ members: { enabled: false }, ...sync({}) }, /Set sync\.url/],

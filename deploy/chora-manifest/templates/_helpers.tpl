@@ -3,6 +3,11 @@
 { app.kubernetes.io/name: {{ quote . }} }
 {{- end }}
 
+{{/* This template takes the name of a StatefulSet or Deployment and further labels, and prints the labels of its pods. */}}
+{{- define "manifest.podLabels" -}}
+{{- merge (include "manifest.labels" (index . 0) | fromYaml) (index . 1 | default dict) | toYaml }}
+{{- end }}
+
 {{- define "manifest.image" -}}
 image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 {{- with .Values.image.pullPolicy }}
@@ -17,9 +22,13 @@ imagePullPolicy: {{ . }}
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
-  runAsUser: 1000
-  runAsGroup: 1000
-  fsGroup: 1000
+  {{- with $root.Values.userId }}
+  runAsUser: {{ int . }}
+  {{- end }}
+  {{- if not (kindIs "invalid" $root.Values.groupId) }}
+  runAsGroup: {{ int $root.Values.groupId }}
+  fsGroup: {{ int $root.Values.groupId }}
+  {{- end }}
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
 {{- with $root.Values.image.pullSecrets }}
@@ -27,6 +36,9 @@ imagePullSecrets:
   {{- range . }}
   - name: {{ quote . }}
   {{- end }}
+{{- end }}
+{{- with $part.priorityClassName }}
+priorityClassName: {{ quote . }}
 {{- end }}
 {{- with $part.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
@@ -62,10 +74,51 @@ capabilities: { drop: [ALL] }
 --max-old-space-size={{ mulf $mebibytes 0.75 | int }}
 {{- end }}
 
+{{/* These two templates take .Values.members or .Values.sync, and print the volumes and mounts that both pods have. */}}
+{{- define "manifest.commonVolumes" -}}
+# The root file system is read-only, but commands such as "snapshot inspect" need temporary files.
+- { name: tmp, emptyDir: {} }
+{{- with .extraVolumes }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- define "manifest.commonMounts" -}}
+- { name: tmp, mountPath: /tmp }
+{{- with .extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
 {{- define "manifest.memberMounts" -}}
 - { name: data, mountPath: /var/lib/manifest }
 - { name: backups, mountPath: /var/backups }
 - { name: secrets, mountPath: /run/manifest, readOnly: true }
+{{ include "manifest.commonMounts" .Values.members }}
+{{- end }}
+
+{{/* This template takes the root, the name of a Service and its values, and prints the Service up to its ports. */}}
+{{- define "manifest.serviceHead" -}}
+{{- $root := index . 0 }}
+{{- $values := index . 2 | default dict -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ index . 1 | quote }}
+  namespace: {{ quote $root.Release.Namespace }}
+  {{- with $values.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- if ne ($values.type | default "ClusterIP") "ClusterIP" }}
+  type: {{ $values.type }}
+  # Members must see the address of each client, for Consul's ids, health checks, quotas and dns-allow.
+  externalTrafficPolicy: Local
+  {{- end }}
+  {{- with $values.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  selector: {{ include "manifest.labels" $root.Release.Name }}
 {{- end }}
 
 {{/* This is the address of the Service for clients, as pods of any namespace reach it. */}}

@@ -36,6 +36,35 @@
 {{- end }}
 {{- end }}
 
+{{- $env := $members.env | default dict }}
+{{- with get $env "MANIFEST_DNS_PORT" }}
+{{- if or (lt (int .) 1) (gt (int .) 65535) (has (int .) (list 8500 8502 8503)) }}
+{{- fail (printf "members.env has MANIFEST_DNS_PORT %v, which is not a free port of the pod. Use a port such as 8600." .) }}
+{{- end }}
+{{- $anonymous := get $env "MANIFEST_ANONYMOUS" | default ($members.secure | ternary "none" "read") }}
+{{- if and (eq $anonymous "none") (not (get $env "MANIFEST_DNS_ALLOW")) }}
+{{- fail "members.env has MANIFEST_DNS_PORT, but DNS has no tokens, and reads of this registry need one. Add MANIFEST_DNS_ALLOW with the networks that may read, such as 10.0.0.0/8." }}
+{{- end }}
+{{- end }}
+
+{{- range $name, $service := pick $members "service" "dnsService" }}
+{{- if and $service.loadBalancerSourceRanges (ne $service.type "LoadBalancer") }}
+{{- fail (printf "members.%s has loadBalancerSourceRanges, which only a load balancer enforces. Set its type to LoadBalancer, or remove the list." $name) }}
+{{- end }}
+{{- end }}
+
+{{- $ownVolumes := dict "members" (list "data" "backups" "secrets" "tmp") "sync" (list "credentials" "tmp") }}
+{{- range $name, $part := pick .Values "members" "sync" }}
+{{- if hasKey ($part.podLabels | default dict) "app.kubernetes.io/name" }}
+{{- fail (printf "%s.podLabels has app.kubernetes.io/name, by which the chart selects its pods. Remove it." $name) }}
+{{- end }}
+{{- range $part.extraVolumes }}
+{{- if has .name (get $ownVolumes $name) }}
+{{- fail (printf "%s.extraVolumes has the name %q, which a volume of the chart has too. Choose another name." $name .name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if $sync.enabled }}
 {{- if not (regexMatch "^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$" $sync.source) }}
 {{- fail (printf "sync.source is %q. Give this Kubernetes cluster a name that no other sync uses, such as prod-a, with at most 32 lowercase letters, digits and hyphens." $sync.source) }}

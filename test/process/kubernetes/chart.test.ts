@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
@@ -98,14 +98,63 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
     };
     const first = await prepare(await memberPod(namespace, 0), 1);
     first.start();
-    for (const i of numbers.slice(1)) (await prepare(await memberPod(namespace, i), i + 1)).start();
-    await eventually('the members', async () =>
-      (await first.exec(['status'])).match(`^${count} of ${count} members?, leader`)?.at(0),
-    );
+    const others = await Promise.all(numbers.slice(1).map(async (i) => prepare(await memberPod(namespace, i), i + 1)));
+    for (const pod of others) pod.start();
+    const complete = () =>
+      eventually('the members', async () =>
+        (await first.exec(['status'])).match(`^${count} of ${count} members?, leader`)?.at(0),
+      );
+    await complete();
     const caFile = join(kubernetes.directory, `${namespace}.pem`);
     writeFileSync(caFile, await first.exec(['ca']));
-    return { first, prepare, caFile, url: `https://manifest.${domain}:8500` };
+    return { first, others, complete, prepare, caFile, url: `https://manifest.${domain}:8500` };
   }
+
+  test('the init containers of the manual restore a backup, and recover from one volume', async () => {
+    const { first, others, complete } = await startMembers('restore', {}, 3);
+    const pods = [first, ...others];
+    const data = (pod: LocalPod) => join(pod.root, 'var/lib/manifest/data');
+    const register = (name: string) =>
+      first.exec(['register', name, '--version', '1.0.0', '--interface', 'REST=http://10.0.0.1', '--permanent']);
+    const names = () => first.exec(['list', 'saved', 'lost', 'newer', '-o', 'name']);
+    const restartWith = async (values: object, lost: readonly LocalPod[]) => {
+      await Promise.all(pods.map((pod) => pod.stop('SIGTERM')));
+      for (const pod of lost) rmSync(data(pod), { recursive: true });
+      install('restore', values);
+      const { spec } = JSON.parse(kubectl('restore', 'get statefulset manifest --output json'));
+      await Promise.all(pods.map((pod) => pod.initialize(spec.template)));
+      for (const pod of pods) pod.start();
+      await complete();
+    };
+
+    await register('saved');
+    // The backup comes from another member than the member that restores it.
+    const [, second = first] = pods;
+    await second.exec(['snapshot', 'save', 'saved.snapshot']);
+    renameSync(join(second.root, 'saved.snapshot'), join(first.root, 'tmp/backup.snapshot'));
+    await register('lost');
+    await restartWith(valueSets['a restore'], pods);
+    expect(await names()).toMatch(/^saved\S*\n$/);
+
+    await register('newer');
+    await restartWith(valueSets['a recovery'], others);
+    expect(await names()).toMatch(/^newer\S*\nsaved\S*\n$/);
+    expect(await first.exec(['snapshot', 'inspect', 'var/lib/manifest/old'])).toContain('manifest-0');
+  }, 300_000);
+
+  test('pods that are not ready can be evicted although the budget is not met', async () => {
+    await kubernetes.createNamespace('unready', restricted);
+    install('unready', {});
+    for (const i of [2, 1, 0]) {
+      await memberPod('unready', i);
+      // Kubernetes ignores the budget for pods that do not run yet.
+      const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'False' }] };
+      kubectl('unready', `patch pod manifest-${i} --subresource=status --patch ${JSON.stringify({ status })}`);
+      const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: `manifest-${i}` } };
+      const path = `/api/v1/namespaces/unready/pods/manifest-${i}/eviction`;
+      expect(kubernetes.kubectl(['create', '--raw', path, '-f', '-'], JSON.stringify(eviction))).toContain('Success');
+    }
+  });
 
   test('the token of a service account registers its own service and no other', async () => {
     const { first, prepare, caFile, url } = await startMembers(

@@ -1,9 +1,11 @@
 /** This file does a kubelet's work for one container: it prepares the volumes and variables, and starts the program. */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import { belowRoot } from '../../docs/chart-examples.ts';
 import { fastProgram } from '../cluster.ts';
 import type { ApiServer } from './api-server.ts';
 
@@ -24,6 +26,7 @@ export interface Pod {
   readonly metadata: { name: string; namespace: string };
   readonly spec: {
     serviceAccountName: string;
+    initContainers?: { command: [string, string]; args: [string] }[];
     containers: [{ args?: string[]; env: Variable[]; volumeMounts: { name: string; mountPath: string }[] }];
     volumes: (VolumeSource & { name: string; projected?: { sources: VolumeSource[] } })[];
   };
@@ -32,17 +35,17 @@ export interface Pod {
 export class LocalPod {
   /** This has what the container has printed so far. */
   log = '';
+  /** This directory stands for the root directory of the container. */
+  readonly root: string;
   readonly #kubernetes: ApiServer;
   readonly #pod: Pod;
-  /** This directory stands for the root directory of the container. */
-  readonly #root: string;
   readonly #env: Record<string, string> = {};
   #process: ChildProcess | undefined;
 
   private constructor(kubernetes: ApiServer, pod: Pod) {
     this.#kubernetes = kubernetes;
     this.#pod = pod;
-    this.#root = mkdtempSync(join(kubernetes.directory, 'pod-'));
+    this.root = mkdtempSync(join(kubernetes.directory, 'pod-'));
   }
 
   /**
@@ -56,19 +59,33 @@ export class LocalPod {
     const env: Record<string, string> = Object.assign(local.#env, {
       KUBERNETES_SERVICE_HOST: hostname,
       KUBERNETES_SERVICE_PORT: port,
-      // The Dockerfile sets these two variables for every command.
-      MANIFEST_HOST: address,
-      MANIFEST_DATA_DIR: join(local.#root, 'var/lib/manifest'),
+      // The Dockerfile sets this variable for every command.
+      MANIFEST_DATA_DIR: join(local.root, 'var/lib/manifest'),
       TEST_HOSTS: hostsFile,
-      TEST_POD_ROOT: local.#root,
+      TEST_POD_ROOT: local.root,
     });
     for (const variable of pod.spec.containers[0].env) {
       const value = await local.#valueOf(variable);
-      local.#env[variable.name] = value.replace(/^\/(?=var|run)/, `${local.#root}/`);
+      local.#env[variable.name] = value.replace(/^\/(?=var|run)/, `${local.root}/`);
     }
+    // Local pods share one network, so they cannot listen on all addresses.
+    env.MANIFEST_HOST = address;
+    env.TMPDIR = join(local.root, 'tmp');
     const preloads = ['../pod-dns.cjs', 'pod-namespaces.cjs'].map((name) => join(import.meta.dirname, name));
     env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} ${preloads.map((path) => `--require ${JSON.stringify(path)}`).join(' ')}`;
     return local;
+  }
+
+  /** Runs the scripts of init containers, which have only the variables of the image. @throws if a script fails */
+  async initialize({ spec }: Pod): Promise<void> {
+    const program = `#!/bin/sh\nexec "${process.execPath}" "${fastProgram()}" "$@"`;
+    writeFileSync(join(this.root, 'chora-manifest'), program, { mode: 0o755 });
+    const { MANIFEST_DATA_DIR, TMPDIR } = this.#env;
+    const image = { MANIFEST_HOST: '0.0.0.0', MANIFEST_DATA_DIR, PATH: `${this.root}:${process.env.PATH}` };
+    const env = { ...image, TMPDIR, HOSTNAME: this.#pod.metadata.name };
+    for (const { command, args } of spec.initContainers ?? []) {
+      await promisify(execFile)(command[0], [command[1], belowRoot(args[0], this.root)], { cwd: this.root, env });
+    }
   }
 
   start(): void {
@@ -94,7 +111,7 @@ export class LocalPod {
   }
 
   #spawn(args: readonly string[], more = {}) {
-    return spawn(process.execPath, [fastProgram(), ...args], { cwd: this.#root, env: { ...this.#env, ...more } });
+    return spawn(process.execPath, [fastProgram(), ...args], { cwd: this.root, env: { ...this.#env, ...more } });
   }
 
   async #dataOf(resource: 'secrets' | 'configmaps', name?: string): Promise<Record<string, string>> {
@@ -111,7 +128,7 @@ export class LocalPod {
   async #mountVolumes(): Promise<void> {
     const { containers, volumes } = this.#pod.spec;
     for (const { name, mountPath } of containers[0].volumeMounts) {
-      const directory = join(this.#root, mountPath);
+      const directory = join(this.root, mountPath);
       mkdirSync(directory, { recursive: true });
       const sources = volumes.filter((each) => each.name === name).flatMap((each) => each.projected?.sources ?? [each]);
       for (const source of sources) {

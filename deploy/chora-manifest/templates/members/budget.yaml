@@ -6,6 +6,8 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
 spec:
   maxUnavailable: 1
+  # Otherwise no pod could be evicted after a mistake in the options has stopped all members.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{ include "manifest.labels" .Release.Name }}
 {{- end }}

@@ -16,14 +16,16 @@ spec:
     - { name: peer, port: 8503 }
 ---
 # Clients use this Service. It leads only to members that are ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: {{ quote .Release.Name }}
-  namespace: {{ quote .Release.Namespace }}
-spec:
-  selector: {{ include "manifest.labels" .Release.Name }}
+{{ include "manifest.serviceHead" (list . .Release.Name .Values.members.service) }}
   ports:
     - { name: rest, port: 8500 }
     - { name: grpc, port: 8502 }
+{{- with get (.Values.members.env | default dict) "MANIFEST_DNS_PORT" }}
+---
+# DNS has its own Service, because it has no tokens and so usually needs narrower access than the other ports.
+{{ include "manifest.serviceHead" (list $ (printf "%s-dns" $.Release.Name) $.Values.members.dnsService) }}
+  ports:
+    - { name: dns-udp, port: {{ int . }}, protocol: UDP }
+    - { name: dns-tcp, port: {{ int . }}, protocol: TCP }
+{{- end }}
 {{- end }}

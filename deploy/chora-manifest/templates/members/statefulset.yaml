@@ -30,7 +30,7 @@ spec:
     matchLabels: {{ include "manifest.labels" $name }}
   template:
     metadata:
-      labels: {{ include "manifest.labels" $name }}
+      labels: {{- include "manifest.podLabels" (list $name $members.podLabels) | nindent 8 }}
       {{- with $annotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -79,6 +79,11 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: DOMAIN
               value: {{ $name }}-members.$(NAMESPACE).svc.{{ .Values.clusterDomain }}
+            {{- if not (hasKey ($members.env | default dict) "MANIFEST_HOST") }}
+            # The member listens on all IPv6 and IPv4 addresses, or only on IPv4 if the node has no IPv6.
+            - name: MANIFEST_HOST
+              value: "::"
+            {{- end }}
             # With "true", clients need TLS and a token. The probes need neither.
             - name: MANIFEST_SECURE
               value: {{ quote $members.secure }}
@@ -152,6 +157,7 @@ spec:
         - name: secrets
           # 288 is the mode 0440.
           secret: { secretName: {{ $members.existingSecret | default $name | quote }}, defaultMode: 288 }
+        {{- include "manifest.commonVolumes" $members | nindent 8 }}
   volumeClaimTemplates:
     {{- range list "data" "backups" }}
     - metadata: { name: {{ . }} }

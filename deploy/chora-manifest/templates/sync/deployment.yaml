@@ -14,7 +14,7 @@ spec:
     matchLabels: {{ include "manifest.labels" $name }}
   template:
     metadata:
-      labels: {{ include "manifest.labels" $name }}
+      labels: {{- include "manifest.podLabels" (list $name $sync.podLabels) | nindent 8 }}
       {{- with $sync.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -22,6 +22,14 @@ spec:
       serviceAccountName: {{ $name }}
       automountServiceAccountToken: true
       {{- include "manifest.podFields" (list . $sync) | nindent 6 }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{ include "manifest.labels" $name }}
       containers:
         - name: sync
           {{- include "manifest.image" . | nindent 10 }}
@@ -53,10 +61,14 @@ spec:
               value: {{ include "manifest.heapOption" (list . "sync") }}
           resources: {{- include "manifest.resources" $sync.resources | nindent 12 }}
           securityContext: {{- include "manifest.containerSecurity" . | nindent 12 }}
-          {{- if or $hasToken $sync.caSecret }}
           volumeMounts:
+            {{- include "manifest.commonMounts" $sync | nindent 12 }}
+            {{- if or $hasToken $sync.caSecret }}
             - { name: credentials, mountPath: /run/manifest, readOnly: true }
+            {{- end }}
       volumes:
+        {{- include "manifest.commonVolumes" $sync | nindent 8 }}
+        {{- if or $hasToken $sync.caSecret }}
         # The volume has only the named keys, so the sync never sees a cluster secret that is in the same Secret.
         - name: credentials
           projected:
@@ -72,5 +84,5 @@ spec:
               {{- with $sync.caSecret }}
               - secret: { name: {{ quote . }}, items: [{ key: ca.pem, path: ca.pem }] }
               {{- end }}
-          {{- end }}
+        {{- end }}
 {{- end }}
