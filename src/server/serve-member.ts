@@ -147,6 +147,7 @@ export async function serveMember(
         JSON.parse(options.jwtIssuers),
         files && options.dataDir,
         logger,
+        () => inviter.clusterSecrets,
       )
     : undefined;
   watchCredentials({ nodeId: options.nodeId, tls, issuers }, member.cluster, metrics);
@@ -173,9 +174,10 @@ export async function serveMember(
     metrics,
     limits: { connections: connectionLimit() },
   };
-  const signIn = options.jwtIssuers
-    ? (await import('./sign-in/sign-in.ts')).signInOf(JSON.parse(options.jwtIssuers), logger)
-    : undefined;
+  const signIn =
+    options.jwtIssuers && issuers
+      ? (await import('./sign-in/sign-in.ts')).signInOf(JSON.parse(options.jwtIssuers), issuers.userInfo, logger)
+      : undefined;
   const rest = createRestServer({ ...apis, signIn });
   const grpc = createGrpcServer(apis);
   const dns =

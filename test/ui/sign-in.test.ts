@@ -106,6 +106,8 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await alert('(access_denied). Sign in again and give your consent');
     await signInAs(page, 'visitor');
     await alert(/visitor@example.com.*no rule|no rule.*visitor@example.com/);
+    await signInAs(page, 'joiner');
+    await alert('It probably lists too many groups.');
     await signInAs(page, 'brief');
     await alert('Your session has expired. Sign in again.');
     expect(page.url()).toBe(`${url}/ui/#${billing}`);

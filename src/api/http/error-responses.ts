@@ -183,7 +183,8 @@ function describeBroken(code: string | undefined): BrokenRequest {
       return {
         httpStatus: 431,
         code: 'payload_too_large',
-        message: 'The URL and the headers are longer than 16 KB together. Use fewer filters or shorter headers.',
+        message:
+          'The URL and the headers are longer than 16 KB together. Use fewer filters or shorter headers. A JWT can be this long if it lists too many groups.',
       };
     case 'ERR_HTTP_REQUEST_TIMEOUT':
       return { httpStatus: 408, code: 'service_unavailable', message: 'The request did not arrive in time. Retry.' };

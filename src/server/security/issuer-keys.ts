@@ -3,11 +3,12 @@ import { createLocalJWKSet, type JWK, type LocalJWKSet } from 'jose';
 import type { Logger } from 'pino';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
-import { send, textOf } from '../../client/rest/requests.ts';
+import { textOf } from '../../client/rest/requests.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { isSafeUrl, isUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { IssuerState } from '../../model/access/issuers.ts';
 import { writeSecretFile } from '../secret-file.ts';
+import { fetchFromIssuer } from '../sign-in/issuer-fetch.ts';
 import { jsonMapIn, signingKeysIn } from './key-set.ts';
 
 const refreshEveryMs = 60_000;
@@ -159,8 +160,8 @@ export class IssuerKeys {
       (file) => file && readSavedFile(file).trim(),
     );
     const signal = AbortSignal.timeout(fetchMs);
-    const request = { method: 'GET', path: '', headers: { accept: '*/*' } } as const;
-    const response = await send(url, request, { ca, authToken }, signal).catch((error: Error) => {
+    const headers = { accept: '*/*', ...(authToken !== undefined && { authorization: `Bearer ${authToken}` }) };
+    const response = await fetchFromIssuer(url, { method: 'GET', headers, signal }, ca).catch((error: Error) => {
       throw new Unreachable(`${url}: ${errorText(error.cause ?? error)}`);
     });
     const text = await textOf(response, signal);

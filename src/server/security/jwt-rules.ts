@@ -19,6 +19,12 @@ export const clockDifferenceMs = 60_000;
 /** Placeholders over several lists multiply. Matches beyond this number give no rights. */
 const mostMatches = 1_000;
 
+/** A refusal shows this many values of a claim. */
+export const mostShownValues = 5;
+
+/** The first of these claims that a token has names the client that asked for the token. Issuers differ in their choice. */
+export const requesterClaims = ['azp', 'client_id', 'appid'] as const;
+
 /** The history and the audit use these names for callers without a JWT. */
 const reservedNames = new RegExp(`^\\s*(${identityKinds.join('|')}|member|unknown token)(\\s|$)`);
 
@@ -26,11 +32,12 @@ const reservedNames = new RegExp(`^\\s*(${identityKinds.join('|')}|member|unknow
 type Captures = Readonly<Record<string, string>>;
 
 /** The ID token of the web UI has the client as its audience, and `azp` names the client that asked for it. */
-export function isForAudience(rule: JwtIssuer, { aud, azp, client_id, appid }: JWTPayload): boolean {
-  const [audiences, client] = [[aud].flat(), rule['client-id']];
+export function isForAudience(rule: JwtIssuer, claims: JWTPayload): boolean {
+  const [audiences, client] = [[claims.aud].flat(), rule['client-id']];
   if (rule.audience !== client && audiences.includes(rule.audience)) return true;
-  // Access tokens name their client in other claims. A token for several audiences must name its client.
-  const requester = azp ?? client_id ?? appid ?? (audiences.length === 1 ? client : undefined);
+  const named = requesterClaims.map((name) => claims[name]).find((value) => value != null);
+  // A token for several audiences must name its client.
+  const requester = named ?? (audiences.length === 1 ? client : undefined);
   return client !== undefined && audiences.includes(client) && requester === client;
 }
 
@@ -69,6 +76,12 @@ export function differingClaims(rule: JwtIssuer, claims: JWTPayload): string[] {
   return Object.entries(rule.claims).flatMap(([name, pattern]) =>
     matchesOf({ [name]: pattern }, claims).length === 0 ? name : [],
   );
+}
+
+/** Whether a value satisfies what the rule demands of one claim. It is false if the rule does not name the claim. */
+export function matchesClaim(rule: JwtIssuer, name: string, value: unknown): boolean {
+  const pattern = rule.claims[name];
+  return pattern !== undefined && matchesOf(pattern, value).length > 0;
 }
 
 /** @param rules the results of `applied` */
@@ -118,7 +131,7 @@ export function hasClaim(claims: JWTPayload, path: string): boolean {
 }
 
 /** A dot separates the steps of a path, but a key can contain dots too. The longest key that exists is taken first. */
-function claimAt(claims: unknown, path: string): unknown {
+export function claimAt(claims: unknown, path: string): unknown {
   if (!isMap(claims)) return undefined;
   if (Object.hasOwn(claims, path)) return claims[path];
   for (let dot = path.lastIndexOf('.'); dot > 0; dot = path.lastIndexOf('.', dot - 1)) {

@@ -6,29 +6,28 @@ import type { Identity, WorkloadIssuers } from '../../api/access/identity.ts';
 import { hashOf } from '../../api/access/secrets.ts';
 import type { Eventually } from '../../base/eventually.ts';
 import { RecentMap } from '../../base/recent-map.ts';
-import { shortLine } from '../../base/text/printable.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { IssuerState } from '../../model/access/issuers.ts';
-import { RegistryError } from '../../model/errors.ts';
 import { IssuerKeys } from './issuer-keys.ts';
+import { noMatch, wrongAudience } from './jwt-refusals.ts';
 import {
   applied,
   clockDifferenceMs,
-  differingClaims,
   exceedsLifetime,
-  hasClaim,
   isForAudience,
   nameOf,
   rightsOf,
   withoutUnverifiedEmail,
 } from './jwt-rules.ts';
 import { invalid, verifiedClaims } from './jwt-verification.ts';
+import { UserInfoClaims } from './user-info.ts';
 
 /** Verified tokens are cached, because checking a signature takes as long as ten heartbeats. */
 const keptIdentities = 20_000;
 
 /** Gives rights to the JWTs of the configured issuers, by their claims. */
 export class Workloads implements WorkloadIssuers {
+  readonly userInfo: UserInfoClaims;
   readonly #rules: readonly JwtIssuer[];
   /** The keys of each issuer. The first rule for an issuer says where its keys are. */
   readonly #keys = new Map<string, IssuerKeys>();
@@ -36,7 +35,13 @@ export class Workloads implements WorkloadIssuers {
   readonly #verified = new RecentMap<string, Identity>(keptIdentities);
 
   /** @param dataDir keeps a copy of the keys */
-  constructor(rules: readonly JwtIssuer[], dataDir: string | null, logger: Logger) {
+  constructor(
+    rules: readonly JwtIssuer[],
+    dataDir: string | null,
+    logger: Logger,
+    clusterSecrets: () => readonly string[] | null,
+  ) {
+    this.userInfo = new UserInfoClaims(clusterSecrets);
     this.#rules = rules;
     for (const rule of rules) {
       const copy = dataDir && join(dataDir, `issuer-${hashOf(rule.issuer).slice(0, 16)}.json`);
@@ -63,14 +68,19 @@ export class Workloads implements WorkloadIssuers {
   }
 
   async #verify(token: string, issuer: string, keys: IssuerKeys): Promise<Identity> {
-    const { claims: signed, key } = await verifiedClaims(token, keys);
-    const claims = withoutUnverifiedEmail(signed);
-    const { exp = 0, nbf = 0 } = claims;
+    const { jwt, appended } = this.userInfo.split(token);
+    const { claims: signed, key } = await verifiedClaims(jwt, keys);
+    const claimsFor = (rule: JwtIssuer) =>
+      withoutUnverifiedEmail(
+        appended && appended.client_id === rule['client-id'] ? { ...appended.claims, ...signed } : signed,
+      );
+    const { exp = 0, nbf = 0 } = signed;
     if (nbf * 1_000 > Date.now() + clockDifferenceMs) throw invalid('it is not valid yet');
-    const rules = this.#rulesFor(issuer, claims);
+    const hasLostClaims = jwt !== token && !appended;
+    const rules = this.#rulesFor(issuer, signed, claimsFor, hasLostClaims);
     const identity: Identity = {
       kind: 'workload',
-      name: nameOf(rules, claims),
+      name: nameOf(rules, withoutUnverifiedEmail({ ...appended?.claims, ...signed })),
       issuer,
       ...rightsOf(rules),
       // A JavaScript date cannot exceed 8.64e15 ms.
@@ -87,35 +97,27 @@ export class Workloads implements WorkloadIssuers {
 
   /**
    * Returns the rules that apply to a token, with their placeholders filled in.
+   * @param claimsFor returns the signed claims together with the claims from UserInfo that count for a rule
+   * @param hasLostClaims whether the token has claims from UserInfo that this member cannot verify
    * @throws RegistryError if no rule applies
    */
-  #rulesFor(issuer: string, claims: JWTPayload): JwtIssuer[] {
-    const candidates = this.#rules.filter((rule) => rule.issuer === issuer && isForAudience(rule, claims));
-    if (candidates.length === 0) {
-      const audience = shortLine(JSON.stringify(claims.aud ?? []), 200);
-      throw invalid(`its audience ${audience} is not the one in jwt-issuers. Request a token for this registry`);
+  #rulesFor(
+    issuer: string,
+    signed: JWTPayload,
+    claimsFor: (rule: JwtIssuer) => JWTPayload,
+    hasLostClaims: boolean,
+  ): JwtIssuer[] {
+    const ofIssuer = this.#rules.filter((rule) => rule.issuer === issuer);
+    const candidates = ofIssuer.filter((rule) => isForAudience(rule, signed));
+    if (candidates.length === 0) throw wrongAudience(ofIssuer, signed);
+    const matching = candidates.flatMap((rule) => applied(rule, claimsFor(rule)) ?? []);
+    if (matching.length === 0 && hasLostClaims) {
+      throw invalid('its claims from UserInfo were not added with the cluster secret of this member. Sign in again');
     }
-    const matching = candidates.flatMap((rule) => applied(rule, claims) ?? []);
-    if (matching.length === 0) throw this.#noMatch(candidates, claims);
-    const rules = matching.filter((rule) => !exceedsLifetime(rule, claims));
+    if (matching.length === 0) throw noMatch(candidates, this.#rules, claimsFor);
+    const rules = matching.filter((rule) => !exceedsLifetime(rule, signed));
     if (rules.length > 0) return rules;
     const most = Math.max(...matching.map((rule) => rule['max-lifetime-seconds'] ?? 0));
     throw invalid(`jwt-issuers allows at most ${most} s between its "iat" and its "exp". Request a shorter lifetime`);
-  }
-
-  /** The error names the claims that differ, but not their patterns, because strangers can get tokens from some issuers. */
-  #noMatch(candidates: readonly JwtIssuer[], claims: JWTPayload): RegistryError {
-    const [nearest] = candidates
-      .map((rule) => ({ number: this.#rules.indexOf(rule) + 1, names: differingClaims(rule, claims) }))
-      .sort((a, b) => a.names.length - b.names.length);
-    const absent = nearest?.names.filter((name) => !hasClaim(claims, name)) ?? [];
-    const fix =
-      absent.length > 0
-        ? `The token has no claim ${absent.join(', ')}: check "scopes" in the rule and the settings at the issuer, or add a rule for this caller.`
-        : 'Add a rule for this caller.';
-    return new RegistryError(
-      'forbidden',
-      `The claims of "${nameOf(candidates, claims)}" match no rule in jwt-issuers. Rule ${nearest?.number} comes nearest, and differs in: ${nearest?.names.join(', ')}. ${fix}`,
-    );
   }
 }

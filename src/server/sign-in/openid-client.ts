@@ -1,10 +1,11 @@
+import type { JWTPayload } from 'jose';
 import * as oauth from 'oauth4webapi';
 import type { Logger } from 'pino';
 import type { ConfiguredProvider } from '../../api/sign-in/sign-in-service.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
-import { isSafeUrl } from '../../config/security/jwt-issuers.ts';
+import { isSafeUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { SignInCallback, SignInRequest, StartedSignIn } from '../../model/access/sign-in.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { explainSignInFailure, isClientRejected } from './provider-errors.ts';
@@ -24,10 +25,19 @@ export interface ClientFiles {
   readonly 'ca-file': string | undefined;
 }
 
+/** Adds claims from UserInfo to an ID token. `rules` are the rules of one client, and `signed` are the claims of the ID token. */
+export interface UserInfoTokens {
+  lacksClaims(rules: readonly JwtIssuer[], signed: JWTPayload): boolean;
+  append(idToken: string, rules: readonly JwtIssuer[], signed: JWTPayload, userInfo: JWTPayload): string;
+}
+
 /** Runs the authorization code flow with PKCE for one client at one provider. It keeps nothing about a sign-in. */
 export class OpenIdClient {
   readonly provider: ConfiguredProvider;
   readonly #files: ClientFiles;
+  readonly #client: oauth.Client;
+  readonly #rules: readonly JwtIssuer[];
+  readonly #tokens: UserInfoTokens;
   readonly #logger: Logger;
   readonly #requestOptions = {
     // `fetchFromProvider` allows http:// only on loopback.
@@ -37,9 +47,18 @@ export class OpenIdClient {
   };
   #configuration: Promise<oauth.AuthorizationServer> | null = null;
 
-  constructor(provider: ConfiguredProvider, files: ClientFiles, logger: Logger) {
+  constructor(
+    provider: ConfiguredProvider,
+    files: ClientFiles,
+    rules: readonly JwtIssuer[],
+    tokens: UserInfoTokens,
+    logger: Logger,
+  ) {
     this.provider = provider;
     this.#files = files;
+    this.#client = { client_id: provider.client_id, [oauth.clockTolerance]: clockToleranceSeconds };
+    this.#rules = rules;
+    this.#tokens = tokens;
     this.#logger = logger;
   }
 
@@ -82,7 +101,7 @@ export class OpenIdClient {
     authentication: oauth.ClientAuth,
     { attempt: { redirect_uri, state, nonce, code_verifier }, response }: SignInCallback,
   ): Promise<string> {
-    const client = { client_id: this.provider.client_id, [oauth.clockTolerance]: clockToleranceSeconds };
+    const client = this.#client;
     const parameters = oauth.validateAuthResponse(server, client, new URLSearchParams(response), state);
     const granted = await oauth.authorizationCodeGrantRequest(
       server,
@@ -94,7 +113,27 @@ export class OpenIdClient {
       this.#requestOptions,
     );
     const expected = { expectedNonce: nonce, requireIdToken: true };
-    return (await oauth.processAuthorizationCodeResponse(server, client, granted, expected)).id_token as string;
+    return this.#withUserInfo(server, await oauth.processAuthorizationCodeResponse(server, client, granted, expected));
+  }
+
+  /**
+   * Returns the ID token, with the claims from UserInfo if the rules need claims that the ID token lacks. A failure of
+   * UserInfo does not end the sign-in, because the ID token alone can match a rule.
+   */
+  async #withUserInfo(server: oauth.AuthorizationServer, granted: oauth.TokenEndpointResponse): Promise<string> {
+    const idToken = granted.id_token as string;
+    const signed = oauth.getValidatedIdTokenClaims(granted) as oauth.IDToken;
+    if (!server.userinfo_endpoint || !this.#tokens.lacksClaims(this.#rules, signed)) return idToken;
+    try {
+      const response = await oauth.userInfoRequest(server, this.#client, granted.access_token, this.#requestOptions);
+      // The library refuses a response about another subject.
+      const userInfo = await oauth.processUserInfoResponse(server, this.#client, signed.sub, response);
+      return this.#tokens.append(idToken, this.#rules, signed, userInfo);
+    } catch (error) {
+      const facts = { issuer: server.issuer, reason: shortLine(errorText(error), 500) };
+      this.#logger.warn(facts, 'cannot read UserInfo; the sign-in has only the claims of the ID token');
+      return idToken;
+    }
   }
 
   /**

@@ -9,7 +9,8 @@ const checkClient = 'An admin must check "client-id" and "client-secret-file" in
 const fixes: ReadonlyMap<string, string> = new Map([
   ['access_denied', 'Sign in again and give your consent, or ask an admin of the provider for access to Manifest.'],
   ['invalid_client', checkClient],
-  ['unauthorized_client', 'An admin must allow the authorization code flow for this client at the provider.'],
+  // Keycloak also sends this code for a wrong client secret.
+  ['unauthorized_client', `${checkClient} The provider must also allow the authorization code flow for this client.`],
   ['invalid_scope', 'An admin must correct "scopes" in jwt-issuers.'],
   ['invalid_grant', 'The code has expired or was used before. Sign in again.'],
 ]);

@@ -1,10 +1,10 @@
 import { errorText } from '../../base/text/error-text.ts';
-import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
 import { partsOf } from '../../client/rest/requests.ts';
 import { isSafeUrl } from '../../config/security/jwt-issuers.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { fetchFromIssuer } from './issuer-fetch.ts';
 
-/** A step of the sign-in makes at most three requests, and the web UI waits 20 s for it. */
+/** A step of the sign-in makes at most four requests, and the web UI waits 25 s for it. */
 const timeoutMs = 5_000;
 
 const maxResponseBytes = 256 * 1024;
@@ -16,8 +16,7 @@ export interface ProviderRequest {
 }
 
 /**
- * Sends a request to an OpenID provider, with limits for the time and for the size of the response. It follows no
- * redirect, which could lead the client secret to another server.
+ * Sends a request to an OpenID provider, with limits for the time and for the size of the response.
  * @param ca replaces the usual CAs
  * @throws RegistryError `service_unavailable`
  */
@@ -30,9 +29,7 @@ export async function fetchFromProvider(
   const sent = { method, headers, signal, ...(body && { body: body.toString() }) };
   try {
     if (!isSafeUrl(url)) throw new Error('the address does not begin with https://');
-    const response = await (ca && url.startsWith('https:')
-      ? fetchTrusting(ca, url, sent)
-      : fetch(url, { ...sent, redirect: 'manual' }));
+    const response = await fetchFromIssuer(url, sent, ca);
     const parts: Uint8Array[] = [];
     let bytes = 0;
     for await (const part of response.body ? partsOf(response.body, signal) : []) {

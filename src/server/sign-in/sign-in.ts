@@ -3,18 +3,22 @@ import type { SignInService } from '../../api/sign-in/sign-in-service.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { SignInProvider } from '../../model/access/sign-in.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { OpenIdClient } from './openid-client.ts';
+import { OpenIdClient, type UserInfoTokens } from './openid-client.ts';
 
 const defaultScopes = ['profile', 'email'];
 
 /** Returns the sign-in through the issuers of the rules that have a `client-id`, or `undefined` if no rule has one. */
-export function signInOf(rules: readonly JwtIssuer[], logger: Logger): SignInService | undefined {
+export function signInOf(
+  rules: readonly JwtIssuer[],
+  tokens: UserInfoTokens,
+  logger: Logger,
+): SignInService | undefined {
   const clients: OpenIdClient[] = [];
   const find = ({ issuer, client_id }: SignInProvider) =>
     clients.find(({ provider }) => provider.issuer === issuer && provider.client_id === client_id);
   for (const { issuer, 'client-id': client_id } of rules) {
     if (client_id !== undefined && !find({ issuer, client_id }))
-      clients.push(clientOf({ issuer, client_id }, rules, logger));
+      clients.push(clientOf({ issuer, client_id }, rules, tokens, logger));
   }
   if (clients.length === 0) return undefined;
   // A request only selects among the configured clients, so it can never make the member contact another server.
@@ -33,7 +37,12 @@ export function signInOf(rules: readonly JwtIssuer[], logger: Logger): SignInSer
 }
 
 /** Combines all rules that name one client, because a person's groups are known only after the sign-in. */
-function clientOf({ issuer, client_id }: SignInProvider, rules: readonly JwtIssuer[], logger: Logger): OpenIdClient {
+function clientOf(
+  { issuer, client_id }: SignInProvider,
+  rules: readonly JwtIssuer[],
+  tokens: UserInfoTokens,
+  logger: Logger,
+): OpenIdClient {
   const ofIssuer = rules.filter((rule) => rule.issuer === issuer);
   const own = ofIssuer.filter((rule) => rule['client-id'] === client_id);
   const named = own.flatMap((rule) => rule.scopes ?? []);
@@ -42,5 +51,6 @@ function clientOf({ issuer, client_id }: SignInProvider, rules: readonly JwtIssu
     'client-secret-file': own.map((rule) => rule['client-secret-file']).find(Boolean),
     'ca-file': ofIssuer.map((rule) => rule['ca-file']).find(Boolean),
   };
-  return new OpenIdClient({ issuer, client_id, scopes, audiences: own.map((rule) => rule.audience) }, files, logger);
+  const provider = { issuer, client_id, scopes, audiences: own.map((rule) => rule.audience) };
+  return new OpenIdClient(provider, files, own, tokens, logger);
 }

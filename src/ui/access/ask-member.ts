@@ -23,6 +23,12 @@ export async function askMember<Body>(rest: RestRequest): Promise<Body> {
   }
 }
 
+/** A member accepts 16 KB of headers. Many proxies accept only 8 KB, and nginx then responds with status 400. */
+function isTooLong(authToken: string, error: unknown): boolean {
+  if (authToken.length < 7_000 || !(error instanceof RegistryError)) return false;
+  return error.code === 'payload_too_large' || [400, 431].includes(Number(error.details?.status));
+}
+
 /** Verifies a token, and signs this tab in with it. @throws Error that explains what is wrong with the token */
 export async function signIn(text: string, isFromProvider = false): Promise<void> {
   const authToken = await bearerToken(text).catch(() => undefined);
@@ -31,6 +37,11 @@ export async function signIn(text: string, isFromProvider = false): Promise<void
   const identity = await request(registryUrl(), whoAmI, { authToken, timeoutMs }).then(
     ({ body }) => body as IdentityRecord,
     (error) => {
+      if (isTooLong(authToken, error)) {
+        throw new Error(
+          `The token has ${Math.round(authToken.length / 1_024)} KB, which is too long for a request. It probably lists too many groups. An admin must let the provider send only the groups that Manifest needs, or use roles.`,
+        );
+      }
       // A gateway has no `/v1/whoami`. There, the first read shows whether the token is valid.
       if (error instanceof RegistryError && error.code === 'not_found') return null;
       throw error;

@@ -6,8 +6,8 @@ import { recall, remember } from '../storage.ts';
 import { signIn } from './ask-member.ts';
 import { asksAgainKey } from './session.ts';
 
-/** The member can need three requests to the provider, of up to 5 s each. */
-const timeoutMs = 20_000;
+/** The member can need four requests to the provider, of up to 5 s each. */
+const timeoutMs = 25_000;
 
 const attemptKey = `manifest-sign-in ${registryUrl()}`;
 

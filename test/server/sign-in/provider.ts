@@ -20,6 +20,7 @@ const groupsOf: Readonly<Record<string, readonly string[]>> = {
   operator: ['registry-admins'],
   visitor: ['guests'],
   brief: ['team-billing'],
+  joiner: [...Array.from({ length: 400 }, (_, i) => `a-group-with-a-rather-long-name-${i}`), 'team-billing'],
 };
 
 const claimsOf = (name: string) => ({ email: `${name}@example.com`, email_verified: true, groups: groupsOf[name] });
@@ -41,7 +42,10 @@ export async function listen(server: Server, port: number): Promise<() => void> 
  * Starts a real OpenID provider that sends no CORS headers. Its client `manifest` has a secret, and its clients `public`
  * and `agent` have none. The tokens of the account `brief` expire after a few seconds.
  */
-export async function startProvider(registryUrl: string, { rejectsSecretInHeader = false } = {}) {
+export async function startProvider(
+  registryUrl: string,
+  { rejectsSecretInHeader = false, hasClaimsOnlyAtUserInfo = false } = {},
+) {
   const [port = 0] = await freePorts(1);
   const issuer = `http://127.0.0.1:${port}`;
   const redirect_uris = [`${registryUrl}/ui/`];
@@ -54,7 +58,7 @@ export async function startProvider(registryUrl: string, { rejectsSecretInHeader
     jwks: { keys: [await signingKey] },
     cookies: { keys: ['for tests'] },
     claims: { email: ['email', 'email_verified'], groups: ['groups'] },
-    conformIdTokenClaims: false,
+    conformIdTokenClaims: hasClaimsOnlyAtUserInfo,
     clientBasedCORS: () => false,
     findAccount: (_context: unknown, sub: string) => ({ accountId: sub, claims: () => ({ sub, ...claimsOf(sub) }) }),
     extraTokenClaims: (_context: unknown, { accountId }: { accountId: string }) => claimsOf(accountId),

@@ -46,31 +46,37 @@ describe('the sign-in through an OpenID provider', () => {
     );
   });
 
-  it('gives each group its rights with the lines of the manual, and refuses other accounts', async () => {
-    const { issuer } = await startProvider(registryUrl);
-    const [, lines = ''] = /```yaml\n(.*?)```/s.exec(readFileSync('docs/sign-in.md', 'utf8')) ?? [];
-    const own = lines
-      .replaceAll('https://login.example.com', issuer)
-      .replace('/etc/manifest/client-secret', fileWith(clientSecret));
-    const { url } = await startMemberFor({}, { 'jwt-issuers': JSON.stringify(parse(own)['jwt-issuers']) });
-    for (const [account, expected] of Object.entries({
-      biller: { name: 'biller@example.com', write: ['billing'], admin: false },
-      operator: { name: 'operator@example.com', admin: true },
-      visitor: { error: 'forbidden' },
-    })) {
-      const { attempt, url: login } = await post(`${url}/sign-in/start`, {
-        issuer,
-        client_id: 'manifest',
-        redirect_uri,
-      });
-      const { token } = await post(`${url}/sign-in/finish`, {
-        attempt,
-        response: (await logIn(login, account)).search,
-      });
-      const whoAmI = await fetch(`${url}/v1/whoami`, { headers: { authorization: `Bearer ${token}` } });
-      expect(await whoAmI.json()).toMatchObject(expected);
-    }
-  });
+  it.each([
+    ['the ID token', false],
+    ['UserInfo', true],
+  ])(
+    'gives each group from %s its rights with the lines of the manual, and refuses other accounts',
+    async (_source, hasClaimsOnlyAtUserInfo) => {
+      const { issuer } = await startProvider(registryUrl, { hasClaimsOnlyAtUserInfo });
+      const [, lines = ''] = /```yaml\n(.*?)```/s.exec(readFileSync('docs/sign-in.md', 'utf8')) ?? [];
+      const own = lines
+        .replaceAll('https://login.example.com', issuer)
+        .replace('/etc/manifest/client-secret', fileWith(clientSecret));
+      const { url } = await startMemberFor({}, { 'jwt-issuers': JSON.stringify(parse(own)['jwt-issuers']) });
+      for (const [account, expected] of Object.entries({
+        biller: { name: 'biller@example.com', write: ['billing'], admin: false },
+        operator: { name: 'operator@example.com', admin: true },
+        visitor: { error: 'forbidden' },
+      })) {
+        const { attempt, url: login } = await post(`${url}/sign-in/start`, {
+          issuer,
+          client_id: 'manifest',
+          redirect_uri,
+        });
+        const { token } = await post(`${url}/sign-in/finish`, {
+          attempt,
+          response: (await logIn(login, account)).search,
+        });
+        const whoAmI = await fetch(`${url}/v1/whoami`, { headers: { authorization: `Bearer ${token}` } });
+        expect(await whoAmI.json()).toMatchObject(expected);
+      }
+    },
+  );
 
   it('works for a client without a secret', async () => {
     const { visit, finish } = await setUp({ 'client-id': 'public', 'client-secret-file': undefined });

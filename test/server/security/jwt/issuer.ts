@@ -48,7 +48,12 @@ type Outcome = Partial<Identity> & { readonly refused?: string; readonly message
 
 /** Loads rules as a member does. */
 export function trusting(rules: readonly object[]) {
-  const workloads = new Workloads(JSON.parse(jwtIssuers.parse(JSON.stringify(rules))), null, pino({ enabled: false }));
+  const workloads = new Workloads(
+    JSON.parse(jwtIssuers.parse(JSON.stringify(rules))),
+    null,
+    pino({ enabled: false }),
+    () => null,
+  );
   onTestFinished(() => workloads.close());
   return {
     state: () => workloads.states()[0],
