@@ -2,7 +2,13 @@ import { completeLimits } from '../../src/api/api-options.ts';
 import { maxNames } from '../../src/api/xds/stream.ts';
 import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxMissing } from '../../src/model/dependencies.ts';
-import { maxKeyBytes, maxKeys, maxOperationsPerTransaction, maxValueBytes } from '../../src/model/keys/keys.ts';
+import {
+  defaultMaxKeys,
+  greatestMaxKeys,
+  maxKeyBytes,
+  maxOperationsPerTransaction,
+  maxValueBytes,
+} from '../../src/model/keys/keys.ts';
 import { maxSessions } from '../../src/model/keys/sessions.ts';
 import { claimTtl, maxClaims, maxClaimsPerLock, maxOwnerCharacters } from '../../src/model/locks/locks.ts';
 import { maxWeight } from '../../src/model/maintenance.ts';
@@ -39,7 +45,7 @@ export function limitsTable(): string {
     ['reason of a deregistration or a drain', `${maxReasonCharacters} characters`],
     ["a key of Consul's API", `${size(maxKeyBytes)} for its name, ${size(maxValueBytes)} for its value`],
     ['a transaction of keys', `${maxOperationsPerTransaction} operations, ${size(maxValueBytes)} for all values`],
-    ['keys in the cluster', count(maxKeys)],
+    ['keys in the cluster', `${count(defaultMaxKeys)}, or up to ${count(greatestMaxKeys)} with \`max-keys\``],
     ['sessions in the cluster', count(maxSessions)],
     ['name of a lock', 'the same as for a service'],
     [

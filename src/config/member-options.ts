@@ -79,6 +79,7 @@ export interface MemberOptions {
   readonly maxInstances: number;
   /** With `null`, the quota is a share of the smallest heap in the cluster. */
   readonly maxStateBytes: number | null;
+  readonly maxKeys: number;
   readonly requestTimeoutMs: number;
   readonly leaderWaitMs: number;
   /** The greatest age of the data that a member serves when it starts without a majority; 0 for none. */

@@ -227,6 +227,7 @@ function assemble(
     backupKeep: values['backup-keep'],
     maxInstances: values['max-instances'],
     maxStateBytes: values['max-state-bytes'],
+    maxKeys: values['max-keys'],
     requestTimeoutMs: values['request-timeout-ms'],
     leaderWaitMs: values['leader-wait-ms'],
     maxDiskAgeSeconds: values['max-disk-age'],

@@ -1,3 +1,4 @@
+import { defaultMaxKeys, greatestMaxKeys } from '../model/keys/keys.ts';
 import * as schema from './option-schemas.ts';
 import type { OptionSpec } from './option-spec.ts';
 
@@ -140,6 +141,17 @@ export const tuningOptions = [
     placeholder: 'BYTES',
     description:
       'maximum estimated memory for all registrations; further registrations get 429. Default: a quarter of the smallest heap limit among the members',
+  },
+  {
+    name: 'max-keys',
+    key: 'maxKeys',
+    inheritance: 'inherited',
+    section: 'Quotas',
+    schema: schema.wholeNumber({ unit: 'keys', minimum: 1, maximum: greatestMaxKeys }),
+    fallback: String(defaultMaxKeys),
+    placeholder: 'COUNT',
+    description:
+      "maximum number of keys of Consul's API; writes of further keys get 429. Use the same value on all members",
   },
   {
     name: 'request-timeout-ms',

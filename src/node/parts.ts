@@ -36,6 +36,7 @@ import { AdviceLog } from './status/advice-log.ts';
 import { LoadMeter } from './status/load-meter.ts';
 import { LocalCluster } from './status/local-cluster.ts';
 import { RecentClients } from './status/recent-clients.ts';
+import { ReplacementDetector } from './status/replacement-detector.ts';
 
 /**
  * Creates the parts of a member and connects them. Together they are the state machine to which the replica applies the
@@ -69,6 +70,7 @@ export class Parts implements StateMachine {
   readonly load: LoadMeter;
   readonly rejectedHeartbeats: RecentClients;
   readonly slowGateways: RecentClients;
+  readonly replacements = new ReplacementDetector();
   readonly operators: OperatorRequests;
   readonly #context: MemberContext;
 
@@ -170,6 +172,7 @@ export class Parts implements StateMachine {
       this.#context.environment.archive?.postpone();
     this.watches.applied(event);
     this.local.applied(event);
+    this.replacements.applied(event);
     this.proposals.changed(event);
     const { metrics } = this.#context.environment;
     if (event.previous?.leaseId !== event.instance.leaseId) {

@@ -47,7 +47,7 @@ import {
   checksLevel,
   extendedChecksLevel,
   firstLevel,
-  keysLevel,
+  levelOf,
   locksLevel,
   presumptionLevel,
   sourcesLevel,
@@ -177,7 +177,7 @@ export class CommandExecutor {
         if (this.featureLevel >= auditLevel) this.audit.record(command, this.leaseMs);
         return { type: 'done' };
       case 'transact-keys':
-        return this.featureLevel >= keysLevel ? this.keys.execute(command, this.locks) : { type: 'done' };
+        return this.featureLevel >= levelOf(command) ? this.keys.execute(command, this.locks) : { type: 'done' };
       case 'claim-lock':
       case 'release-claim':
       case 'revoke-lock':

@@ -3,7 +3,7 @@
 import type { AuditReport } from '../model/access/audit.ts';
 import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
-import { checkOperations } from '../model/keys/transactions.ts';
+import { checkOperations, fitsOlderReleases } from '../model/keys/transactions.ts';
 import type { Command, NotedMember, OpenTermCommand, SetMaintenanceCommand } from '../model/machine.ts';
 import { checkSourcedRegistration } from '../model/sources/source-puts.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
@@ -257,6 +257,7 @@ const table: Table = {
   'transact-keys': {
     field: 'transactKeys',
     level: 9,
+    levelOfContent: ({ operations }) => (fitsOlderReleases(operations) ? 9 : 10),
     toWire: ({ operations, quota }) => ({ operations, maxKeys: quota.keys, maxBytes: quota.bytes }),
     fromWire: ({ operations, maxKeys, maxBytes }) => ({
       type: 'transact-keys',

@@ -10,8 +10,10 @@ export { maxHashesPerCommand, maxLeasesPerCommand, maxReportsPerCommand } from '
 /** The size limit of a client's command without its stamp. The largest heartbeat command takes about 64 KiB. */
 export const maxCommandBytes = 128 * 1024;
 
-/** A transaction of keys may be larger: its values take up to 512 KiB, and its keys up to 128 KiB. The change of a source has the same limit. */
-const maxKeysCommandBytes = 656 * 1024;
+/** A transaction of keys may be larger: its values take up to 512 KiB, and its keys up to 256 KiB. */
+const maxKeysCommandBytes = 800 * 1024;
+
+const maxSourceCommandBytes = 656 * 1024;
 
 const maxRequestIdCharacters = 64;
 
@@ -101,7 +103,7 @@ const rows = commandTypes.map(rowOf);
 function mayBeLarge(bytes: Uint8Array): boolean {
   try {
     const { transactKeys, changeSource } = codec.decode(bytes);
-    return Boolean(transactKeys ?? changeSource);
+    return Boolean(transactKeys ?? (changeSource && bytes.length <= maxSourceCommandBytes));
   } catch {
     return false;
   }

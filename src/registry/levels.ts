@@ -18,7 +18,7 @@ export const featureLevels: readonly string[] = [
   'tokens with rights',
   "health checks, permanent instances, and registrations of Consul's API",
   "thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, the events of the registry itself, limits to environments, the right to download backups, the audit, the keys and sessions of Consul's API, locks, elected leaders, and sources",
-  'instances that keep their traffic after a restart of the cluster',
+  'instances that keep their traffic after a restart of the cluster, transactions of keys with 128 operations and with get-or-empty, the option max-keys, and the reserve for locks on keys',
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
@@ -46,6 +46,9 @@ const boundaryLevel = 9;
 export const auditLevel = 9;
 
 export const keysLevel = 9;
+
+/** From this level on, the quota of keys follows the option `max-keys`, and has a reserve for locks. */
+export const keyQuotaLevel = 10;
 
 /** From this level on, the state has sessions, claims and elected leaders. */
 export const locksLevel = 9;

@@ -29,6 +29,7 @@ export function optionDigestsOf(options: MemberOptions): readonly number[] {
     'validate-dependencies': options.validateDependencies,
     'max-instances': options.maxInstances,
     'max-state-bytes': options.maxStateBytes,
+    'max-keys': options.maxKeys,
     // The order counts: a member that still uses the old secret for its certificate is cut off when the others remove it.
     'cluster-secret': options.clusterSecrets,
     // The effect of `auth-token` is omitted here, because that option has its own digest.

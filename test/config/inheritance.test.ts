@@ -44,6 +44,7 @@ const changed: Record<InheritedName, string> = {
   'backup-keep': '3',
   'max-instances': '1000',
   'max-state-bytes': '2000000',
+  'max-keys': '200000',
   'request-timeout-ms': '9000',
   'leader-wait-ms': '3000',
   'max-disk-age': '0',

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type KeyOperation, maxKeyBytes, maxKeys, maxValueBytes } from '../../src/model/keys/keys.ts';
+import { defaultMaxKeys, type KeyOperation, maxKeyBytes, maxValueBytes } from '../../src/model/keys/keys.ts';
 import type { KeyAmount } from '../../src/model/keys/transactions.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { maxDeletions } from '../../src/registry/keys/deletions.ts';
@@ -8,7 +8,7 @@ import { CaptureDecoder } from '../../src/registry/snapshot.ts';
 import { bytesOf, captureOf, throughSnapshot } from './machine-driver.ts';
 
 const stamp = { wallMs: 1_800_000_000_000, leaseMs: 0 };
-const roomy: KeyAmount = { keys: maxKeys, bytes: 2 ** 30 };
+const roomy: KeyAmount = { keys: defaultMaxKeys, bytes: 2 ** 30 };
 const set = (key: string, text = 'x', flags = '0') => ({ verb: 'set', key, value: Buffer.from(text), flags }) as const;
 const tree = (key: string) => ({ key, isPrefix: true });
 
@@ -108,12 +108,21 @@ test('below level 9, the command has no effect', () => {
   expect(names()).toEqual([]);
 });
 
+test.each<[string, KeyOperation[]]>([
+  ['65 operations', Array(65).fill(set('a'))],
+  ['get-or-empty', [set('a'), { verb: 'get-or-empty', key: 'b' }]],
+])('a transaction with %s has an effect from level 10 on', (_, operations) => {
+  const [older, newer] = [founded(9), founded(10)];
+  for (const { run } of [older, newer]) run(...operations);
+  expect([older.names(), newer.names()]).toEqual([[], ['a']]);
+});
+
 test('the leader accepts the largest transaction, and nothing beyond a limit', () => {
   const decode = (operations: KeyOperation[]) => () =>
     decodeClientCommand('r', encodeCommand('r', { type: 'transact-keys', operations, quota: roomy }));
-  const step = set('k'.repeat(maxKeyBytes), 'x'.repeat(maxValueBytes / 64), '18446744073709551615');
-  expect(decode(Array(64).fill({ ...step, verb: 'cas', index: Number.MAX_SAFE_INTEGER }))).not.toThrow();
-  expect(decode(Array(65).fill(set('a')))).toThrow('65 operations');
+  const step = set('k'.repeat(maxKeyBytes), 'x'.repeat(maxValueBytes / 128), '18446744073709551615');
+  expect(decode(Array(128).fill({ ...step, verb: 'cas', index: Number.MAX_SAFE_INTEGER }))).not.toThrow();
+  expect(decode(Array(129).fill(set('a')))).toThrow('129 operations');
   expect(decode([set('a', 'x'.repeat(maxValueBytes + 1))])).toThrow('524289 bytes');
   expect(decode([set(`${step.key}k`)])).toThrow('Shorten');
   expect(decode([set('')])).toThrow('empty key');

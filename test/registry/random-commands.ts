@@ -303,7 +303,7 @@ export class RandomLog {
       { verb: 'unlock', ...content, session },
       { verb: 'check-session', key, session },
       { verb: this.random.oneOf(['delete-cas', 'check-index'] as const), key, index },
-      { verb: this.random.oneOf(['get', 'get-tree', 'check-not-exists'] as const), key },
+      { verb: this.random.oneOf(['get', 'get-or-empty', 'get-tree', 'check-not-exists'] as const), key },
       { verb: this.random.oneOf(['delete', 'delete-tree'] as const), key },
     ]);
   }

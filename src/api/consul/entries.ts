@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { CheckState } from '../../model/checks/checks.ts';
 import type { ConsulCheck } from '../../model/compat.ts';
 import { indexOfRevision } from '../../model/consul/indexes.ts';
-import { nodeOf, type ShownService, shownService } from '../../model/consul/shown-service.ts';
+import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
@@ -40,11 +40,14 @@ export function nodeKeyOf({ service, instance: { registration } }: Entry): strin
 }
 
 export function toNode(entry: Entry) {
-  const { service, datacenter } = entry;
-  const { name, address } = nodeOf(service);
+  return nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
+}
+
+/** @param key identifies the node, as the result of `nodeKeyOf` does */
+export function nodeObjectOf({ name, address }: ShownNode, datacenter: string, key = name.toLowerCase()) {
   const TaggedAddresses = { lan: address, wan: address };
   // Traefik tells instances with the same id apart by the id of their node.
-  const hash = createHash('sha256').update(nodeKeyOf(entry)).digest('hex');
+  const hash = createHash('sha256').update(key).digest('hex');
   const ID = hash.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
   return { ID, Node: name, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
 }
@@ -65,9 +68,13 @@ export function toCatalogEntry(entry: Entry) {
 }
 
 export function toNodeCheck({ service }: Entry): HealthCheck {
+  return checkOfNode(nodeOf(service));
+}
+
+export function checkOfNode({ name }: ShownNode): HealthCheck {
   const own = { CheckID: 'serfHealth', Name: 'Serf Health Status', Status: 'passing', Notes: '' };
   const ofService = { ServiceID: '', ServiceName: '', ServiceTags: [], Type: '', Definition: {} };
-  return { Node: nodeOf(service).name, ...own, Output: 'Agent alive and reachable', ...ofService, ...unchanged };
+  return { Node: name, ...own, Output: 'Agent alive and reachable', ...ofService, ...unchanged };
 }
 
 export interface HealthCheck {

@@ -58,9 +58,13 @@ export function freshnessOf(request: RestRequest): Freshness {
   const after = indexIn(index || '0');
   const waitMs = Math.min(seconds || defaultWaitSeconds, maxWaitSeconds) * 1_000;
   return {
-    consistency: valuesOf(request, 'stale').length > 0 ? 'stale' : undefined,
+    consistency: consistencyOf(request),
     longPoll: after > 0 ? { after, waitMs } : undefined,
   };
+}
+
+export function consistencyOf(request: RestRequest): Freshness['consistency'] {
+  return valuesOf(request, 'stale').length > 0 ? 'stale' : undefined;
 }
 
 /** @returns 0 if the query must not block. @throws RegistryError `invalid_parameter` */
@@ -81,9 +85,16 @@ export function setIndexHeaders(
   { index, stalenessMs }: { readonly index: number; readonly stalenessMs: number | null },
   copyAgeMs = 0,
 ): void {
-  // A member confirms once a second that it is up to date, so an age below 2 s does not mean that it has lost the leader.
-  const lastContactMs = (stalenessMs ?? 0) > 2_000 ? (stalenessMs ?? 0) : 0;
-  reply.header('x-consul-index', index).header('x-consul-lastcontact', lastContactMs + copyAgeMs);
+  setContactHeaders(reply.header('x-consul-index', index), lastContactOf(stalenessMs), copyAgeMs);
+}
+
+/** A member confirms once a second that it is up to date, so an age below 2 s does not mean that it has lost the leader. */
+export function lastContactOf(stalenessMs: number | null): number {
+  return stalenessMs !== null && stalenessMs > 2_000 ? stalenessMs : 0;
+}
+
+export function setContactHeaders(reply: RestReply, lastContactMs: number, copyAgeMs = 0): void {
+  reply.header('x-consul-lastcontact', lastContactMs + copyAgeMs);
   reply.header('x-consul-knownleader', String(lastContactMs === 0));
 }
 

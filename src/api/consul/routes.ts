@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import type { CheckResult } from '../../model/checks/checks.ts';
 import { consulKey, type ListingScope } from '../../model/compat.ts';
@@ -13,8 +14,10 @@ import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/
 import { type Operation, operations } from '../operations.ts';
 import { sendAgentHealth } from './agent-health.ts';
 import { deregisterFromCatalog, registerInCatalog } from './catalog-writes.ts';
+import { guarded, partsOf, refuseUnnormalizedWrite } from './guards.ts';
 import { keyRoutes } from './keys/routes.ts';
 import { sessionRoutes } from './keys/session-routes.ts';
+import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
 import { agentOf, flagOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
@@ -33,11 +36,27 @@ const areas = [
   'health',
   'internal',
   'kv',
+  'namespace',
   'operator',
+  'partition',
   'peering',
   'query',
   'session',
   'status',
+];
+
+/** Consul's paths that have only one segment. */
+const shortPaths = [
+  'config',
+  'exported-services',
+  'imported-services',
+  'namespace',
+  'namespaces',
+  'partition',
+  'partitions',
+  'peerings',
+  'query',
+  'txn',
 ];
 
 const methods = ['GET', 'PUT', 'POST', 'DELETE'] as const;
@@ -66,22 +85,27 @@ function route(
 /** Consul's API for discovery (docs/consul.md). @param options is absent in a gateway, which refuses all these paths */
 export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] {
   const groups = [readRoutes, agentRoutes, clusterRoutes, keyRoutes, sessionRoutes];
-  const served = options ? groups.flatMap((routesOf) => routesOf(options)).flatMap(withEmptyRest) : [];
+  const served = options
+    ? groups
+        .flatMap((routesOf) => routesOf(options))
+        .map(guarded)
+        .flatMap(withEmptyRest)
+    : [];
   const message = options
     ? "Manifest does not support this endpoint. It serves only Consul's API for services, their checks, the catalog, health, keys and sessions. See docs/consul.md."
     : "A gateway does not have Consul's API. Send the request to a member.";
   const others = [
     ...new Set([
       ...areas.map((area) => `/${area}/*`),
-      '/txn',
-      '/query',
+      ...shortPaths.map((path) => `/${path}`),
       ...served.map(({ endpoint }) => endpoint.path),
     ]),
   ];
   const refusals = others.flatMap((path) => {
     const allowed = served.filter(({ endpoint }) => endpoint.path === path).map(({ endpoint }) => endpoint.method);
     const isWrongMethod = allowed.length > 0 && path !== '/query';
-    const refuse = ({ method }: RestRequest, reply: RestReply) => {
+    const refuse = ({ method, url }: RestRequest, reply: RestReply) => {
+      refuseUnnormalizedWrite(method, partsOf(url).path);
       if (!isWrongMethod) throw new RegistryError('not_found', message);
       reply.header('allow', allowed.join(', '));
       throw new RegistryError('method_not_allowed', `method ${method} not allowed. Use ${allowed.join(' or ')}.`);
@@ -91,6 +115,13 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
     return unserved.map((method) => ({ ...route(method, path, operations.describe, refuse), prepare: refuse }));
   });
   return [...served, ...refusals];
+}
+
+/** Refuses a write such as `PUT /v1//kv/a`, which matches no route. Consul's clients would take a 404 for an empty result. */
+export function refuseMisspelledConsulWrite(method: string, url: string): void {
+  const { path } = partsOf(url);
+  const [, version, first = ''] = posix.normalize(path).split('/');
+  if (version === 'v1' && [...areas, ...shortPaths].includes(first)) refuseUnnormalizedWrite(method, path);
 }
 
 /** The router drops a slash at the end, so a wildcard does not match an empty name. The second route handles that case. */
@@ -133,6 +164,12 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
         return list(request, reply, scopeOfService(name), form, own);
       }),
     );
+  const ofNode = <T>(path: string, form: Form<T>) =>
+    read(`${path}/*`, async (request, reply) => {
+      const node = restOfPath(request, 'node name');
+      const ownNode = await ownNodeOf(request, options, node);
+      return list(request, reply, { of: 'everything' }, form, { node, ownNode, state: 'any' });
+    });
   const ofAgent = (request: RestRequest, id?: string): ListingScope => ({
     of: 'agent',
     key: consulKey(agentOf(request, options), id === undefined ? undefined : 'service', id),
@@ -149,12 +186,8 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     ),
     read('/catalog/services', (request, reply) => list(request, reply, { of: 'registrations' }, forms.names)),
     read('/catalog/nodes', (request, reply) => list(request, reply, { of: 'registrations' }, forms.nodes)),
-    read('/catalog/node/*', (request, reply) =>
-      list(request, reply, { of: 'everything' }, forms.node, { node: restOfPath(request, 'node name') }),
-    ),
-    read('/health/node/*', (request, reply) =>
-      list(request, reply, { of: 'everything' }, forms.state, { node: restOfPath(request, 'node name'), state: 'any' }),
-    ),
+    ofNode('/catalog/node', forms.node),
+    ofNode('/health/node', forms.state),
     ...(['name', 'id'] as const).map((by) =>
       route('GET', `/agent/health/service/${by}/*`, operations.listing, async (request, reply) => {
         const wanted = restOfPath(request, `service ${by}`);
@@ -240,16 +273,21 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
     });
   const endpoint = (member?: MemberStatus) => endpointOf(member?.rest_address ?? '');
   const addressOf = (member?: MemberStatus) => [endpoint(member) ?? []].flat().map(endpointText);
+  const addressOfLeader = (members: readonly MemberStatus[], leader: string | null) =>
+    addressOf(members.find(({ id }) => id === leader))[0] ?? '';
   return [
-    ofMembers('/status/leader', (members, leader) => addressOf(members.find(({ id }) => id === leader))[0] ?? ''),
+    ofMembers('/status/leader', addressOfLeader),
     ofMembers('/status/peers', (members) => members.filter(({ voter }) => voter).flatMap(addressOf)),
     ofMembers('/catalog/datacenters', () => datacentersOf(options)),
-    ofMembers('/agent/self', (members, _leader, request) => {
+    ofMembers('/agent/self', (members, leader, request) => {
       const { host = '', port = 0 } = endpoint(members.find(({ id }) => id === nodeId)) ?? {};
       return {
         Config: { Datacenter: datacenter, NodeName: nodeId, NodeID: '', Server: true, Version: consulVersion },
         DebugConfig: { DNSPort: options.dnsPort ?? -1 },
         Member: { Name: nodeId, Addr: host, Port: port, Status: 1, Tags: { dc: datacenter, role: 'consul' } },
+        Stats: {
+          consul: { server: 'true', leader: String(leader === nodeId), leader_addr: addressOfLeader(members, leader) },
+        },
         Meta: {},
         // Consul has no such field. It tells a caller whose ids it uses, and which address its services get by default.
         Manifest: { Agent: agentOf(request, options), Address: request.call.source.address },

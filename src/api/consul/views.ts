@@ -6,9 +6,11 @@ import { nearestInstances } from '../../model/regions/nearest.ts';
 import { concatenating } from '../encoding.ts';
 import { toServiceHealth } from './agent-health.ts';
 import {
+  checkOfNode,
   type Entry,
   entryOf,
   nodeKeyOf,
+  nodeObjectOf,
   toCatalogEntry,
   toHealthEntry,
   toNode,
@@ -17,6 +19,7 @@ import {
   toServiceChecks,
 } from './entries.ts';
 import { parseFilter, type Shape } from './filter.ts';
+import type { OwnNode } from './own-node.ts';
 
 /** The path and the query parameters of a read, which select its instances. */
 export interface Selection {
@@ -28,6 +31,8 @@ export interface Selection {
   readonly name?: string | undefined;
   /** The name of a node. Letter case is ignored. */
   readonly node?: string;
+  /** The machine of the caller, if `node` stands for it. */
+  readonly ownNode?: OwnNode | undefined;
   /** The status of the checks that `health/state` lists, or `any`. */
   readonly state?: string;
   readonly tags?: readonly string[];
@@ -47,6 +52,8 @@ export interface Form<T = unknown> {
   keyOf?(element: T): string;
   /** If this is present, the response is the summary's result, and not the elements themselves. `see` gets each selected instance, even if the filter drops its elements. */
   summarize?(): { see?(entry: Entry): void; add(element: T): void; result(): unknown };
+  /** Returns the response for the caller's own node while it has no services. Other nodes exist only with a service. */
+  ofEmptyNode?(node: OwnNode, datacenter: string, filter: (element: T) => boolean): unknown;
 }
 
 const node = {
@@ -106,6 +113,7 @@ export const forms = {
       [...(isNewNode ? [toNodeCheck(entry)] : []), ...toServiceChecks(entry)].filter(
         ({ Status }) => state === 'any' || Status === state,
       ),
+    ofEmptyNode: (own, _, filter) => [checkOfNode(own)].filter(filter),
   }),
   catalog: form({ name: 'catalog', shape: catalogEntry, elementsOf: (entry) => [toCatalogEntry(entry)] }),
   nodes: form({ name: 'nodes', shape: node, elementsOf: (entry, _, isNewNode) => (isNewNode ? [toNode(entry)] : []) }),
@@ -132,6 +140,7 @@ export const forms = {
     name: 'node',
     shape: service,
     elementsOf: (entry) => [toService(entry)],
+    ofEmptyNode: (own, datacenter) => ({ Node: nodeObjectOf(own, datacenter), Services: {} }),
     summarize() {
       let Node: ReturnType<typeof toNode> | undefined;
       const services = new Map<string, unknown>();
@@ -202,7 +211,7 @@ function* encoding<T>(
   const chosen = selection.isNearest ? yield* findingNearest(instances, fits) : instances;
   for (const instance of selection.hasNodeMeta ? [] : chosen) {
     if (slice.isOver(longStep)) yield;
-    const entry = entryOf(instance, selection.datacenter, foundingRevision);
+    const entry = atOwnNode(entryOf(instance, selection.datacenter, foundingRevision), selection.ownNode);
     if (!entry || !isSelected(entry, selection)) continue;
     const isNewNode = nodes.size < nodes.add(nodeKeyOf(entry)).size;
     summary?.see?.(entry);
@@ -213,9 +222,22 @@ function* encoding<T>(
       else parts.push(Buffer.from(`${parts.length === 0 ? '' : ','}${key}${JSON.stringify(element)}`));
     }
   }
+  if (selection.ownNode && form.ofEmptyNode && nodes.size === 0 && !selection.hasNodeMeta) {
+    const body = form.ofEmptyNode(selection.ownNode, selection.datacenter, filter);
+    return { body: Buffer.from(JSON.stringify(body)), regions: [] };
+  }
   if (summary) return { body: Buffer.from(JSON.stringify(summary.result())), regions: [...regions] };
   const [begin = '', end = ''] = form.keyOf ? '{}' : '[]';
   return { body: yield* concatenating([Buffer.from(begin), ...parts, Buffer.from(end)]), regions: [...regions] };
+}
+
+/** Shows a service of the caller at the caller's own node. Without agents, the address of the service decides. */
+function atOwnNode(entry: Entry | null, own: OwnNode | undefined): Entry | null {
+  if (!entry || !own) return entry;
+  const { service, instance } = entry;
+  const isOwn =
+    own.agent === '' ? service.address === own.address : instance.registration.compat?.consul.agent === own.agent;
+  return isOwn ? { ...entry, service: { ...service, others: { ...service.others, Node: own } } } : entry;
 }
 
 /**

@@ -14,7 +14,7 @@ import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
 import { receiveInTurn } from '../admission/socket-turns.ts';
 import type { ApiOptions } from '../api-options.ts';
-import { consulRoutes } from '../consul/routes.ts';
+import { consulRoutes, refuseMisspelledConsulWrite } from '../consul/routes.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
 import { Compression } from '../http/compression.ts';
 import { allowEditors, allowPagesOfMembers } from '../http/cross-origin.ts';
@@ -267,6 +267,7 @@ function skipStreamsOfHead(app: FastifyInstance): void {
 /** Rejects unknown paths and methods before the body is read. */
 function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
   const refuse = (request: FastifyRequest, reply: FastifyReply): never => {
+    refuseMisspelledConsulWrite(request.method, request.url);
     const [path = ''] = request.url.split('?', 1);
     const allowed = routes.allowed(path);
     if (allowed.length === 0) {

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { type KeyRights, mayWriteKey } from '../../model/keys/key-rights.ts';
-import { maxOperationsPerTransaction } from '../../model/keys/keys.ts';
+import { maxOperationsOfOlderReleases } from '../../model/keys/keys.ts';
 import { CommandError, type ExitCode, exitCodes } from '../terminal/exit-codes.ts';
 import { bodyOf, type ConsulApi, type ConsulResponse, JsonText } from './consul-api.ts';
 import { namesText } from './leftovers.ts';
@@ -105,8 +105,8 @@ async function copy(names: string[], consul: ConsulApi, manifest: ConsulApi, rep
       );
     }
   };
-  for (let start = 0; start < names.length; start += maxOperationsPerTransaction) {
-    const wanted = names.slice(start, start + maxOperationsPerTransaction);
+  for (let start = 0; start < names.length; start += maxOperationsOfOlderReleases) {
+    const wanted = names.slice(start, start + maxOperationsOfOlderReleases);
     const entries = await entriesOf(consul, wanted);
     unread.push(...wanted.filter((name) => !entries.some(({ Key }) => Key === name)));
     for (const part of partsOf(entries)) await write(part);

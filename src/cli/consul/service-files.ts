@@ -32,7 +32,7 @@ const commonSettings = ['server', 'datacenter', 'datadir', 'nodename', 'bindaddr
 const blocks = ['meta', 'weights', 'taggedaddresses', 'connect', 'header'];
 
 /** Consul's API accepts these fields of a service, but they have no effect in Manifest. */
-const withoutEffect = ['token', 'namespace', 'partition', 'socketpath', 'locality', 'proxy'];
+const withoutEffect = ['token', 'socketpath', 'locality', 'proxy'];
 
 /** A file that fits both formats, such as `{"services": [{"name": "a"}]}`, is Consul's only beside one that clearly is. */
 export function filesOfConsul(files: readonly InputFile[]): readonly InputFile[] {

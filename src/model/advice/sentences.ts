@@ -292,8 +292,12 @@ const describe = {
     `${id} rejected registrations with 429 in the last minute, because of ${quota}. ${remedy}`,
   'writes-rejected': ([id], problem: string) =>
     `${id} rejected writes in the last minute. ${problem} Send fewer writes, or give all members more memory (--max-old-space-size).`,
+  'consul-id-shared': (_, id: string, endpoints: Ids, agent: string) =>
+    `Registrations of the Consul id ${JSON.stringify(id)} from ${agent} keep replacing each other, so only one of ${names(endpoints)} is listed at a time. If ${agent} is a proxy, let it send X-Forwarded-For and name it in trusted-proxies, or else give each replica its own id: see "Agents and ids" in docs/consul.md.`,
+  'consul-id-reused': (_, id: string, endpoints: Ids) =>
+    `Registrations of the Consul id ${JSON.stringify(id)} keep replacing each other, so only one of ${names(endpoints)} is listed at a time. Give each replica its own id, because consul-ids is "cluster": see "Agents and ids" in docs/consul.md.`,
   'keys-almost-full': (_, percent: number) =>
-    `The keys of Consul's API use ${percent} % of their quota, and writes that add to them get 429 when it is reached. Delete keys that are no longer needed: see "The quota of keys" in docs/limits.md.`,
+    `The keys of Consul's API use ${percent} % of their quota, and writes that add to them get 429 when it is reached. Delete keys that are no longer needed, or raise the quota: see "The quota of keys" in docs/limits.md.`,
   'sessions-almost-full': (_, percent: number) =>
     `Consul's sessions use ${percent} % of their quota, and new sessions get 429 when it is reached. Find the client that creates sessions and does not destroy them: GET /v1/session/list shows their names and nodes.`,
   'claims-almost-full': (_, percent: number) =>

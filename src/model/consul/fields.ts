@@ -1,5 +1,6 @@
 import { RegistryError } from '../errors.ts';
 import { secondsOf } from './go-duration.ts';
+import { refuseOtherNamespace } from './namespaces.ts';
 
 /**
  * A JSON object as Consul reads it: the case of a key and its underscores do not matter, and `null` counts as absent.
@@ -20,6 +21,8 @@ export class Fields {
     for (const [key, value] of Object.entries(object)) {
       if (value === null || value === undefined) continue;
       if (!allowed.has(plain(key))) throw unknownField(key, known, path);
+      if (['namespace', 'partition'].includes(plain(key)))
+        refuseOtherNamespace(value, `the field ${path}${key.slice(0, 100)}`);
       this.#values.set(plain(key), value);
     }
   }

@@ -94,5 +94,7 @@ export function standInFor(checks: readonly ShownCheck[], validSeconds: number):
 /** The body for `/v1/agent/service/register`. It omits unknown fields of later releases of Consul, which a member would refuse. */
 export function registrationOf({ Node, Service }: HealthEntry, Checks: readonly CopiedCheck[]): object {
   const known = Object.fromEntries(Object.entries(Service).filter(([field]) => serviceFields.includes(field)));
-  return { ...known, Name: Service.Service, Address: Service.Address || Node.Address, Connect: null, Checks };
+  // The operator chooses the namespace and the partition of an import with Consul's address and token.
+  const { Namespace: _namespace, Partition: _partition, ...copied } = known;
+  return { ...copied, Name: Service.Service, Address: Service.Address || Node.Address, Connect: null, Checks };
 }

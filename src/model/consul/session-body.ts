@@ -20,7 +20,18 @@ export type SessionTerms = Pick<SessionRequest, 'name' | 'ttlText' | 'lifeMs' | 
 /** Consul's check of a machine. It always passes in Manifest, which has no agents. */
 export const nodeCheck = 'serfHealth';
 
-const knownFields = ['Name', 'Node', 'TTL', 'LockDelay', 'Behavior', 'Checks', 'NodeChecks', 'ServiceChecks'];
+const knownFields = [
+  'Name',
+  'Node',
+  'TTL',
+  'LockDelay',
+  'Behavior',
+  'Checks',
+  'NodeChecks',
+  'ServiceChecks',
+  'Namespace',
+  'Partition',
+];
 const [minTtlSeconds, maxTtlSeconds] = [10, 24 * 3_600];
 const defaultLockDelayNs = 15e9;
 
@@ -37,7 +48,7 @@ export function parseSessionBody(body: unknown): SessionBody {
   const checks = fields.texts('Checks');
   // In Consul, an empty `Checks` also removes the default of `NodeChecks`.
   const hasDefault = !fields.isSet('NodeChecks') && !(fields.isSet('Checks') && checks.length === 0);
-  const ofServices = fields.objects('ServiceChecks', ['ID', 'Namespace']).map((check) => check.text('ID'));
+  const ofServices = fields.objects('ServiceChecks', ['ID', 'Namespace', 'Partition']).map((check) => check.text('ID'));
   return {
     name: fields.text('Name'),
     node: fields.text('Node'),

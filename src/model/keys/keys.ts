@@ -4,13 +4,22 @@ import type { ServedOptions } from '../service.ts';
 
 /** These limits are Consul's. */
 export const maxValueBytes = 512 * 1024;
-export const maxOperationsPerTransaction = 64;
+export const maxOperationsPerTransaction = 128;
+
+/** Consul before 1.14, and Manifest below feature level 10, accept only this many operations in a transaction. */
+export const maxOperationsOfOlderReleases = 64;
 
 /** The limit for the name of a key, in UTF-8. */
 export const maxKeyBytes = 2_048;
 
-/** The quota for the number of keys. It also bounds the time of one pass over all keys. */
-export const maxKeys = 100_000;
+/** The default of the option `max-keys`, and the quota below feature level 10. */
+export const defaultMaxKeys = 100_000;
+
+/** The greatest value of `max-keys`. It bounds the time of one pass over all keys, during which a member does nothing else. */
+export const greatestMaxKeys = 1_000_000;
+
+/** The reads of one transaction may find this many entries. The state machine applies this limit, so it is no option. */
+export const maxEntriesPerTransaction = 100_000;
 
 /** A key with its value. The indexes are those that Consul's API shows. */
 export interface KeyEntry {
@@ -45,7 +54,10 @@ export type KeyOperation =
     }
   | { readonly verb: 'check-session'; readonly key: string; readonly session: string }
   | { readonly verb: 'delete-cas' | 'check-index'; readonly key: string; readonly index: number }
-  | { readonly verb: 'get' | 'get-tree' | 'delete' | 'delete-tree' | 'check-not-exists'; readonly key: string };
+  | {
+      readonly verb: 'get' | 'get-or-empty' | 'get-tree' | 'delete' | 'delete-tree' | 'check-not-exists';
+      readonly key: string;
+    };
 
 /**
  * Why a step of a transaction failed. A `lock` fails with `invalid-session`, with `locked` if another session holds the
@@ -63,16 +75,20 @@ export type FailureCause =
   | 'not-holder';
 
 /** All steps of a transaction take effect, or none does. */
-export type TransactionResult =
+export type TransactionResult = {
+  /** How far a transaction without writes may lag behind the leader. It is absent for a linearizable result. */
+  readonly stalenessMs?: number;
+} & (
   | {
       readonly isApplied: true;
-      /** The entries that the steps produced, in their order. Only `get` and `get-tree` return values. */
+      /** The entries that the steps produced, in their order. Only the verbs that begin with `get` return values. */
       readonly entries: readonly KeyEntry[];
     }
   | {
       readonly isApplied: false;
       readonly failures: readonly { readonly position: number; readonly cause: FailureCause; readonly what: string }[];
-    };
+    }
+);
 
 export interface KeysQuery {
   readonly key: string;

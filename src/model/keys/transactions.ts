@@ -6,6 +6,7 @@ import {
   type KeyEntry,
   type KeyOperation,
   maxKeyBytes,
+  maxOperationsOfOlderReleases,
   maxOperationsPerTransaction,
   maxValueBytes,
 } from './keys.ts';
@@ -48,6 +49,7 @@ export type KeysResult = { readonly type: 'keys' } & (
 /** What each verb does. A new verb fails to compile until it has a row. */
 const effects: Readonly<Record<KeyOperation['verb'], 'read' | 'check' | 'store' | 'delete'>> = {
   get: 'read',
+  'get-or-empty': 'read',
   'get-tree': 'read',
   'check-index': 'check',
   'check-not-exists': 'check',
@@ -66,6 +68,17 @@ export const isRead = ({ verb }: KeyOperation): boolean => effects[verb] === 're
 export const isDeletion = ({ verb }: KeyOperation): boolean => effects[verb] === 'delete';
 export const isWrite = (step: KeyOperation): boolean => effects[step.verb] === 'store' || isDeletion(step);
 export const isOnTree = ({ verb }: KeyOperation): boolean => verb === 'get-tree' || verb === 'delete-tree';
+
+/** Returns whether the steps store values only by acquiring locks. */
+export function storesOnlyLocks(operations: readonly KeyOperation[]): boolean {
+  const storing = operations.filter(({ verb }) => effects[verb] === 'store');
+  return storing.length > 0 && storing.every(({ verb }) => verb === 'lock');
+}
+
+/** Returns whether the first release that had keys can apply the transaction. */
+export function fitsOlderReleases(operations: readonly KeyOperation[]): boolean {
+  return operations.length <= maxOperationsOfOlderReleases && !operations.some(({ verb }) => verb === 'get-or-empty');
+}
 
 export function areFlags(text: string): boolean {
   return /^(0|[1-9]\d{0,19})$/.test(text) && BigInt(text) < 2n ** 64n;

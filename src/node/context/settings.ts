@@ -94,6 +94,8 @@ export interface MemberSettings {
    * members.
    */
   readonly maxStateBytes: number | null;
+  /** The quota for the number of Consul's keys. It is `defaultMaxKeys` if it is absent. */
+  readonly maxKeys?: number | undefined;
 
   /** Overrides limits of watches and of the history. Absent limits have their production values. */
   readonly watchLimits?: Partial<WatchLimits> | undefined;

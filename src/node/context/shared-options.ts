@@ -35,6 +35,7 @@ export const sharedOptions = [
   'datacenter',
   ...servingOptions,
   'check-only',
+  'max-keys',
 ] as const;
 
 /** Hashes the value of each shared option. Members exchange the hashes, because some values are secret. */

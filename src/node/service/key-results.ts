@@ -1,18 +1,24 @@
 /** Turns the compact result of a transaction in the replicated state into what a client gets. */
 
 import { RegistryError } from '../../model/errors.ts';
-import { type KeyEntry, type KeyOperation, maxKeys, type TransactionResult } from '../../model/keys/keys.ts';
+import {
+  type KeyEntry,
+  type KeyOperation,
+  maxEntriesPerTransaction,
+  type TransactionResult,
+} from '../../model/keys/keys.ts';
 import { isRead, type KeyAmount, type KeysResult, type StepFailure } from '../../model/keys/transactions.ts';
 
 const noValue = new Uint8Array();
 
-/** @throws RegistryError if the quota is exceeded, or the values that the transaction has read are no longer known */
+/** What `get-or-empty` returns for a key that does not exist. */
+const absent = { value: noValue, flags: '0', createIndex: 0, modifyIndex: 0, lockIndex: 0 };
+
+/** @throws RegistryError if the values that the transaction has read are no longer known */
 export function transactionResultOf(
   operations: readonly KeyOperation[],
-  result: KeysResult,
-  quota: KeyAmount,
+  result: Exclude<KeysResult, { outcome: 'full' }>,
 ): TransactionResult {
-  if (result.outcome === 'full') throw full(result.unit, quota);
   if (result.outcome === 'failed') {
     const failures = result.failures.map(({ position, cause }) => ({
       position,
@@ -27,9 +33,10 @@ export function transactionResultOf(
       'The transaction was applied, but the values that it read are no longer known. Read the keys again.',
     );
   }
-  const entriesByStep = operations.map(({ key }, position): readonly KeyEntry[] => {
+  const entriesByStep = operations.map(({ verb, key }, position): readonly KeyEntry[] => {
     const report = result.reports.find((each) => each.position === position);
-    if (!report) return result.found?.[position] ?? [];
+    const found = result.found?.[position] ?? [];
+    if (!report) return verb === 'get-or-empty' && found.length === 0 ? [{ key, ...absent }] : found;
     const { position: _position, ...shown } = report;
     return [{ key, value: noValue, ...shown }];
   });
@@ -59,16 +66,24 @@ function textOf(step: KeyOperation, cause: StepFailure['cause']): string {
       if (verb === 'check-session') return `failed session check for key ${name}, session ${session} does not hold it`;
       return `failed to unlock key ${name}, lock isn't held, or is held by another session`;
     case 'too-many':
-      return `the transaction reads more than ${maxKeys} entries, so read ${name} in another request`;
+      return `the transaction reads more than ${maxEntriesPerTransaction} entries, so read ${name} in another request`;
   }
 }
 
-function full(unit: keyof KeyAmount, quota: KeyAmount): RegistryError {
+/** @param hasQuotaLevel whether the feature level of the cluster has the option `max-keys` and the reserve for locks */
+export function storeIsFull(unit: keyof KeyAmount, quota: KeyAmount, hasQuotaLevel: boolean): RegistryError {
+  const untilUpgrade = hasQuotaLevel
+    ? ''
+    : ' The option max-keys and the reserve for locks work when all members run a release that has them.';
   const problem =
     unit === 'keys'
-      ? `it may have ${quota.keys} keys. Delete keys that are not needed.`
+      ? `it may have ${quota.keys} keys. Delete keys that are not needed, or raise max-keys on all members.`
       : `its keys may take ${quota.bytes} bytes, a quarter of max-state-bytes. Delete keys that are not needed, or give all members more memory (--max-old-space-size) and raise max-state-bytes if it is set.`;
-  return new RegistryError('rate_limit_exceeded', `Nothing was written, because the key store is full: ${problem}`, {
-    retryAfterSeconds: 10,
-  });
+  return new RegistryError(
+    'rate_limit_exceeded',
+    `Nothing was written, because the key store is full: ${problem}${untilUpgrade}`,
+    {
+      retryAfterSeconds: 10,
+    },
+  );
 }

@@ -1,36 +1,42 @@
 import { createHash } from 'node:crypto';
 import { RegistryError } from '../../model/errors.ts';
 import {
+  defaultMaxKeys,
   type FoundKeys,
   type KeyOperation,
   type KeyService,
   type KeysQuery,
-  maxKeys,
+  maxOperationsOfOlderReleases,
   type TransactionResult,
 } from '../../model/keys/keys.ts';
 import {
   checkOperations,
+  fitsOlderReleases,
   isOnTree,
   isRead,
   isWrite,
   type KeyAmount,
   type KeysResult,
+  storesOnlyLocks,
   type TransactKeysCommand,
 } from '../../model/keys/transactions.ts';
 import type { LongPoll, ServedOptions } from '../../model/service.ts';
 import { encodeCommand } from '../../registry/commands.ts';
-import { keysLevel } from '../../registry/levels.ts';
+import { keyQuotaLevel, levelOf } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { PauseDetector } from '../leases/pause-detector.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
 import type { LevelKeeper } from '../membership/level-keeper.ts';
-import { transactionResultOf } from './key-results.ts';
+import { storeIsFull, transactionResultOf } from './key-results.ts';
 import { KeyWaiters, waitWithJitter } from './key-waiters.ts';
 import { type FoundingState, Readiness } from './readiness.ts';
 
 /** The keys may take this share of `max-state-bytes` in addition to the instances, so neither can crowd out the other. */
 const shareOfState = 1 / 4;
+
+/** Acquiring a lock may exceed the quota by this share, so that a program which fills the store stops no election. */
+const reserveForLocks = 1 / 20;
 
 /** The estimated memory of an entry in a response, without its key and its value. */
 const bytesPerListedKey = 200;
@@ -63,7 +69,13 @@ export class LocalKeys implements KeyService {
   }
 
   get quota(): KeyAmount {
-    return { keys: maxKeys, bytes: Math.floor(this.#parts.quotas.limit.bytes * shareOfState) };
+    const { maxKeys = defaultMaxKeys } = this.#context.settings;
+    const bytes = Math.floor(this.#parts.quotas.limit.bytes * shareOfState);
+    return { keys: this.#hasQuotaLevel ? maxKeys : defaultMaxKeys, bytes };
+  }
+
+  get #hasQuotaLevel(): boolean {
+    return this.#context.state.position.featureLevel >= keyQuotaLevel;
   }
 
   /** The share of the quota that the keys use, by their number or by their memory. */
@@ -93,11 +105,10 @@ export class LocalKeys implements KeyService {
     // The memory is reserved first, because a refusal after the write would wrongly say that nothing has changed.
     await this.#reserve(operations.filter(isRead).map(queryOf), options);
     if (!writes) await this.#turn({ key: '', isPrefix: operations.some(isOnTree) }, options);
-    const { quota } = this;
-    const result = writes
-      ? await this.#write({ type: 'transact-keys', operations, quota }, options)
-      : this.#context.state.keys.inspect(operations);
-    return transactionResultOf(operations, result, quota);
+    const result = writes ? await this.#write(operations, options) : this.#context.state.keys.inspect(operations);
+    if (result.outcome === 'full') throw storeIsFull(result.unit, this.quota, this.#hasQuotaLevel);
+    const stalenessMs = writes ? null : this.#readiness.stalenessMs(options);
+    return { ...transactionResultOf(operations, result), ...(stalenessMs !== null && { stalenessMs }) };
   }
 
   /** Wakes the blocking reads that a transaction concerns. Call it after the transaction was applied to the state. */
@@ -113,11 +124,31 @@ export class LocalKeys implements KeyService {
     this.waiters.changed({ key: '', isPrefix: true });
   }
 
-  async #write(command: TransactKeysCommand, options: ServedOptions): Promise<KeysResult> {
-    if (!this.#readiness.isServing || this.#context.state.position.featureLevel < keysLevel) {
-      // This member checks the level itself, because a leader of an older release could not say which members to upgrade.
-      await this.#readiness.catchUp(options);
+  #commandOf(operations: readonly KeyOperation[]): TransactKeysCommand {
+    const { keys, bytes } = this.quota;
+    const reserve = this.#hasQuotaLevel && storesOnlyLocks(operations) ? reserveForLocks : 0;
+    const quota = { keys: keys + Math.ceil(keys * reserve), bytes: bytes + Math.ceil(bytes * reserve) };
+    return { type: 'transact-keys', operations, quota };
+  }
+
+  /** This member checks the level itself, because a leader of an older release could not say which members to upgrade. */
+  #checkLevel(command: TransactKeysCommand): void {
+    try {
       this.#parts.levels.check(command);
+    } catch (error) {
+      if (!(error instanceof RegistryError) || fitsOlderReleases(command.operations)) throw error;
+      const feature = `The transaction has more than ${maxOperationsOfOlderReleases} operations or the verb get-or-empty.`;
+      throw new RegistryError(error.code, `${feature} ${error.message}`, error.details);
+    }
+  }
+
+  async #write(operations: readonly KeyOperation[], options: ServedOptions): Promise<KeysResult> {
+    let command = this.#commandOf(operations);
+    if (!this.#readiness.isServing || this.#context.state.position.featureLevel < levelOf(command)) {
+      await this.#readiness.catchUp(options);
+      // The quota depends on the feature level, which this member may have learned only now.
+      command = this.#commandOf(operations);
+      this.#checkLevel(command);
     }
     const { idempotencyKey } = options;
     const requestId = idempotencyKey === undefined ? undefined : requestIdOf(command, idempotencyKey);

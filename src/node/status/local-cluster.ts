@@ -50,6 +50,7 @@ import { MemberReports } from './member-reports.ts';
 import { ableVoters, failuresTolerated, memberStatus, timestampOf } from './member-status.ts';
 import { quotaFindings, type Stores } from './quota-findings.ts';
 import type { RecentClients } from './recent-clients.ts';
+import type { ReplacementDetector } from './replacement-detector.ts';
 import { sourceFindings } from './source-findings.ts';
 
 /**
@@ -84,6 +85,7 @@ export interface ObservedParts extends Stores {
   readonly checks: Pick<CheckKeeper, 'probeProblem'>;
   readonly rejectedHeartbeats: RecentClients;
   readonly slowGateways: RecentClients;
+  readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }
 
 type HashedState = ClusterStatus['state'];
@@ -337,7 +339,8 @@ export class LocalCluster implements ClusterService, Reports {
     const ofPause = state.isGrantingPaused ? [finding('granting-paused', [], restorePauseMs / 1_000)] : [];
     const ofSources = sourceFindings(state.sources.records());
     const ofDisk = replica.caughtUpAtMs === null ? (replica.stored.finding ?? []) : [];
-    const ofState = [ofTokens, quotaFindings(this.#parts), ofSources, ofPause, ofDisk].flat();
+    const ofIds = this.#parts.replacements.findingsAt(environment.clock.wallMs());
+    const ofState = [ofTokens, ofIds, quotaFindings(this.#parts), ofSources, ofPause, ofDisk].flat();
     const findings = diagnose(situation, ofState);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {

@@ -1,5 +1,5 @@
 import { copyOf } from '../../codec/own-memory.ts';
-import { type KeyEntry, type KeyOperation, type KeysQuery, maxKeys } from '../../model/keys/keys.ts';
+import { type KeyEntry, type KeyOperation, type KeysQuery, maxEntriesPerTransaction } from '../../model/keys/keys.ts';
 import { isOnTree, type StepFailure, type StepReport } from '../../model/keys/transactions.ts';
 import type { SortedEntries } from './sorted-entries.ts';
 
@@ -61,6 +61,7 @@ export class KeyTransaction {
     switch (step.verb) {
       case 'get':
         return current ? this.#read(query, position) : 'missing';
+      case 'get-or-empty':
       case 'get-tree':
         return this.#read(query, position);
       case 'check-not-exists':
@@ -108,7 +109,7 @@ export class KeyTransaction {
 
   #read(query: KeysQuery, position: number): 'too-many' | null {
     this.#foundEntries += this.#entries.count(query);
-    if (this.#foundEntries > maxKeys) return 'too-many';
+    if (this.#foundEntries > maxEntriesPerTransaction) return 'too-many';
     this.found[position] = this.#entries.select(query);
     return null;
   }

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { maxValueBytes } from '../../../src/model/keys/keys.ts';
+import { maxKeyBytes, maxValueBytes } from '../../../src/model/keys/keys.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { sendRaw, transactionOf } from './key-requests.ts';
 
@@ -97,8 +97,33 @@ test.each([
   ['a//b?flags=1', '/v1/kv/a/b?flags=1'],
   ['a/%2e%2e/b%3F/', '/v1/kv/b%3F/'],
   ['../..//%5Cexample.com', '/%5Cexample.com'],
-])('the path %s is redirected', async (key, location) => {
-  expect(await send('PUT', `kv/${key}`, 'x')).toMatchObject({ status: 301, headers: { location } });
+])('a read of the path %s is redirected', async (key, location) => {
+  expect(await send('GET', `kv/${key}`)).toMatchObject({ status: 301, headers: { location } });
+});
+
+test('a transaction takes 128 operations with the longest keys and values', async () => {
+  const Value = Buffer.alloc(maxValueBytes / 128).toString('base64');
+  const keys = Array.from({ length: 128 }, (_, at) => `many/${at}`.padEnd(maxKeyBytes, 'k'));
+  const { status } = await send('PUT', 'txn', transactionOf(...keys.map((Key) => ({ Verb: 'set', Key, Value }))));
+  expect([status, await read('many/?keys')]).toEqual([200, keys.toSorted()]);
+});
+
+test.each([[[]], [[{ Verb: 'delete', Key: 'other' }]]])('get-or-empty does not fail, beside %j', async (others) => {
+  await put('here');
+  const steps = ['here', 'absent'].map((Key) => ({ Verb: 'get-or-empty', Key }));
+  const { text, headers } = await send('PUT', 'txn', transactionOf(...steps, ...others));
+  expect(JSON.parse(text).Results).toMatchObject([
+    { KV: { Key: 'here', Value: 'eA==' } },
+    { KV: { Key: 'absent', Value: null, ModifyIndex: 0 } },
+  ]);
+  const contact = [headers['x-consul-knownleader'], headers['x-consul-lastcontact']];
+  expect(contact).toEqual(others.length === 0 ? ['true', '0'] : [undefined, undefined]);
+});
+
+test('the names of an empty store are an empty list', async () => {
+  await remove('?recurse');
+  expect(await send('GET', 'kv/?keys')).toMatchObject({ status: 200, text: '[]' });
+  expect((await send('GET', 'kv/?recurse')).status).toBe(404);
 });
 
 test('a key is percent-decoded once', async () => {
@@ -127,7 +152,7 @@ test.each<[string, string, number, string, (string | Buffer)?]>([
   ['PUT', 'txn', 400, 'not valid JSON', '[{'],
   ['PUT', 'txn', 400, 'KV must be an object', '[{}]'],
   ['PUT', 'txn', 501, 'no Node operations', '[{"Node": {}}]'],
-  ['PUT', 'txn', 413, '65 > 64', transactionOf(...Array(65).fill(set))],
+  ['PUT', 'txn', 413, '129 > 128', transactionOf(...Array(129).fill(set))],
   ['PUT', 'txn', 413, 'Value is too large', transactionOf({ ...set, Value: tooLong.toString('base64') })],
   ['PUT', 'txn', 409, 'invalid session', transactionOf(set, { ...set, Verb: 'lock', Session: 'a' })],
   ['PUT', 'txn', 400, 'Operation 1: Verb', transactionOf(set, { ...set, Verb: 'toString' })],

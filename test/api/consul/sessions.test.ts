@@ -44,6 +44,11 @@ describe('sessions', () => {
     expect((await get(`session/node/${NodeName}`)).body).toEqual(expect.arrayContaining(body));
   });
 
+  test('are not found by an id of 36 digits without hyphens', async () => {
+    expect(await get(`session/info/${'1'.repeat(36)}`)).toMatchObject({ status: 200, body: [] });
+    expect((await put(`session/renew/${'1'.repeat(36)}`)).status).toBe(404);
+  });
+
   test('wake the readers of the session and of its keys when they end, and leave a lock delay', async () => {
     const [holder, waiter] = [await create(), await create()];
     expect([await acquire('a', holder), await acquire('a', waiter)]).toEqual([true, false]);

@@ -128,6 +128,48 @@ test('a full store refuses growth and names the quota, and accepts it again afte
   expect(await write([set('b', Buffer.alloc(60_000))])).toMatchObject({ isApplied: true });
 });
 
+/** Starts a cluster with a session, and fills its store with plain writes. */
+async function filled(settings: Partial<MemberSettings>) {
+  const all = await started(settings);
+  const terms = { ttlText: '', lifeMs: null, lockDelayNs: 0, behavior: 'delete', nodeChecks: [], checks: [] } as const;
+  const session = { id: 's', name: '', node: 'a', creator: '', ...terms };
+  await all.clock.during(all.cluster.member(all.follower).sessions.create(session, {}), 'the session');
+  const fits = (key: string) => all.write([set(key)]).then(Boolean, () => false);
+  for (let count = 0; await fits(`plain/${count}`); count++);
+  return { ...all, lock: (key: string) => ({ ...set(key), verb: 'lock', session: 's' }) as const };
+}
+
+test.each([
+  [{ maxKeys: 20 }, 'it may have 20 keys'],
+  [{ maxStateBytes: 48_000 }, '12000 bytes'],
+])('a store that is full with %j keeps a small reserve for locks', async (settings, problem) => {
+  const { write, lock } = await filled(settings);
+  await expect(write([lock('leader'), set('plain')])).rejects.toThrow(problem);
+  expect(await write([lock('leader')])).toMatchObject({ isApplied: true });
+  await expect(write([lock('second'), lock('third')])).rejects.toThrow(problem);
+});
+
+test('below level 10, larger transactions, the reserve and max-keys wait for the upgrade', async () => {
+  const { write, lock, keys } = await filled({ featureLevel: 9, maxKeys: 5, maxStateBytes: 48_000 });
+  expect(keys.used.keys).toBeGreaterThan(5);
+  await expect(write([lock('leader')])).rejects.toThrow('the reserve for locks work when all members');
+  const refusal = /more than 64 operations or the verb get-or-empty.*Upgrade/;
+  await expect(write(Array(65).fill(set('plain/0')))).rejects.toThrow(refusal);
+  await expect(write([set('plain/0'), { verb: 'get-or-empty', key: 'a' }])).rejects.toThrow(refusal);
+  expect(await write(Array(64).fill(set('plain/0')))).toMatchObject({ isApplied: true });
+});
+
+test('a stale transaction reads without a majority, and tells its age', async () => {
+  const { clock, cluster, follower, write } = await started();
+  await write([set('a')]);
+  await clock.pass(2_000);
+  await clock.during(cluster.stop(...ids.filter((id) => id !== follower)), 'the stop');
+  await clock.pass(5_000);
+  const result = await write([{ verb: 'get', key: 'a' }], { consistency: 'stale' });
+  expect(result).toMatchObject({ entries: [{ key: 'a' }] });
+  expect(result.stalenessMs).toBeGreaterThanOrEqual(5_000);
+});
+
 test('reads reserve the memory of their response, and a transaction does so before it writes', async () => {
   const { write, read, keys } = await started();
   await write([set('a', Buffer.alloc(50_000))]);

@@ -5,7 +5,17 @@ import { isWrite } from '../../../model/keys/transactions.ts';
 import type { CompatOptions } from '../../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
 import { type Operation, operations } from '../../operations.ts';
-import { localFreshnessOf, refuseOtherDatacenter, sendText, setIndexHeaders, valuesOf } from '../requests.ts';
+import { partsOf, refuseUnnormalizedWrite } from '../guards.ts';
+import {
+  consistencyOf,
+  lastContactOf,
+  localFreshnessOf,
+  refuseOtherDatacenter,
+  sendText,
+  setContactHeaders,
+  setIndexHeaders,
+  valuesOf,
+} from '../requests.ts';
 import { bodyOf, protectedRoute } from './protected-route.ts';
 import { bufferOf, entryJson, namesIn, sendList } from './responses.ts';
 import { indexOf, maxTransactionBytes, parseTransaction, sessionIdOf, unsigned64 } from './transaction-body.ts';
@@ -49,14 +59,16 @@ export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
 }
 
 /**
- * Takes the key from the URL, because the router drops a slash at the end. Like Consul, it redirects a path with `//`,
+ * Takes the key from the URL, because the router drops a slash at the end. Like Consul, it redirects a read with `//`,
  * `.` or `..` to the normalized path, and then returns `null`. The router has already refused invalid percent-encoding.
  */
-function keyOrRedirect({ url }: RestRequest, reply: RestReply): string | null {
-  const [, encoded = '', query = ''] = /^(?:https?:\/\/[^/]*)?([^?#]*)(\?.*)?/i.exec(url) ?? [];
+function keyOrRedirect({ method, url }: RestRequest, reply: RestReply): string | null {
+  const { path: encoded, query } = partsOf(url);
   const path = decodeURIComponent(encoded);
   const normalized = posix.normalize(path);
   if (normalized === path) return path.slice(keysPath.length);
+  // A key is normalized after its decoding, so `%2F%2F` counts as well.
+  refuseUnnormalizedWrite(method, path);
   const location = normalized.split('/').map(encodeURIComponent).join('/') + query;
   reply.status(301).header('location', location).send();
   return null;
@@ -96,7 +108,10 @@ async function read(request: RestRequest, reply: RestReply, key: string, datacen
   setIndexHeaders(reply, found);
   if (isFiltered) reply.header('x-consul-results-filtered-by-acls', 'true');
   const [first] = entries;
-  if (!first) {
+  // The root always exists, so its list of names can be empty.
+  if (!first && namesOnly && key === '') {
+    sendList(reply, [], String);
+  } else if (!first) {
     reply.status(404).send();
   } else if (namesOnly) {
     // Consul also accepts the misspelling, which its first releases had.
@@ -131,9 +146,14 @@ function deleteStepOf(request: RestRequest, key: string): KeyOperation {
 async function runTransaction(request: RestRequest, reply: RestReply): Promise<void> {
   const steps = parseTransaction(bodyOf(request));
   const writes = steps.some(isWrite);
-  const result = await request.call.run(writes ? operations.writeKeys : operations.readKeysAtomically, steps);
-  // Consul adds these fields to the response of a transaction that only reads. Its index is always 0.
-  const ofRead = writes ? '' : ',"Index":0,"LastContact":0,"KnownLeader":true,"ConsistencyLevel":""';
+  const result = await (writes
+    ? request.call.run(operations.writeKeys, steps)
+    : request.call.run(operations.readKeysAtomically, steps, { consistency: consistencyOf(request) }));
+  const lastContactMs = lastContactOf(result.stalenessMs ?? null);
+  if (!writes) setContactHeaders(reply, lastContactMs);
+  // Consul adds these fields to the response of a transaction that only reads. Its index is always 0, and its time is in nanoseconds.
+  const contact = `"LastContact":${Math.round(lastContactMs * 1e6)},"KnownLeader":${lastContactMs === 0}`;
+  const ofRead = writes ? '' : `,"Index":0,${contact},"ConsistencyLevel":""`;
   if (result.isApplied) {
     const resultJson = (entry: KeyEntry) => `{"KV":${entryJson(entry)}}`;
     sendList(reply, result.entries, resultJson, ['{"Results":', `,"Errors":null${ofRead}}`]);

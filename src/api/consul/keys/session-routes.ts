@@ -70,6 +70,7 @@ async function create(request: RestRequest, reply: RestReply, agent: string): Pr
 
 function idIn(request: RestRequest): string {
   const id = restOfPath(request, 'session').toLowerCase();
-  if (/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id)) return id;
+  // Consul does not check where the hyphens are, so such an id is valid and names no session.
+  if (/^[\da-f-]{36}$/.test(id)) return id;
   throw new RegistryError('invalid_parameter', 'Invalid session ID. Use the UUID that session/create has returned.');
 }

@@ -1,5 +1,6 @@
 /** This file parses the body of `PUT /v1/txn`. Its errors never quote a value, because values can be secrets. */
 
+import { refuseOtherNamespace } from '../../../model/consul/namespaces.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { type KeyOperation, maxOperationsPerTransaction, maxValueBytes } from '../../../model/keys/keys.ts';
 import { parseJsonBody } from '../../http/json-body.ts';
@@ -12,6 +13,7 @@ const isVerb: Readonly<Record<KeyOperation['verb'], true>> = {
   set: true,
   cas: true,
   get: true,
+  'get-or-empty': true,
   'get-tree': true,
   'check-index': true,
   'check-not-exists': true,
@@ -122,8 +124,8 @@ function operationOf(fields: StepFields, place: string, digitsOf: (name: 'Flags'
   const verb = keyVerbs.find((each) => each === Verb);
   if (!verb) throw invalid(`${place}: Verb must be one of ${keyVerbs.join(', ')}.`);
   if (typeof key !== 'string' || /\p{Surrogate}/u.test(key)) throw invalid(`${place}: Key must be Unicode text.`);
-  if ([fields.Namespace, fields.Partition].some((name) => name && name !== 'default')) {
-    throw invalid(`${place}: Manifest has no namespaces or partitions. Omit Namespace and Partition.`);
+  for (const field of ['Namespace', 'Partition'] as const) {
+    refuseOtherNamespace(fields[field], `${field} in ${place.toLowerCase()}`);
   }
   const [value, flags, index] = [bytesOf(Value, place), digitsOf('Flags'), indexOf(digitsOf('Index'))];
   if (typeof Session !== 'string') throw invalid(`${place}: Session must be the ID of a session.`);
