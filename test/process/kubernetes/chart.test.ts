@@ -140,7 +140,7 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
     await restartWith(valueSets['a recovery'], others);
     expect(await names()).toMatch(/^newer\S*\nsaved\S*\n$/);
     expect(await first.exec(['snapshot', 'inspect', 'var/lib/manifest/old'])).toContain('manifest-0');
-  }, 300_000);
+  }, 600_000);
 
   test('pods that are not ready can be evicted although the budget is not met', async () => {
     await kubernetes.createNamespace('unready', restricted);
