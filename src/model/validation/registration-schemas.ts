@@ -60,7 +60,7 @@ const interfaces = z
       if (problem !== null) context.addIssue({ code: 'custom', path: [type], message: problem, input: address });
     }
   })
-  .meta({ minProperties: 1 });
+  .meta({ minProperties: 1, propertyNames: { type: 'string', minLength: 1 } });
 
 const tag = z
   .string({ error: 'must be a string' })
@@ -105,7 +105,8 @@ export const metadata = z
   )
   .describe('Any JSON. The registry uses and validates the following keys.');
 
-const seconds = z.number({ error: 'must be a number of seconds' });
+/** The operator sets the limits of lease times, so the OpenAPI document can show only what no cluster accepts. */
+const seconds = z.number({ error: 'must be a number of seconds' }).meta({ exclusiveMinimum: 0 });
 
 const ttl = z
   .strictObject(

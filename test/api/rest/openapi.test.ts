@@ -347,6 +347,21 @@ test('describes what is sent as it is validated', async () => {
   }
 });
 
+test.each([{ interfaces: { '': 'billing' } }, { ttl: { heartbeat_interval: 0 } }, { ttl: { remove_after: -1 } }])(
+  'does not allow a registration with %j, which no cluster accepts',
+  (change) => {
+    const schema = { $ref: '#/components/schemas/Registration' };
+    expect(documented.problem(schema, { ...validRegistration, ...change })).not.toBeNull();
+  },
+);
+
+test('describes the response to a batch of heartbeats with a malformed entry', async () => {
+  const json = { instances: [{ name: 'billing*', id: 'billing-1' }] };
+  const { status, body } = await ask({ method: 'POST', path: '/v1/heartbeats', json });
+  expect([status, body]).toMatchObject([200, { failed: [{ name: 'billing*', error: 'validation_error' }] }]);
+  expect(documented.operationOf('POST', '/v1/heartbeats')?.description).toContain('validation_error');
+});
+
 test('is asked for again only when it has changed', async () => {
   for (const path of ['/v1/openapi.json', '/docs']) {
     const { headers, text } = await ask({ path });

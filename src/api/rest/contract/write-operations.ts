@@ -165,7 +165,8 @@ export const heartbeats = {
   path: '/heartbeats',
   prefixes: ['/v1'],
   summary: 'Send many heartbeats',
-  description: 'Renews up to 5,000 leases. If some of them cannot be renewed, the others still are.',
+  description:
+    'Renews up to 5,000 leases. If some of them cannot be renewed, the others still are. An entry that does not match its schema does not fail the request either: the response lists it in failed, with validation_error.',
   body: {
     schema: 'HeartbeatBatch',
     required: true,
