@@ -3,6 +3,7 @@ import { nearestName } from '../base/text/nearest-name.ts';
 import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../model/records.ts';
 import { addressProblems } from '../model/validation/address-problems.ts';
 import { hasSecret } from '../model/validation/secret-in-address.ts';
+import { callPolicyKeys, callPolicyProblem } from '../model/xds/call-policy.ts';
 import { xdsObstacleOf } from '../model/xds/endpoint.ts';
 import { scrapeKeys } from './prometheus-targets.ts';
 
@@ -11,10 +12,10 @@ const interfaceTypes = ['REST', 'gRPC', 'CLI', 'MCP', 'Native'] as const;
 
 const metadataKeys = ['description', 'dependencies', 'tags', 'environment', 'region', 'owner'] as const;
 
-const knownKeys: ReadonlySet<string> = new Set([...metadataKeys, ...Object.values(scrapeKeys)]);
+const knownKeys: ReadonlySet<string> = new Set([...metadataKeys, ...Object.values(scrapeKeys), ...callPolicyKeys]);
 
 /** Maps names that people often use by mistake to the metadata key that they mean. */
-const aliases = new Map<string, (typeof metadataKeys)[number]>([
+const aliases = new Map<string, string>([
   ['depends', 'dependencies'],
   ['depends_on', 'dependencies'],
   ['dependson', 'dependencies'],
@@ -22,6 +23,8 @@ const aliases = new Map<string, (typeof metadataKeys)[number]>([
   ['requires', 'dependencies'],
   ['desc', 'description'],
   ['env', 'environment'],
+  ['grpc_retry', 'grpc_retries'],
+  ['grpc_timeout', 'grpc_timeout_ms'],
 ]);
 
 /** MCP clients support only these URL schemes. An address without a scheme is a command that starts the server. */
@@ -56,13 +59,23 @@ export function warningsFor(
     if (meant === null || Object.hasOwn(metadata, meant)) continue;
     warnings.push({ field: `metadata.${key}`, message: `The registry ignores "${key}". Did you mean "${meant}"?` });
   }
-  return warnings;
+  return [...warnings, ...callPolicyWarnings(metadata)];
 }
 
-/** Returns warnings about likely mistakes in the interfaces that a valid update sets. */
-export function warningsForUpdate({ interfaces }: InstanceUpdate, client: string): readonly RegistrationWarning[] {
+function callPolicyWarnings(metadata: Readonly<Record<string, unknown>>): RegistrationWarning[] {
+  return callPolicyKeys.flatMap((key) => {
+    const message = Object.hasOwn(metadata, key) ? callPolicyProblem(metadata, key) : null;
+    return message === null ? [] : [{ field: `metadata.${key}`, message }];
+  });
+}
+
+/** Returns warnings about likely mistakes in the interfaces, the retries and the timeout that a valid update sets. */
+export function warningsForUpdate(
+  { interfaces, metadata }: InstanceUpdate,
+  client: string,
+): readonly RegistrationWarning[] {
   const changed = Object.entries(interfaces ?? {}).filter((entry): entry is [string, string] => entry[1] !== null);
-  return warningsFor({ interfaces: objectOf(changed) }, client);
+  return [...warningsFor({ interfaces: objectOf(changed) }, client), ...callPolicyWarnings(metadata ?? {})];
 }
 
 function interfaceProblems(type: string, address: string, isRemote: boolean): string[] {

@@ -1,4 +1,5 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
+import { RegistryError } from '../../model/errors.ts';
 import { operations } from '../operations.ts';
 import type { Pipeline } from '../pipeline.ts';
 import { type DiscoveryRequest, XdsMessages } from '../xds/messages.ts';
@@ -28,10 +29,18 @@ export function xdsMethods(pipeline: Pipeline): Methods {
   // The call is admitted without a right, because the token can be in the first request. `serveXds` checks the right.
   const translation = {
     operation: operations.describe,
-    serve: (exchange: Exchange) => serveXds(transportOf(exchange), shared),
+    serve: (exchange: Exchange) =>
+      serveXds(transportOf(exchange), shared).catch((error: unknown) => {
+        // A stock client would repeat its request on the same connection for ever, although other members have room.
+        if (isRefusal(error)) exchange.stream.client.sendAway();
+        throw error;
+      }),
   };
   return methodsOf(pipeline, service, { StreamAggregatedResources: translation }, requestBytes, 'xds.');
 }
+
+/** Returns whether the member cannot serve the client for now, for example because it has no room for the stream. */
+const isRefusal = (error: unknown): boolean => error instanceof RegistryError && error.retryAfterSeconds !== undefined;
 
 function transportOf(exchange: Exchange): XdsTransport {
   const { call, stream } = exchange;

@@ -92,6 +92,11 @@ export class Assignments {
     return this.#due.size > 0;
   }
 
+  /** Whether the client keeps endpoints from an earlier cluster. */
+  get isKeeping(): boolean {
+    return this.#kept.size > 0;
+  }
+
   /**
    * Takes note of what the client has from its previous stream. Call this before the first `want`.
    * @throws RegistryError if the client has a newer state than this member, and the member reaches no leader

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import protobuf from 'protobufjs';
 import { type Sliced, slice } from '../../base/slices.ts';
+import type { CallPolicy } from '../../model/xds/call-policy.ts';
 import type { XdsResourceType } from '../metrics/api-metrics.ts';
 import type { Group } from './groups.ts';
 
@@ -47,6 +48,8 @@ const tagOfGroups = (2 << 3) | 2;
 /** Without this setting, clients fail every call beyond 1,024 at a time. */
 const unlimitedCalls = { thresholds: [{ max_requests: { value: 2 ** 31 - 1 } }] };
 
+const durationOf = (ms: number) => ({ seconds: Math.floor(ms / 1_000), nanos: (ms % 1_000) * 1_000_000 });
+
 /**
  * Decodes requests and encodes responses. Protobuf merges messages that follow each other, so a response is sent as a head
  * and one part for each resource. Streams can then share the parts, although their heads differ.
@@ -69,8 +72,11 @@ export class XdsMessages {
   }
 
   /** Returns a listener that sends all calls to the cluster with the same name. */
-  listener(name: string): Uint8Array {
-    const routes = [{ match: { prefix: '' }, route: { cluster: name } }];
+  listener(name: string, { retries, timeoutMs }: CallPolicy): Uint8Array {
+    // Clients reject a policy with 0 retries.
+    const retry_policy = retries ? { retry_on: 'unavailable', num_retries: { value: retries } } : null;
+    const max_stream_duration = timeoutMs ? { max_stream_duration: durationOf(timeoutMs) } : null;
+    const routes = [{ match: { prefix: '' }, route: { cluster: name, retry_policy, max_stream_duration } }];
     const route_config = { name: 'all', virtual_hosts: [{ name: 'all', domains: ['*'], routes }] };
     const value = this.#encode('HttpConnectionManager', { route_config, http_filters: [router] });
     const api_listener = { api_listener: { type_url: managerType, value } };

@@ -5,6 +5,8 @@ const messages = {
   rejection: 'an xDS client rejected a response, and keeps its previous configuration',
   invalidName:
     'an xDS client asked for an invalid name, and gets no endpoints for it; dial xds:///SERVICE or xds:///LABEL.SERVICE, without a port',
+  wildcard:
+    'an xDS client asked for all listeners or clusters, as Envoy does, and gets none; give Envoy a static cluster with EDS over ADS for each gRPC service',
   tooManyNames: 'ended the stream of an xDS client that asked for too many names',
 } as const;
 
@@ -16,6 +18,7 @@ export class Reports {
   readonly #limits: Readonly<Record<ReportKind, LogLimit>> = {
     rejection: new LogLimit(),
     invalidName: new LogLimit(),
+    wildcard: new LogLimit(),
     tooManyNames: new LogLimit(),
   };
 

@@ -16,6 +16,7 @@ import { Assignments } from './assignments.ts';
 import { type DiscoveryRequest, resourceTypes, type XdsMessages } from './messages.ts';
 import { type Peer, peerOf, shownText } from './peer.ts';
 import type { ReportKind, Reports } from './reports.ts';
+import { Routes } from './routes.ts';
 
 /** How many resources of one type a stream can ask for. */
 export const maxNames = 1_000;
@@ -30,9 +31,12 @@ export const firstRequestMs = 5_000;
 const sharedForMs = 1_000;
 
 /** The estimated memory of a name besides its text: its part of a response, or the subscription to its service. */
-const bytesPerName: Readonly<Record<XdsResourceType, number>> = { listener: 400, cluster: 200, assignment: 2_000 };
+const bytesPerName: Readonly<Record<XdsResourceType, number>> = { listener: 800, cluster: 200, assignment: 2_000 };
 
 const mostLoggedCharacters = 500;
+
+/** This name stands for all resources of a type, and so does a first request without names. */
+const wildcard = '*';
 
 const typesByUrl = new Map(Object.entries(resourceTypes).map(([type, url]) => [url, type as XdsResourceType]));
 
@@ -92,15 +96,25 @@ function firstRequest(transport: XdsTransport): Promise<DiscoveryRequest | null>
   });
 }
 
+function* encodingAll<T>(resources: Iterable<T>, encode: (resource: T) => Uint8Array): Sliced<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for (const resource of resources) {
+    parts.push(encode(resource));
+    if (slice.isOver()) yield;
+  }
+  return Buffer.concat(parts);
+}
+
 class XdsStream {
   readonly #transport: XdsTransport;
   readonly #shared: XdsShared;
   readonly #peer: Peer;
   readonly #following: Following;
   readonly #assignments: Assignments;
+  readonly #routes: Routes;
   readonly #subscribed = new Map<XdsResourceType, Subscribed>();
-  /** These resources never change, so they are due only when the client changes their names. */
-  readonly #due = new Set<'listener' | 'cluster'>();
+  /** Clusters never change, so they are due only when the client changes their names. */
+  #areClustersDue = false;
   /** The nonce of the last response of each type that the client has rejected. */
   readonly #lastRejected = new Map<XdsResourceType, number>();
   #nonce = 0;
@@ -140,15 +154,19 @@ class XdsStream {
     this.#shared = shared;
     this.#peer = peer;
     this.#following = following;
-    this.#assignments = new Assignments({
+    const reading = {
       following,
-      messages: shared.messages,
-      metrics: shared.metrics,
       client: call.client,
-      region: peer.region,
       datacenter: shared.datacenter,
       wake: () => this.#wake(),
       afterRead: () => call.setWaitingResponse(0),
+    };
+    this.#routes = new Routes({ ...reading, keepsEndpoints: () => this.#assignments.isKeeping });
+    this.#assignments = new Assignments({
+      ...reading,
+      messages: shared.messages,
+      metrics: shared.metrics,
+      region: peer.region,
       invalidName: (name) => this.#report('invalidName', { resource: this.#shown(name) }),
     });
   }
@@ -168,14 +186,19 @@ class XdsStream {
         await this.#sendNext();
       }
     } finally {
-      // A request that is being handled can still start the timer of the assignments.
-      this.#assignments.close();
-      void receiving.then(() => this.#assignments.close());
+      // A request that is being handled can still start a timer.
+      this.#close();
+      void receiving.then(() => this.#close());
     }
   }
 
+  #close(): void {
+    this.#routes.close();
+    this.#assignments.close();
+  }
+
   get #hasDue(): boolean {
-    return this.#due.size > 0 || this.#assignments.hasDue;
+    return this.#areClustersDue || this.#routes.hasDue || this.#assignments.hasDue;
   }
 
   #woken(): Promise<void> {
@@ -190,6 +213,7 @@ class XdsStream {
   }
 
   changed(service: string): void {
+    this.#routes.changed(service);
     this.#assignments.changed(service);
   }
 
@@ -219,7 +243,9 @@ class XdsStream {
     if (request.resource_names.length > maxNames) throw this.#tooManyNames(request.resource_names.length);
     const before = this.#subscribed.get(type);
     const names = new Set(request.resource_names);
-    if (before?.names.size === names.size && request.resource_names.every((name) => before.names.has(name))) return;
+    const wantsAll = type !== 'assignment' && (names.delete(wildcard) || (!before && names.size === 0));
+    if (before?.names.size === names.size && [...names].every((name) => before.names.has(name))) return;
+    if (wantsAll) this.#report('wildcard', { type });
 
     before?.release();
     const bytes = request.resource_names.reduce((sum, name) => sum + bytesPerName[type] + 4 * name.length, 0);
@@ -227,7 +253,9 @@ class XdsStream {
     if (type === 'assignment') {
       if (!before) await this.#assignments.resume(request.version_info, names);
       this.#assignments.want(names);
-    } else if (names.size > 0) this.#due.add(type);
+      this.#routes.readAgain();
+    } else if (type === 'listener') this.#routes.want(names, before ? undefined : request.version_info);
+    else this.#areClustersDue = names.size > 0;
     this.#wake();
   }
 
@@ -254,24 +282,33 @@ class XdsStream {
   }
 
   async #sendNext(): Promise<void> {
-    const [type] = this.#due;
-    if (type) {
-      this.#due.delete(type);
-      const part = await processScheduler.inSlices(this.#encoding(type), this.#transport.call);
-      return this.#send(type, '1', [part]);
+    // Each type gets its turn, so that a service that keeps changing cannot hold back the later types.
+    const { messages } = this.#shared;
+    const listeners = this.#routes.hasDue ? await this.#routes.take() : null;
+    if (listeners) {
+      const { version, routes } = listeners;
+      await this.#sendAll('listener', version, routes, ({ text, policy }) => messages.listener(text, policy));
     }
+    if (this.#areClustersDue) {
+      this.#areClustersDue = false;
+      await this.#sendAll('cluster', '1', this.#subscribed.get('cluster')?.names ?? [], (name) =>
+        messages.cluster(name),
+      );
+    }
+    if (this.#failure || !this.#assignments.hasDue) return;
     const { version, parts } = await this.#assignments.take();
     if (parts.length > 0) await this.#send('assignment', version, parts);
   }
 
   /** A response of these types must have all names, because a client deletes the resources that are missing. */
-  *#encoding(type: 'listener' | 'cluster'): Sliced<Uint8Array> {
-    const parts: Uint8Array[] = [];
-    for (const name of this.#subscribed.get(type)?.names ?? []) {
-      parts.push(this.#shared.messages[type](name));
-      if (slice.isOver()) yield;
-    }
-    return Buffer.concat(parts);
+  async #sendAll<T>(
+    type: 'listener' | 'cluster',
+    version: string,
+    resources: Iterable<T>,
+    encode: (resource: T) => Uint8Array,
+  ): Promise<void> {
+    const part = await processScheduler.inSlices(encodingAll(resources, encode), this.#transport.call);
+    await this.#send(type, version, [part]);
   }
 
   async #send(type: XdsResourceType, version: string, parts: readonly Uint8Array[]): Promise<void> {

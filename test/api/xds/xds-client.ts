@@ -32,6 +32,8 @@ export interface XdsResponse {
   readonly nonce: string;
   /** The groups of each resource, by its name. Only assignments have groups. */
   readonly resources: Readonly<Record<string, readonly ShownGroup[]>>;
+  /** The action of each listener's route, by the listener's name. */
+  readonly routes: Readonly<Record<string, object>>;
 }
 
 interface GroupMessage {
@@ -52,7 +54,20 @@ function responseOf(bytes: Buffer): XdsResponse {
     }));
     return [name ?? cluster_name, groups];
   });
-  return { type, version: version_info, nonce, resources: Object.fromEntries(entries) };
+  const routes = type === 'listener' ? resources.map(routeOf) : [];
+  return {
+    type,
+    version: version_info,
+    nonce,
+    resources: Object.fromEntries(entries),
+    routes: Object.fromEntries(routes),
+  };
+}
+
+function routeOf({ value }: { value: Uint8Array }): [string, object] {
+  const { name, api_listener } = decode('Listener', value);
+  const { route_config } = decode('HttpConnectionManager', api_listener.api_listener.value);
+  return [name, route_config.virtual_hosts[0].routes[0].route];
 }
 
 /** One xDS stream on plain HTTP/2. It sends only what the test says, and reads only while the test waits for a response. */
@@ -129,10 +144,12 @@ export async function serveXds(member: Member, more: Partial<ApiOptions> = {}) {
   const compat = compatOf(member, readOptions({ flags: {}, environment: {} }));
   const apis = { registry, cluster, compat, tokens: registry.tokens, authToken: null, passTokenOn: false };
   const server = createGrpcServer({ ...apis, logger, metrics, ...more });
-  const session = http2.connect(`http://127.0.0.1:${await server.listen({ host: '127.0.0.1', port: 0 })}`);
+  const port = await server.listen({ host: '127.0.0.1', port: 0 });
+  const session = http2.connect(`http://127.0.0.1:${port}`);
   session.on('error', () => {});
   return {
     server,
+    port,
     session,
     logged,
     open: (node?: object, headers?: object) => new RawXdsStream(session, node, headers),

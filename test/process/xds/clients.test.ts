@@ -4,7 +4,7 @@ import type { WatcherRecord } from '../../../src/model/overview.ts';
 import { Cluster, patientRequests } from '../cluster.ts';
 import { call } from '../rest.ts';
 import { waitFor } from '../wait-for.ts';
-import { type Backend, startBackend } from './backend.ts';
+import { type Backend, type Behaviour, startBackend } from './backend.ts';
 import { type Caller, grpcio, grpcJs, grpcurl, type StockClient } from './callers.ts';
 import { bootstrapFile, reaches, timeoutMs } from './setting.ts';
 import { SteadyCalls } from './steady-calls.ts';
@@ -21,7 +21,7 @@ const callers = new Map<StockClient, Caller>();
 const lastingClients = [grpcio, grpcJs].filter(({ isAvailable }) => isAvailable);
 const callerOf = (client: StockClient) => callers.get(client) as Caller;
 
-/** Go's gRPC cannot read a list of addresses, so grpcurl gets one member. */
+/** The gRPC release in grpcurl reads neither a list of addresses nor further servers, so it gets one member. */
 async function startGrpcurl(member: number): Promise<Caller> {
   return grpcurl.start(await bootstrapFile(cluster, '--region', 'eu', '--server', cluster.grpcAddresses[member] ?? ''));
 }
@@ -125,6 +125,21 @@ describe.for([
     expect(Math.abs(callsOf('a') - 600)).toBeLessThan(75);
   });
 
+  check('takes its retries and its timeout from the service, also when they change', async () => {
+    const name = `policy-${suffix}`;
+    const [flaky, stuck] = [await startOwnBackend('flaky', 'flaky'), await startOwnBackend('stuck', 'stuck')];
+    await register(name, flaky);
+    expect(await callerOf(client).call(name, 1)).toEqual([expect.stringContaining('first attempt')]);
+    await register(name, flaky, { metadata: { grpc_retries: 1 } });
+    await reaches(callerOf(client), name, ['flaky'], true);
+
+    await register(`stuck-${name}`, stuck, { metadata: { grpc_timeout_ms: 200 } });
+    const before = performance.now();
+    expect(await callerOf(client).call(`stuck-${name}`, 1)).toEqual([expect.stringContaining('DEADLINE_EXCEEDED')]);
+    // The caller's own deadline is 60 s.
+    expect(performance.now() - before).toBeLessThan(30_000);
+  });
+
   check('gets an error for an unknown service, and finds the service when it registers', async () => {
     const name = `late-${suffix}`;
     expect(await callerOf(client).call(name, 1)).toEqual([expect.stringContaining('UNAVAILABLE')]);
@@ -142,8 +157,8 @@ function callSteadily(name: string, who: readonly Caller[]) {
   return { reachOnly, stop };
 }
 
-async function startOwnBackend(id: string): Promise<Backend> {
-  const backend = await startBackend(id);
+async function startOwnBackend(id: string, behaviour?: Behaviour): Promise<Backend> {
+  const backend = await startBackend(id, behaviour);
   onTestFinished(() => backend.kill());
   return backend;
 }

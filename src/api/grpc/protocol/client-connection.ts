@@ -8,6 +8,7 @@ import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held, HeldMemory } from '../../admission/held-memory.ts';
 import { receiveLater } from '../../admission/socket-turns.ts';
+import type { SentAway } from './sent-away.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 
 /** How long a client has to close its side after the server has ended the connection. */
@@ -30,6 +31,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
   readMs = 0;
   readonly #handler: RequestHandler;
   readonly #memory: HeldMemory;
+  readonly #sentAway: SentAway | undefined;
   /** Counts the bytes that were received and are not processed yet. */
   readonly #waiting: Held;
   /** Counts the bytes of a frame that has not arrived completely. */
@@ -46,7 +48,14 @@ export class ClientConnection implements CallClient, ConnectionListener {
   /** How often `checkAlive` has run since the client last sent something. */
   #quietChecks = 0;
 
-  constructor(socket: Socket, options: ConnectionOptions, memory: HeldMemory, handler: RequestHandler) {
+  constructor(
+    socket: Socket,
+    options: ConnectionOptions,
+    memory: HeldMemory,
+    handler: RequestHandler,
+    sentAway?: SentAway,
+  ) {
+    this.#sentAway = sentAway;
     this.socket = socket;
     this.#memory = memory;
     this.name = clientOf(socket.remoteAddress);
@@ -122,6 +131,12 @@ export class ClientConnection implements CallClient, ConnectionListener {
 
   newHeld(): Held {
     return this.#memory.of(this.socket);
+  }
+
+  sendAway(): void {
+    if (this.#connection.openStreams !== 1) return;
+    this.#sentAway?.add(this.name);
+    this.shutDown();
   }
 
   onOutput(): void {

@@ -4,9 +4,11 @@ import type { ConnectionOptions } from '../../../http2/connection.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
+import { clientOf } from '../../admission/client-address.ts';
 import type { HeldMemory } from '../../admission/held-memory.ts';
 import { receiveInTurn } from '../../admission/socket-turns.ts';
 import { ClientConnection } from './client-connection.ts';
+import { SentAway } from './sent-away.ts';
 import { type CallClient, type Method, ServerCall } from './server-call.ts';
 import { type CallStatus, fieldValue, repeatedFields, responseHead, trailersOf } from './status.ts';
 
@@ -49,6 +51,7 @@ export class GrpcServer {
   readonly #methods: Map<string, Method>;
   readonly #onDemand = new Map<string, () => Methods>();
   readonly #connections = new Set<ClientConnection>();
+  readonly #sentAway = new SentAway();
   readonly #aliveTimer = setInterval(() => this.#checkAlive(), aliveCheckMs).unref();
   #onceClosed: (() => void) | null = null;
 
@@ -85,9 +88,12 @@ export class GrpcServer {
   }
 
   accept(socket: Socket): void {
-    const connection = new ClientConnection(socket, connectionOptions, this.#memory, (...request) =>
-      this.#handle(...request),
-    );
+    if (this.#sentAway.refuses(clientOf(socket.remoteAddress))) {
+      socket.destroy();
+      return;
+    }
+    const handle = this.#handle.bind(this);
+    const connection = new ClientConnection(socket, connectionOptions, this.#memory, handle, this.#sentAway);
     this.#connections.add(connection);
     socket.on('close', () => {
       this.#connections.delete(connection);
@@ -112,6 +118,7 @@ export class GrpcServer {
   }
 
   #checkAlive(): void {
+    this.#sentAway.forgetOld();
     // The checks are spread over several turns, because thousands of idle connections can need a PING or be closed at
     // once.
     for (const connection of this.#connections)

@@ -24,6 +24,8 @@ export interface CallClient {
    */
   countLater(call: ServerCall): void;
   newHeld(): Held;
+  /** Makes the client connect to another member, unless its connection also carries other calls than the current one. */
+  sendAway(): void;
 }
 
 export interface Method {

@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { ClusterStatus } from '../../../model/service.ts';
@@ -7,6 +8,8 @@ import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 /** The `server_uri` of a bootstrap file, and what the user should know about it. */
 export interface ServerUri {
   readonly uri: string;
+  /** The further entries of `xds_servers`. Newer clients try them in turn if `uri` fails before they have their endpoints. */
+  readonly fallbacks?: readonly string[];
   readonly hints: readonly string[];
 }
 
@@ -16,8 +19,8 @@ type Resolve = (host: string) => Promise<readonly string[]>;
 const useOneName = 'give --server NAME:PORT with a DNS name for all members';
 
 /**
- * Returns one target that covers as many members as possible. The members are never listed as several `xds_servers`,
- * because most clients use only the first entry.
+ * Returns one target that covers as many members as possible. Several `xds_servers` cannot replace such a target,
+ * because no client moves to another entry once it has its endpoints.
  * @throws CommandError if no member has an address that a client can use
  */
 export async function serverUriOf(
@@ -39,7 +42,7 @@ export async function serverUriOf(
     return { uri, hints: [`${why} For failover, ${useOneName} that is in their --allowed-hosts, or use --gateway.`] };
   }
   const list = await addressList(advertised.map(parseAddress), resolve);
-  return { uri: list.uri, hints: [...hints, ...list.hints] };
+  return { ...list, hints: [...hints, ...list.hints] };
 }
 
 /** A list has only IP addresses, and all of them must be of the same family. */
@@ -68,8 +71,18 @@ async function addressList(advertised: readonly Address[], resolve: Resolve): Pr
   if (resolved.length > 0) {
     hints.push(`The file has the current IP addresses of ${resolved.join(', ')}. If they can change, ${useOneName}.`);
   }
-  hints.push(`gRPC for Go cannot read a list of addresses. For such a client, ${useOneName}, or use --gateway.`);
-  return { uri: `ipv${family}:${[...listed].join(',')}`, hints };
+  hints.push(
+    `gRPC for Java needs a small resolver to read this list of addresses, and gRPC for Go needs one to move to another member. Copy it from examples/xds-java or examples/xds-go, or ${useOneName}, or use --gateway.`,
+  );
+  // A client uses the first address that works, so a random order spreads the clients over the members.
+  const fallbacks = shuffled(listed);
+  return { uri: `ipv${family}:${fallbacks.join(',')}`, fallbacks, hints };
+}
+
+function shuffled(addresses: Iterable<string>): string[] {
+  const result: string[] = [];
+  for (const address of addresses) result.splice(randomInt(result.length + 1), 0, address);
+  return result;
 }
 
 async function ipsOf(host: string, resolve: Resolve): Promise<readonly string[]> {

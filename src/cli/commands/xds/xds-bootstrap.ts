@@ -75,7 +75,11 @@ async function printBootstrap(flags: BootstrapFlags, io: CommandIo): Promise<voi
     ? { type: 'tls', config: caFile ? { ca_certificate_file: caFile } : {} }
     : { type: 'insecure' };
   const bootstrap = {
-    xds_servers: [{ server_uri: target.uri, channel_creds: [credentials], server_features: ['xds_v3'] }],
+    xds_servers: [target.uri, ...(target.fallbacks ?? [])].map((server_uri) => ({
+      server_uri,
+      channel_creds: [credentials],
+      server_features: ['xds_v3'],
+    })),
     node: {
       id: nodeId || hostname(),
       // The client for Node.js crashes without a locality, even if it has no region.
@@ -113,12 +117,12 @@ async function discoveredTarget(flags: BootstrapFlags, hasToken: boolean): Promi
     throw errors.find(({ retryable }) => !retryable) ?? errors[0];
   });
   const hasTls = usesTls(flags);
-  const { uri, hints } = await serverUriOf(status, hasTls);
-  if (hasToken || !(await needsToken([...members.keys()], false, options))) return { uri, hasTls, hints };
+  const target = { ...(await serverUriOf(status, hasTls)), hasTls };
+  if (hasToken || !(await needsToken([...members.keys()], false, options))) return target;
   const addToken =
     'This registry requires a token, and the file has none. Run "chora-manifest token create xds --read > xds.token", ' +
     'and add --client-token-file xds.token.';
-  return { uri, hasTls, hints: [addToken, ...hints] };
+  return { ...target, hints: [addToken, ...target.hints] };
 }
 
 function tlsHints(hasCaFile: boolean): readonly string[] {

@@ -22,17 +22,26 @@ function clusterAt(...addresses: string[]): ClusterStatus {
   return statusOf('node-1', { node: 'node-2', members }) as ClusterStatus;
 }
 
+/** The order of a list is random. */
+const sorted = (uri: string) => uri.replace(/(?<=^ipv[46]:).*/, (list) => list.split(',').sort().join());
+
 describe('the address of the members', () => {
   const resolve = async (host: string) => ({ a: ['fd00::1', '10.0.0.1'], b: ['10.0.0.2'] })[host] ?? [];
 
   it.each([
-    [['localhost:1', 'localhost:2', '127.0.0.1:3'], 'ipv4:127.0.0.1:1,127.0.0.1:2,127.0.0.1:3', 'gRPC for Go'],
+    [['localhost:1', 'localhost:2', '127.0.0.1:3'], 'ipv4:127.0.0.1:1,127.0.0.1:2,127.0.0.1:3', 'gRPC for Java'],
     [['[fd00::1]:1', '[fd00::2]:1', '10.0.0.3:1'], 'ipv6:[fd00::1]:1,[fd00::2]:1', '10.0.0.3:1 is omitted'],
     [['a:1', 'b:1', 'c:1'], 'ipv4:10.0.0.1:1,10.0.0.2:1', 'current IP addresses of a, b.'],
     [['all:1', 'all:1', ''], 'all:1', 'node-3 is omitted'],
   ])('%j is %s', async (addresses, expected, hint) => {
     const { uri, hints } = await serverUriOf(clusterAt(...addresses), false, resolve);
-    expect([uri, hints.join('\n')]).toEqual([expected, expect.stringContaining(hint)]);
+    expect([sorted(uri), hints.join('\n')]).toEqual([expected, expect.stringContaining(hint)]);
+  });
+
+  it('begins with each member in some files, so that clients spread over the members', async () => {
+    const cluster = clusterAt('10.0.0.1:1', '10.0.0.2:1', '10.0.0.3:1');
+    const lists = await Promise.all(Array.from({ length: 100 }, () => serverUriOf(cluster, false, resolve)));
+    expect(new Set(lists.map(({ uri }) => uri.split(',')[0])).size).toBe(3);
   });
 
   it('is that of the responding member with TLS, because no certificate matches a list', async () => {
@@ -46,19 +55,19 @@ describe('the address of the members', () => {
 });
 
 describe('xds-bootstrap', () => {
-  it('prints one server for all members, and hints only to standard error', async () => {
+  it('prints one server for all members, then each member, and hints only to standard error', async () => {
     const member = await ScriptedMember.start(() => ({ body: clusterAt('10.0.0.1:1', '10.0.0.2:1', '10.0.0.3:1') }));
     onTestFinished(() => member.stop());
     const { code, out, err } = await run(['xds-bootstrap', '--url', member.url]);
     expect([code, err]).toEqual([0, expect.stringMatching(/^hint: /)]);
+    const list: string = JSON.parse(out).xds_servers[0].server_uri;
+    expect(sorted(list)).toBe('ipv4:10.0.0.1:1,10.0.0.2:1,10.0.0.3:1');
     expect(JSON.parse(out)).toEqual({
-      xds_servers: [
-        {
-          server_uri: 'ipv4:10.0.0.1:1,10.0.0.2:1,10.0.0.3:1',
-          channel_creds: [{ type: 'insecure' }],
-          server_features: ['xds_v3'],
-        },
-      ],
+      xds_servers: [list, ...list.slice('ipv4:'.length).split(',')].map((server_uri) => ({
+        server_uri,
+        channel_creds: [{ type: 'insecure' }],
+        server_features: ['xds_v3'],
+      })),
       node: { id: hostname(), locality: {} },
     });
   });
