@@ -72,7 +72,7 @@ async function addressList(advertised: readonly Address[], resolve: Resolve): Pr
     hints.push(`The file has the current IP addresses of ${resolved.join(', ')}. If they can change, ${useOneName}.`);
   }
   hints.push(
-    `gRPC for Java needs a small resolver to read this list of addresses, and gRPC for Go needs one to move to another member. Copy it from examples/xds-java or examples/xds-go, or ${useOneName}, or use --gateway.`,
+    `With this file, gRPC for Java and for Go stay with one member, and miss changes while that member is down. For failover, copy the resolver from examples/xds-java or examples/xds-go, or ${useOneName}, or use --gateway.`,
   );
   // A client uses the first address that works, so a random order spreads the clients over the members.
   const fallbacks = shuffled(listed);
