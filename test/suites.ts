@@ -68,6 +68,7 @@ export const programs: readonly string[] = [
   'process/programs/patroni',
   'process/programs/rabbitmq',
   'process/programs/vault',
+  'process/programs/xds',
 ];
 
 /** `npm run test:kubernetes` runs these. Each starts a real Kubernetes API server, which the gate does not install. */
