@@ -56,15 +56,17 @@ beforeAll(async () => {
   writeFileSync(join(directory, 'package.json'), '{"type": "module"}');
   for (const [file, code] of programs()) {
     writeFileSync(join(directory, file), code);
+    // The page promises that each program also runs uncompiled, when it is saved as `.mjs`.
+    writeFileSync(join(directory, file.replace(/\.ts$/, '.mjs')), code);
   }
   const compiler = join(projectDirectory, 'node_modules/typescript/bin/tsc');
   const settings = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--moduleResolution', 'nodenext'];
   const types = ['--types', 'node', '--typeRoots', join(projectDirectory, 'node_modules/@types')];
-  await run(process.execPath, [compiler, ...settings, ...types, ...programs().keys()], { cwd: directory }).catch(
-    (failed: { readonly stdout: string }) => {
-      throw new Error(`The programs of the document do not compile:\n${failed.stdout}`);
-    },
-  );
+  await run(process.execPath, [compiler, '--noEmit', ...settings, ...types, ...programs().keys()], {
+    cwd: directory,
+  }).catch((failed: { readonly stdout: string }) => {
+    throw new Error(`The programs of the document do not compile:\n${failed.stdout}`);
+  });
 }, 300_000);
 
 afterAll(async () => {
@@ -82,7 +84,7 @@ async function output(program: string): Promise<string> {
 test('service.ts uses its dependency, registers, and deregisters at SIGTERM', async () => {
   const [port] = await freePorts(1);
   const env = { PATH: process.env.PATH, MANIFEST_URL: registry.url, PORT: String(port) };
-  const service = spawn(process.execPath, ['service.js'], { cwd: directory, env, stdio: 'inherit' });
+  const service = spawn(process.execPath, ['service.mjs'], { cwd: directory, env, stdio: 'inherit' });
   const ended = once(service, 'exit');
   try {
     const billing = await waitFor(() => client.getService('billing'), { timeoutMs: 60_000, what: 'the service' });
@@ -96,7 +98,7 @@ test('service.ts uses its dependency, registers, and deregisters at SIGTERM', as
 });
 
 test('discover.ts', async () => {
-  expect(await output('discover.js')).toBe(
+  expect(await output('discover.mjs')).toBe(
     `up: ${orchestratorUrl}
 gateway 1.0.0
 orchestrator 1.2.0
@@ -107,25 +109,25 @@ service_not_found: No instance of the service 'nobody' is registered.
 });
 
 test('view.ts', async () => {
-  const lines = (await output('view.js')).trimEnd().split('\n');
+  const lines = (await output('view.mjs')).trimEnd().split('\n');
   expect(lines[0]).toMatch(/^orchestrator-[0-9a-f]{8}$/);
   expect(lines[1]).toBe('1');
   expect(lines.at(-1)).toBe('orchestrator is up');
 });
 
 test('watch.ts', async () => {
-  expect(await output('watch.js')).toMatch(/^current: orchestrator-[0-9a-f]{8} is up\n$/);
+  expect(await output('watch.mjs')).toMatch(/^current: orchestrator-[0-9a-f]{8} is up\n$/);
 });
 
 test('lock.ts and leader.ts', async () => {
-  expect(await output('lock.js')).toMatch(/^writing the report with token \d+\nmigrating: true\n$/);
-  expect(await output('leader.js')).toMatch(/^true true$/m);
+  expect(await output('lock.mjs')).toMatch(/^writing the report with token \d+\nmigrating: true\n$/);
+  expect(await output('leader.mjs')).toMatch(/^true true$/m);
   expect([await client.locks(), await client.getInstances('invoices')]).toEqual([[], []]);
 });
 
 test('settings.ts and testing.ts', async () => {
-  expect(await output('settings.js')).toBe('');
-  expect(await output('testing.js')).toMatch(/pass 1\b/);
+  expect(await output('settings.mjs')).toBe('');
+  expect(await output('testing.mjs')).toMatch(/pass 1\b/);
 });
 
 test('the table of calls has the methods of the client', () => {
