@@ -59,7 +59,12 @@ async function fetchThrough(
   const undici = await import('undici');
   try {
     request.signal.throwIfAborted();
-    const dispatcher = new undici.ProxyAgent({ uri: proxy, ...(ca && { requestTls: { ca } }) });
+    // If the proxy closes the connection without a response, `undici` would reconnect without a pause until the timeout.
+    const factory = (origin: string | URL, options: object) => {
+      const client = new undici.Client(origin, options);
+      return client.once('connectionError', (_origin, _targets, error) => void client.destroy(error));
+    };
+    const dispatcher = new undici.ProxyAgent({ uri: proxy, factory, ...(ca && { requestTls: { ca } }) });
     request.signal.addEventListener('abort', () => void dispatcher.destroy());
     const { status, headers, body } = await undici.fetch(url, { ...request, dispatcher, redirect: 'manual' });
     return new Response(body as ReadableStream | null, { status, headers: [...headers] });

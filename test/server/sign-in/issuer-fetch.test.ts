@@ -50,6 +50,16 @@ it('names the proxy in an error, but not its password', async () => {
   await expect(get(issuer, ca)).rejects.toThrow(/^(?!.*hidden)HTTPS_PROXY is not a URL/);
 });
 
+it('tries only once if the proxy closes the connection', async () => {
+  await setUp();
+  const [port = 0] = await freePorts(1);
+  const close = vi.fn((_request, socket) => socket.destroy());
+  await listen(createServer().on('connect', close), port);
+  vi.stubEnv('HTTPS_PROXY', `127.0.0.1:${port}`);
+  await expect(get('https://login.test')).rejects.toThrow('HTTPS_PROXY: other side closed');
+  expect(close).toHaveBeenCalledOnce();
+});
+
 it.each([
   ['https://login.example.com', '', true],
   ['https://login.example.com', '*', false],

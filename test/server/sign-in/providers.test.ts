@@ -49,6 +49,7 @@ describe('claims from UserInfo', () => {
   it('cannot be changed, or moved to another ID token', async () => {
     const { provider, url, signIn } = await setUp([teams]);
     const [jwt, claims, mac] = (await signIn({ userInfo: billing })).token.split('~');
+    expect(await whoAmI(url, [jwt, claims, mac].join('~'))).toMatchObject({ write: ['billing'] });
     const changed = Buffer.from(JSON.stringify({ client_id: 'manifest', claims: { groups: 'team-orders' } }));
     for (const parts of [
       [jwt, changed.toString('base64url'), mac],
