@@ -1,24 +1,48 @@
 /** Refuses the requests to Consul's API that would reach other data than their sender means. */
 
 import { posix } from 'node:path';
+import { consulKey, type ListingView } from '../../model/compat.ts';
 import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { CompatOptions } from '../api-options.ts';
 import type { RestRequest, ServedRoute } from '../http/route.ts';
-import { valuesOf } from './requests.ts';
+import { operations } from '../operations.ts';
+import { agentOf, valuesOf } from './requests.ts';
 
 const namespaceParameters = ['ns', 'namespace', 'partition'];
 const namespaceHeaders = ['x-consul-namespace', 'x-consul-partition'];
 
 /** Adds the checks that apply to every route. `Fields` checks the namespaces and partitions in a body. */
-export function guarded(route: ServedRoute): ServedRoute {
+export function guarded(route: ServedRoute, options: CompatOptions): ServedRoute {
+  const kindOfId = /^\/agent\/(service|check)\/\w+\/\*$/.exec(route.endpoint.path)?.[1] as IdKind | undefined;
   return {
     ...route,
     handle(request, reply) {
-      refuseUnnormalizedWrite(request.method, partsOf(request.url).path);
       refuseOtherNamespaces(request);
-      return route.handle(request, reply);
+      if (!isUnnormalizedWrite(request.method, partsOf(request.url).path)) return route.handle(request, reply);
+      if (!kindOfId) throw unnormalizedPath();
+      return requireId(request, options, kindOfId).then(() => route.handle(request, reply));
     },
   };
+}
+
+type IdKind = 'service' | 'check';
+
+const countView: ListingView<number> = {
+  key: 'number of instances',
+  *make(instances) {
+    yield;
+    return instances.length;
+  },
+  bytesOf: () => 8,
+};
+
+/** An id such as `tcp://db` is no mistake if a service or a check of the caller has exactly that id. */
+async function requireId(request: RestRequest, options: CompatOptions, kind: IdKind): Promise<void> {
+  const { '*': id = '' } = request.params as Readonly<Record<string, string | undefined>>;
+  const scope = { of: 'agent', key: consulKey(agentOf(request, options), kind, id) } as const;
+  const { value } = await request.call.run(operations.listing, { scope, view: countView });
+  if (value === 0) throw unnormalizedPath();
 }
 
 function refuseOtherNamespaces(request: RestRequest): void {
@@ -43,8 +67,15 @@ export function partsOf(url: string): { readonly path: string; readonly query: s
  * @throws RegistryError `invalid_parameter`
  */
 export function refuseUnnormalizedWrite(method: string, path: string): void {
-  if (method === 'GET' || method === 'HEAD' || posix.normalize(path) === path) return;
-  throw new RegistryError(
+  if (isUnnormalizedWrite(method, path)) throw unnormalizedPath();
+}
+
+function isUnnormalizedWrite(method: string, path: string): boolean {
+  return method !== 'GET' && method !== 'HEAD' && posix.normalize(path) !== path;
+}
+
+function unnormalizedPath(): RegistryError {
+  return new RegistryError(
     'invalid_parameter',
     'Nothing was changed, because the path has "//" or a segment "." or "..". Check whether a part of the key or the ID is empty, and remove the extra segment.',
   );

@@ -88,7 +88,7 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
   const served = options
     ? groups
         .flatMap((routesOf) => routesOf(options))
-        .map(guarded)
+        .map((each) => guarded(each, options))
         .flatMap(withEmptyRest)
     : [];
   const message = options

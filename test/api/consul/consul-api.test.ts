@@ -98,7 +98,7 @@ describe('indexes', () => {
 
   test.each([
     ['kv/fabio/config?recurse', 404, ''],
-    ['kv/?keys', 404, ''],
+    ['kv/?keys', 200, []],
     ['event/list?', 200, []],
     ['session/list?', 200, []],
     ['query?', 200, []],

@@ -79,9 +79,10 @@ test('every write refuses a path that is not normalized', async () => {
   expect(await stored()).toEqual(before);
 });
 
-test('an id with two slashes works if they are percent-encoded', async () => {
+test('an id with two slashes works while a service has it', async () => {
   await send('PUT', 'agent/service/register', { Name: 'db', ID: 'tcp://db' });
-  expect((await send('PUT', `agent/service/deregister/${encodeURIComponent('tcp://db')}`)).status).toBe(200);
+  expect((await send('PUT', 'agent/service/deregister/tcp://db')).status).toBe(200);
+  expect(await send('PUT', 'agent/service/deregister/tcp://db')).toMatchObject(unnormalized);
   expect(await stored()).toEqual(before);
 });
 

@@ -111,6 +111,7 @@ it.each([
   [{ check: { args: ['/bin/true'], interval: '10s' } }, 'Args is not supported'],
   [{ checks: [{ script: '/bin/true', interval: '10s' }] }, 'Script is not supported'],
   [{ connect: { sidecar_service: {} } }, 'no service mesh'],
+  [{ namespace: 'staging' }, 'no namespaces or partitions'],
   [{ port: '80' }, 'Port must be a whole number'],
 ])('rejects a service with %j, and applies the others', async (more, message) => {
   const file = { services: [{ name: 'odd', ...more }, shop] };
