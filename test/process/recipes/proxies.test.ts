@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Agent, request } from 'undici';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { destroySession } from '../../http2/destroy-session.ts';
 import { Cluster, freePorts } from '../cluster.ts';
 import { call } from '../rest.ts';
 import { toolPath } from '../tools.ts';
@@ -59,7 +60,7 @@ function addressSeenThrough(url: string, { ca = '', token = '' } = {}): Promise<
 
 async function grpcStatusAt(url: string, ca?: string): Promise<unknown> {
   const session = connect(url, { ca });
-  onTestFinished(() => void session.destroy());
+  onTestFinished(() => destroySession(session));
   const headers = { ':method': 'POST', ':path': '/grpc.health.v1.Health/Check', 'content-type': 'application/grpc' };
   const stream = session.request({ ...headers, te: 'trailers' });
   stream.resume().end(Buffer.alloc(5));
