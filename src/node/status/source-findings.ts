@@ -14,8 +14,8 @@ export function sourceFindings(sources: readonly SourceRecord[]): readonly Findi
 }
 
 /** A source gets `takeover_after` to become current, so that its first sync, or a restart of its holder or of the cluster, raises no alarm. */
-function isLate({ state, age, takeover_after }: SourceRecord): boolean {
-  return state !== 'current' && age > takeover_after;
+function isLate({ state, age, takeover_after, unknown_after }: SourceRecord): boolean {
+  return state !== 'current' && (age > takeover_after || age >= unknown_after);
 }
 
 /** An abandoned source without instances is not reported, because it cannot mislead any reader. */

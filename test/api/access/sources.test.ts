@@ -242,7 +242,7 @@ const behind: SourceRecord = {
 test.each<[Partial<SourceRecord>, string[]]>([
   [{}, ['source-without-holder']],
   [{ holder: 'sync' }, ['source-behind']],
-  [{ state: 'stale', age: 0 }, ['source-stale']],
+  [{ state: 'stale' }, ['source-stale']],
   [{ age: 15 }, []],
   [{ instances: 0 }, []],
   [{ state: 'current' }, []],

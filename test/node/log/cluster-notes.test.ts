@@ -183,7 +183,7 @@ test('until the last member is upgraded, writes succeed without their reasons, a
   await done(cluster.stop('c'));
   cluster.settingsOf.delete('c');
   await start('c');
-  await clock.until(() => cluster.member('a').featureLevel === causesLevel, 'the new level');
+  await clock.until(() => cluster.member('a').featureLevel >= causesLevel, 'the new level');
   expect(await reasons()).toEqual(['exit code 7', 'kernel update']);
   await clock.pass(1_100);
   expect((await types()).filter((type) => type !== 'leader_changed')).toEqual([]);

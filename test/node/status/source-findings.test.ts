@@ -14,14 +14,16 @@ test.each<[Partial<SourceRecord>, string[]]>([
   [{ state: 'behind', age: 15 }, []],
   [{ state: 'behind', age: 16 }, ['region-behind']],
   [{ state: 'behind', age: 16, holder: undefined, instances: 0 }, ['region-without-follower']],
-  [{ state: 'stale', omitted }, ['region-stale', 'region-incomplete']],
+  [{ state: 'stale', age: 15 }, []],
+  [{ state: 'stale', age: 6, unknown_after: 6 }, ['region-stale']],
+  [{ state: 'stale', age: 16, omitted }, ['region-stale', 'region-incomplete']],
   [{ remote: undefined, omitted }, ['source-incomplete']],
 ])('a peer region with %j has the findings %j', (changes, codes) => {
   expect(sourceFindings([{ ...region, ...changes }]).map(({ code }) => code)).toEqual(codes);
 });
 
 test('a stale region names its follower, or says how to start one', () => {
-  const messageWith = (holder?: string) => sourceFindings([{ ...region, state: 'stale', holder }])[0]?.message;
+  const messageWith = (holder?: string) => sourceFindings([{ ...region, state: 'stale', age: 16, holder }])[0]?.message;
   expect(messageWith('follower-1')).toContain('read the log of the follower, follower-1.');
   expect(messageWith()).toContain('Start "chora-manifest sync manifest" for us');
 });
