@@ -16,6 +16,7 @@ import { waitFor } from './wait-for.ts';
 
 const page = readFileSync(join(projectDirectory, 'docs/languages.md'), 'utf8');
 const steps = [...page.matchAll(/^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms)];
+const settingsOfSpring = /```yaml\n(.*?)```/s.exec(page)?.[1] ?? '';
 
 let cluster: Cluster;
 
@@ -76,8 +77,14 @@ for (const tool of ['java', 'go']) {
   });
 }
 
+test('the page shows the settings of the example for Spring', () => {
+  expect(settingsOfSpring).toBe(
+    readFileSync(join(projectDirectory, 'examples/spring/src/main/resources/application.yml'), 'utf8'),
+  );
+});
+
 test('a member serves the requests that follow from the settings for Spring', async () => {
-  const { application, cloud } = parse(/```yaml\n(.*?)```/s.exec(page)?.[1] ?? '').spring;
+  const { application, cloud } = parse(settingsOfSpring).spring;
   const { discovery } = cloud.consul;
   const [port] = await freePorts(1);
   const actuator = createServer(({ url }, response) => {
@@ -102,8 +109,8 @@ test('a member serves the requests that follow from the settings for Spring', as
     },
   });
   expect(registered.status).toBe(200);
-  expect(await instanceThatIsUp('billing')).toMatchObject({ version: '2.1.0' });
-  const passing = await call(cluster.url(0), 'GET', '/v1/health/service/billing?passing&token=');
+  expect(await instanceThatIsUp(application.name)).toMatchObject({ version: discovery.metadata.version });
+  const passing = await call(cluster.url(0), 'GET', `/v1/health/service/${application.name}?passing&token=`);
   expect(passing.body).toMatchObject([{ Service: { ID: id, Address: '127.0.0.1', Port: port } }]);
   expect((await call(cluster.url(0), 'PUT', `/v1/agent/service/deregister/${id}`)).status).toBe(200);
 });
