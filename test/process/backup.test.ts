@@ -29,6 +29,10 @@ beforeEach(async () => {
   const script = `#!/bin/sh\nexec '${process.execPath}' '${fastProgram()}' "$@"\n`;
   writeFileSync(join(folder, 'chora-manifest'), script, { mode: 0o755 });
   writeFileSync(join(folder, 'cluster-secret'), clusterSecret);
+  writeFileSync(
+    join(folder, 'manifest.json'),
+    JSON.stringify({ 'cluster-secret-file': join(folder, 'cluster-secret') }),
+  );
 });
 afterEach(async () => {
   client.close();
@@ -38,7 +42,7 @@ afterEach(async () => {
 
 async function run(command: string | undefined, dataDirectory = ''): Promise<string> {
   const env = { PATH: `${folder}:${process.env.PATH}`, MANIFEST_URL: cluster.urls.join(',') };
-  const local = `${command}`.replaceAll('/var/lib/manifest', dataDirectory);
+  const local = `${command}`.replaceAll('/var/lib/manifest', dataDirectory).replaceAll('/etc/manifest', folder);
   return (await promisify(execFile)('bash', ['-c', local], { cwd: folder, env })).stdout;
 }
 

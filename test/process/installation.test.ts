@@ -10,6 +10,7 @@ import { parseAllDocuments } from 'yaml';
 import { readBackup } from '../../src/node/backup/backup-files.ts';
 import { Cluster, fastProgram, freePorts } from './cluster.ts';
 import { projectDirectory } from './python.ts';
+import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -130,6 +131,39 @@ test('a member that joined with an invitation rejoins with an empty data directo
   await run(blocksOf('members.md', 'sh').find((block) => block.includes('systemctl restart')));
   rmSync(data, { recursive: true });
   await start(1, `chora-manifest serve --config ${config}`);
+});
+
+test('after the steps for a lost majority, the unit serves the old data without the lost members', async () => {
+  await run('rm -rf /etc/manifest /var/lib/manifest');
+  const [prepare, createSecrets] = blocksOf('linux.md', 'sh');
+  await run(`${prepare}${createSecrets}`);
+  const secretIn = (name: string) => readFileSync(local(`/etc/manifest/${name}`), 'utf8').trim();
+  const env = { MANIFEST_CLUSTER_ID: 'manifest', MANIFEST_CLUSTER_SECRET: secretIn('cluster-secret') };
+  const cluster = await Cluster.start({ manual: true, env });
+  onTestFinished(() => cluster.stop());
+  for (const i of [0, 1, 2]) cluster.startMember(i, i === 0 ? { MANIFEST_DATA_DIR: local('/var/lib/manifest') } : {});
+  await cluster.ready();
+  await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'a'));
+  await cluster.sameState();
+  for (const i of [2, 1, 0]) await cluster.kill(i);
+
+  const [{ rest, grpc, peer } = {}] = cluster.members;
+  const peers = cluster.members.map(({ peer }, i) => [`10.0.0.${i + 1}:8503`, `127.0.0.1:${peer}`]);
+  const shown = JSON.parse(adapted(local(blocksOf('linux.md', 'json')[0]), Object.fromEntries(peers)));
+  const options = { ...shown, host: '127.0.0.1', 'rest-port': rest, 'grpc-port': grpc, 'peer-port': peer };
+  writeFileSync(local('/etc/manifest/manifest.json'), JSON.stringify(options));
+  const [moveAway, recover, start, invite] = blocksIn(sectionOf('backup.md', 'Recover from a lost majority'), 'sh');
+  expect(await run(`exec 2>&1\n${moveAway}${recover}${start}`)).not.toContain('warning');
+
+  const [command = '', ...args] = local(/^ExecStart=(.*)$/m.exec(unit)?.[1]).split(' ');
+  const member = spawn(command, args, { env: path(), stdio: ['ignore', 'ignore', 'inherit'] });
+  onTestFinished(async () => void (member.kill('SIGKILL') && (await once(member, 'exit'))));
+  const isServed = async () => (await call(cluster.url(0), 'GET', '/v1/services/web/a')).status === 200 || undefined;
+  await waitFor(isServed, { timeoutMs: 60_000, everyMs: 200, what: 'the old instance' });
+  const write = async (headers = {}) =>
+    (await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'b'), { headers })).status;
+  expect([await write(), await write({ authorization: `Bearer ${secretIn('token')}` })]).toEqual([401, 201]);
+  expect(await run(invite)).toContain(`chora-manifest join 127.0.0.1:${peer}`);
 });
 
 // Only Linux has more than one loopback address by default.

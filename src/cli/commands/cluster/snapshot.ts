@@ -139,12 +139,12 @@ export function addRecoverCommand(program: Command, io: CommandIo): void {
 Examples:
   Move the data of the remaining member away, and begin a new cluster in its place:
   $ mkdir -m 700 /var/lib/manifest.old && mv /var/lib/manifest/* /var/lib/manifest.old
-  $ chora-manifest recover --from /var/lib/manifest.old --data-dir /var/lib/manifest
+  $ chora-manifest recover --from /var/lib/manifest.old --data-dir /var/lib/manifest --config /etc/manifest/manifest.json
 
   Recover from the disk of another machine, into the data directory of a configured member:
   $ chora-manifest recover --from /mnt/node-2/manifest --config /etc/manifest/manifest.json
 
-If several members remain, see "Recover from a lost majority" in docs/backup.md.
+For all steps, see "Recover from a lost majority" in docs/backup.md.
 ${exitCodesHelp}`,
     )
     .action((flags: SnapshotFlags & { from: string }) => runAndReport('restore', flags.from, flags, io));
