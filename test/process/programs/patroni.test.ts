@@ -1,53 +1,20 @@
+import { chmodSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { adminTokenOf } from '../../../src/api/access/secrets.ts';
-import { Network } from '../../chaos/network.ts';
-import { clusterSecret } from '../cluster.ts';
+import { parse } from 'yaml';
+import { adapted, blocksIn, sectionOf } from '../recipes/pages.ts';
+import { startSecuredMember } from '../recipes/secured-member.ts';
 import { call } from '../rest.ts';
 import { waitFor } from '../wait-for.ts';
+import { haproxy, startLocalProxy } from './local-proxy.ts';
 import { acceptsWrites, type PatroniNode, patroni, postgresDirectory, startPatroni } from './patroni.ts';
-import { isMissing, startMembers, timeoutMs } from './program.ts';
+import { isMissing, timeoutMs } from './program.ts';
+import { startRegistry } from './registry.ts';
 
-const isSkipped = isMissing([patroni, postgresDirectory], 'Run: apt-get install patroni python3-consul postgresql-15');
-
-/** Starts three members whose connections to each other can be cut. */
-async function startRegistry() {
-  const cluster = await startMembers({ manual: true });
-  const network = await Network.open(cluster.members, Math.random);
-  onTestFinished(() => network.close());
-  const all = [0, 1, 2];
-  const start = (member: number) => {
-    const peers = cluster.members.map(
-      ({ id, peer }, to) => `${id}=127.0.0.1:${to === member ? peer : network.link(member, to).port}`,
-    );
-    cluster.startMember(member, { MANIFEST_PEERS: peers.join(',') });
-  };
-  for (const member of all) start(member);
-  await cluster.ready();
-  /** Each fault returns the function that ends it. */
-  const faults: Record<'killed' | 'paused' | 'cut off', (member: number) => Promise<() => unknown>> = {
-    killed: (member) => cluster.kill(member).then(() => () => start(member)),
-    paused: (member) => cluster.kill(member, 'SIGSTOP').then(() => () => cluster.kill(member, 'SIGCONT')),
-    'cut off': async (member) => {
-      const others = all.filter((other) => other !== member);
-      for (const link of network.linksBetween([member], others)) link.set({ kind: 'silent' });
-      return () => network.heal();
-    },
-  };
-  const makeLeader = async (member: number) => {
-    await cluster.ready();
-    const look = async () => {
-      if ((await cluster.leader()) === member) return true;
-      const headers = { authorization: `Bearer ${adminTokenOf(clusterSecret)}` };
-      await call(cluster.url(member), 'PUT', `/v1/cluster/leader/${cluster.members[member]?.id}`, undefined, {
-        headers,
-      });
-      return undefined;
-    };
-    await waitFor(look, { timeoutMs, everyMs: 500, what: `member ${member} to lead` });
-  };
-  return { cluster, faults, makeLeader };
-}
+const isSkipped = isMissing(
+  [patroni, postgresDirectory, haproxy],
+  'Run: apt-get install haproxy patroni python3-consul postgresql-15',
+);
 
 /** Asks both servers ten times a second until the test ends, and counts how often both accepted writes. */
 function watchPrimaries(one: PatroniNode, other: PatroniNode) {
@@ -120,5 +87,47 @@ test.skipIf(isSkipped)(
     expect(seen.looks).toBeGreaterThan(100);
     const tagged = async () => (await call(cluster.url(2), 'GET', '/v1/catalog/service/db?tag=primary')).body;
     await expect.poll(tagged).toMatchObject([{ ServicePort: primary.postgresPort }]);
+  },
+);
+
+test.skipIf(isSkipped).for(['the proxy', 'one member'])(
+  'Patroni uses a secured cluster through %s as docs/patroni.md says, and stays the primary while its token is replaced',
+  { timeout: 600_000 },
+  async (way) => {
+    const { url, directory, caFile, shell } = await startSecuredMember();
+    // Patroni runs as another user, who must be able to read the CA.
+    chmodSync(directory, 0o755);
+    const setup = sectionOf('patroni.md', 'Set it up');
+    const [createToken = ''] = blocksIn(setup, 'sh');
+    const proxy = await startLocalProxy([url, url, url], caFile);
+    const shown =
+      way === 'the proxy'
+        ? adapted(blocksIn(setup, 'yaml').join(''), { '127.0.0.1:8500': new URL(proxy.url).host })
+        : adapted(blocksIn(sectionOf('patroni.md', 'Without a proxy'), 'yaml').join(''), {
+            '10.0.0.1:8500': new URL(url).host,
+            '/etc/patroni/ca.pem': caFile,
+          });
+    const settingsWith = (token: string) => parse(adapted(shown, { TOKEN: token }));
+    const node = await startPatroni('one', 0, url, settingsWith(await shell(createToken)));
+    await becomes(node, 'primary');
+
+    const token = await shell(adapted(createToken, { 'patroni-db': 'patroni-db-2' }));
+    const read = async (path: string) =>
+      (await call(proxy.url, 'GET', path, undefined, { headers: { 'x-consul-token': token } })).body;
+    node.reload(settingsWith(token));
+    const isUsed = async () => /^patroni-db-2 .*Z$/m.test(await shell('chora-manifest token list')) || undefined;
+    await waitFor(isUsed, { timeoutMs, everyMs: 1_000, what: 'Patroni to use the new token' });
+    const lock = await read('/v1/kv/service/db/leader');
+    await shell('chora-manifest token delete patroni-db');
+
+    // Patroni records this time in each round in which it has reached the registry.
+    const deletedAt = Date.now() / 1_000;
+    const hasContinued = async () =>
+      (await call(node.url, 'GET', '/patroni')).body.dcs_last_seen > deletedAt + 20 || undefined;
+    await waitFor(hasContinued, { timeoutMs, everyMs: 500, what: 'Patroni to work for longer than its retry_timeout' });
+    expect([await acceptsWrites(node), await read('/v1/kv/service/db/leader')]).toEqual([true, lock]);
+    expect(await read('/v1/health/service/db?passing&tag=primary')).toMatchObject([
+      { Service: { Port: node.postgresPort } },
+    ]);
   },
 );

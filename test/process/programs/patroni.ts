@@ -15,9 +15,17 @@ export interface PatroniNode {
   readonly member: number;
   readonly url: string;
   readonly postgresPort: number;
+  /** Changes settings in the configuration file, and lets Patroni read the file again. */
+  reload(settings: object): void;
 }
 
-export async function startPatroni(name: string, member: number, memberUrl: string): Promise<PatroniNode> {
+/** @param shown settings from the manual, which replace those of a registry without TLS and tokens */
+export async function startPatroni(
+  name: string,
+  member: number,
+  memberUrl: string,
+  shown: object = {},
+): Promise<PatroniNode> {
   const [restPort = 0, postgresPort = 0] = await freePorts(2);
   const directory = temporaryDirectory();
   const at = (port: number) => ({ listen: `127.0.0.1:${port}`, connect_address: `127.0.0.1:${port}` });
@@ -40,13 +48,22 @@ export async function startPatroni(name: string, member: number, memberUrl: stri
       parameters: { unix_socket_directories: '', fsync: 'off' },
       basebackup: ['no-sync', { checkpoint: 'fast' }],
     },
+    ...shown,
   };
   const file = join(directory, 'patroni.yml');
   writeFileSync(file, JSON.stringify(configuration));
   const user = unprivilegedUser();
   if (user) chownSync(directory, user.uid, user.gid);
-  startProgram(patroni, [file], { ...user, cwd: directory, env: { PATH: '/usr/bin:/bin', HOME: directory } });
-  return { name, member, url: `http://127.0.0.1:${restPort}`, postgresPort };
+  const child = startProgram(patroni, [file], {
+    ...user,
+    cwd: directory,
+    env: { PATH: '/usr/bin:/bin', HOME: directory },
+  });
+  const reload = (settings: object) => {
+    writeFileSync(file, JSON.stringify({ ...configuration, ...settings }));
+    child.kill('SIGHUP');
+  };
+  return { name, member, url: `http://127.0.0.1:${restPort}`, postgresPort, reload };
 }
 
 /** PostgreSQL refuses to run as root. */
