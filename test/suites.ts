@@ -65,6 +65,7 @@ export const onEachNode: readonly string[] = [
 
 /** `npm run test:programs` runs these. They need minutes, and programs that the gate does not install. */
 export const programs: readonly string[] = [
+  'process/programs/lock-holders',
   'process/programs/patroni',
   'process/programs/rabbitmq',
   'process/programs/vault',
