@@ -101,8 +101,8 @@ sync:
   caSecret: ""
   # These are further options of the command, such as --unknown-after=30m.
   extraArgs: []
-  # One pod works, and the others wait as standbys, on other nodes if possible.
-  replicas: 2
+  # One pod works, and the others wait as standbys, on other nodes if possible. Use 2 in production.
+  replicas: 1
   resources:
     requests:
       cpu: 100m

@@ -183,10 +183,6 @@ describe.skipIf(!helmPath)('the chart (needs helm)', () => {
     expect(dns.spec.ports).toMatchObject(['UDP', 'TCP'].map((protocol) => ({ port: 8600, protocol })));
   });
 
-  test('runs a standby of the sync', () => {
-    expect(ofKind(renderChart(valueSets['the sync']), 'Deployment')).toMatchObject([{ spec: { replicas: 2 } }]);
-  });
-
   const sync = (more: object) => ({ sync: { enabled: true, source: 'prod-a', ...more } });
 
   test.each([

@@ -191,6 +191,7 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
     renameSync(join(root, 'hosts.new'), join(root, 'hosts'));
     cluster.startMember(i, {
       ...env,
+      MANIFEST_HOST: '127.0.0.1',
       MANIFEST_CLUSTER_SECRET: '',
       MANIFEST_DATA_DIR: join(cluster.directory, pod),
       MANIFEST_PEER_HOST: `${network}.${host}`,
