@@ -65,9 +65,12 @@ export const onEachNode: readonly string[] = [
 
 /** `npm run test:programs` runs these. They need minutes, and programs that the gate does not install. */
 export const programs: readonly string[] = [
+  'process/programs/go',
   'process/programs/lock-holders',
   'process/programs/patroni',
+  'process/programs/python',
   'process/programs/rabbitmq',
+  'process/programs/spring',
   'process/programs/vault',
   'process/programs/xds',
 ];

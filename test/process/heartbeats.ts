@@ -27,8 +27,9 @@ export class HeartbeatingService {
     this.#headers = headers;
   }
 
-  async start(): Promise<void> {
-    const answer = await call(this.#urls[0] ?? '', 'POST', '/v1/services', registration(this.name, this.id), {
+  /** @param fields replace those of the default registration */
+  async start(fields: Readonly<Record<string, unknown>> = {}): Promise<void> {
+    const answer = await call(this.#urls[0] ?? '', 'POST', '/v1/services', registration(this.name, this.id, fields), {
       headers: this.#headers,
     });
     if (![200, 201].includes(answer.status))
