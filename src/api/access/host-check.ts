@@ -45,13 +45,19 @@ export class HostCheck {
    */
   refuseWebPages(headers: IncomingHttpHeaders): void {
     const site = headers['sec-fetch-site'];
-    if (headers.origin !== undefined || site === 'cross-site' || site === 'same-site') {
-      throw new RegistryError('forbidden', 'Web pages cannot use keys. Send the request from a program, such as curl.');
+    const page = headers.origin === undefined ? undefined : ownPageIn(headers);
+    if (page === null || site === 'cross-site' || site === 'same-site') {
+      throw new RegistryError(
+        'forbidden',
+        'Web pages of other origins cannot use keys. Use the web UI of this member, or a program such as curl. If a proxy serves the web UI, it must use HTTPS or pass the header "Host" on unchanged.',
+      );
     }
+    // A proxy can replace `Host`, so the name in the browser's address bar is checked too.
+    this.refuseForeign(page);
     // Over plain HTTP, a browser sends no `Sec-Fetch-*` header, but a page cannot remove `Accept-Language`. The `fetch` of
     // Node.js sends that header too, but together with `Sec-Fetch-Mode`, which a page cannot add.
     const isPlainBrowser = headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
-    if (site !== undefined || isPlainBrowser) this.refuseForeign(headers.host);
+    if (page !== undefined || site !== undefined || isPlainBrowser) this.refuseForeign(headers.host);
   }
 
   /** @throws RegistryError `forbidden` */
@@ -68,6 +74,13 @@ export class HostCheck {
   #accepts(name: string): boolean {
     return isLoopback(name) || isIP(name) !== 0 || this.#names.has(name);
   }
+}
+
+/** Returns the host and port in `Origin`, or `null` unless the page has sent the request to its own origin. */
+function ownPageIn({ origin = '', host, 'sec-fetch-site': site }: IncomingHttpHeaders): string | null {
+  const [, page] = /^https?:\/\/([^/]+)$/.exec(origin) ?? [];
+  // Browsers send `Sec-Fetch-Site` only over HTTPS and to loopback addresses.
+  return page !== undefined && (site === 'same-origin' || page === host) ? page : null;
 }
 
 /** The name or address in a `Host` header: without port, brackets and the dot of a fully qualified name. */

@@ -10,7 +10,7 @@ const protectingHeaders = Object.entries({
   'x-content-type-options': 'nosniff',
 });
 
-/** Defines a route for keys or sessions. It gets its body as bytes, and web pages cannot call it. */
+/** Defines a route for keys or sessions. It gets its body as bytes, and pages of other origins cannot call it. */
 export function protectedRoute(
   method: EndpointSpec['method'],
   path: string,
