@@ -5,6 +5,7 @@ import { sendRaw, transactionOf } from '../api/consul/key-requests.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { Cluster, patientRequests } from './cluster.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
+import { waitFor } from './wait-for.ts';
 
 /** Each store counts its own indexes, so a request has this number in place of the current index of its key. */
 const current = '987654321';
@@ -160,5 +161,21 @@ describe.skipIf(!consulProgram)("Consul's keys in a cluster of three members", (
       expect(await own(read), story).toEqual(await real(read));
     }
     expect([...outcomes].sort()).toEqual(['500', 'false', 'true']);
+  });
+
+  // This test comes last, because it ends the majority.
+  test('a transaction with ?stale reads without a majority', async () => {
+    await sendRaw(cluster.url(0), 'PUT', 'kv/kept', 'x');
+    expect((await sendRaw(cluster.url(0), 'GET', 'kv/kept')).status).toBe(200);
+    await Promise.all([cluster.kill(1), cluster.kill(2)]);
+    const response = await waitFor(
+      async () => {
+        const read = await sendRaw(cluster.url(0), 'PUT', 'txn?stale', transactionOf({ Verb: 'get', Key: 'kept' }));
+        return read.headers['x-consul-knownleader'] === 'true' ? undefined : read;
+      },
+      { what: 'the loss of the leader', timeoutMs: 30_000 },
+    );
+    expect(response.status).toBe(200);
+    expect(JSON.parse(response.text)).toMatchObject({ Results: [{ KV: { Value: 'eA==' } }], KnownLeader: false });
   });
 });
