@@ -22,6 +22,7 @@ const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>>
   '/gate': () => import('./access/gate.tsx'),
   graph: () => import('./pages/graph/graph-page.tsx'),
   locks: () => import('./pages/locks/locks-page.tsx'),
+  keys: () => import('./pages/keys/keys-page.tsx'),
   cluster: () => import('./pages/cluster/cluster-page.tsx'),
   timeline: () => import('./pages/timeline/timeline-page.tsx'),
   tokens: () => import('./pages/tokens/tokens-page.tsx'),
@@ -98,7 +99,8 @@ function usePage(name: string): Page | null {
 function ignoredParameters({ page, subject, query }: Route): readonly string[] {
   if (page === '' || page === 'tokens') return unknownParameters(query, []);
   if (page === 'audit') return unknownParameters(query, ['before']);
-  if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor']);
+  if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor', 'session']);
+  if (page === 'keys') return unknownParameters(query, ['folder', 'key', 'new']);
   if (page === 'graph') return unknownParameters(query, ['show']);
   if (page === 'cluster') return unknownParameters(query, ['member']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
@@ -138,7 +140,7 @@ function Registry() {
   const shown = page === 'graph' ? null : subject;
   // Following a link to other filters or to older changes counts as a new page, which resets the focus and the
   // scrolling.
-  const list = subject === null && (page === 'services' || page === 'timeline') ? visits.value : null;
+  const list = subject === null && ['services', 'timeline', 'keys'].includes(page) ? visits.value : null;
   // Move the focus to the content of a new page. Otherwise keyboard users and screen readers would stay at the old
   // link.
   useLayoutEffect(() => {

@@ -34,10 +34,39 @@ describeInBrowser('locks and leaders in the web UI', () => {
     await using page = await openUi(registry.url, { path: '/locks' });
     await headline(page, 'No lock is in use.').waitFor();
     for (const owner of ['host-1', 'host-2']) await call(registry.url, 'PUT', pathOf(owner), { owner, ttl: 600 });
-    await page.getByRole('row', { name: /^report host-1 .* 1 ?: host-2$/ }).waitFor();
+    await page.getByRole('row', { name: /^report host-1 .* 1 ?: host-2 Revoke report$/ }).waitFor();
     await expectAccessible(page);
     await call(registry.url, 'DELETE', pathOf('host-1'));
-    await page.getByRole('row', { name: /^report host-2 .* 0$/ }).waitFor();
+    await page.getByRole('row', { name: /^report host-2 .* 0 Revoke report$/ }).waitFor();
+    expect(page.errors).toEqual([]);
+  });
+
+  it('revoke a lock only from the holder that the user has confirmed, and end a session', async () => {
+    await using registry = await startMemberWith([]);
+    const pathOf = (owner: string) => `/v1/locks/report/claims/${owner.padEnd(16, '0')}`;
+    const put = (path: string, body: string) => fetch(`${registry.url}/v1/${path}`, { method: 'PUT', body });
+    for (const owner of ['host-1', 'host-2']) await call(registry.url, 'PUT', pathOf(owner), { owner, ttl: 600 });
+    const { ID } = (await (await put('session/create', '{"Name":"vault","TTL":"1h"}')).json()) as { ID: string };
+    await put(`kv/leader?acquire=${ID}`, 'vault-1');
+    await using page = await openUi(registry.url, { path: '/keys?key=leader' });
+    const dialog = page.getByRole('dialog');
+    await page.getByRole('link', { name: ID }).click();
+    await page.getByRole('button', { name: 'Revoke report' }).click();
+    await dialog.getByText('host-2 gets the lock next.').waitFor();
+    await expectAccessible(page);
+    await call(registry.url, 'DELETE', pathOf('host-1'));
+    await dialog.getByText('host-1 no longer holds this lock.').waitFor();
+    await dialog.getByRole('button', { name: 'Revoke' }).click();
+    await dialog.getByText('Nothing was changed.').waitFor();
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    await page.getByRole('button', { name: 'Revoke report' }).click();
+    await dialog.getByRole('button', { name: 'Revoke' }).click();
+    await page.getByRole('row', { name: /^report host-2 \(revoked\)/ }).waitFor();
+
+    await page.getByRole('button', { name: 'End vault' }).click();
+    await dialog.getByRole('button', { name: 'End session' }).click();
+    await page.getByText('This session has ended.').waitFor();
+    expect(await (await fetch(`${registry.url}/v1/kv/leader`)).text()).not.toContain(ID);
     expect(page.errors).toEqual([]);
   });
 });

@@ -33,7 +33,7 @@ describeInBrowser('the web UI', () => {
     await page.getByRole('heading', { name: 'name can contain only' }).waitFor();
   });
 
-  it.each(['/', '/services', '/services/web', '/graph', '/timeline', '/locks', '/cluster'])(
+  it.each(['/', '/services', '/services/web', '/graph', '/timeline', '/locks', '/keys', '/cluster'])(
     'loads at most 100 KB first for %s',
     async (path) => {
       await using registry = await startWith(instancesOf('web', 1));

@@ -1,11 +1,15 @@
+import { useState } from 'preact/hooks';
 import type { LockRecord, LocksPage } from '../../../model/locks/locks.ts';
 import { useView } from '../../live/use-view.ts';
+import { obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { count, counted, Since } from '../../parts/time.tsx';
 import { linkTo, type Route } from '../../route.ts';
 import type { Page } from '../page.ts';
+import { lockText, RevokeDialog } from './revoke-dialog.tsx';
+import { Sessions } from './sessions.tsx';
 import './locks.css';
 
 /** Claims do not change the revision, so the page reads the locks again at this interval. */
@@ -17,12 +21,17 @@ const shownWaiting = 3;
 const Locks: Page = ({ query }) => {
   const { name, environment, cursor } = query;
   const { value: page, error } = useView('locks', [{ name, environment, cursor }], locksEveryMs);
+  const identity = useIdentity();
+  const [chosen, choose] = useState<LockRecord | null>(null);
+  // A gateway does not report rights. The button is then offered, and the confirmation shows a refusal.
+  const mayRevoke = (lock: LockRecord) =>
+    identity === null || (identity !== undefined && !obstacleFor(identity, lock.name, lock.environment));
   if (error) return <h1>{`Cannot show the locks: ${error.message}`}</h1>;
   if (!page) return <Loading />;
   return (
     <div class="locks">
       <Headline page={page} query={query} />
-      {page.locks.length > 0 && <Table locks={page.locks} />}
+      {page.locks.length > 0 && <Table locks={page.locks} mayRevoke={mayRevoke} onRevoke={choose} />}
       <p class="buttons">
         {(name || environment || cursor) && (
           <a class="action" href={linkTo('locks')}>
@@ -35,6 +44,8 @@ const Locks: Page = ({ query }) => {
           </a>
         )}
       </p>
+      {identity && <Sessions identity={identity} id={query.session} />}
+      {chosen && <RevokeDialog chosen={chosen} locks={page.locks} onClose={() => choose(null)} />}
     </div>
   );
 };
@@ -54,12 +65,19 @@ function Headline({ page: { total }, query }: { readonly page: LocksPage; readon
       }
     >
       A lock is listed while a client holds it or waits for it, for example with{' '}
-      <code>chora-manifest lock NAME -- COMMAND</code>. Locks on Consul's keys are not listed.
+      <code>chora-manifest lock NAME -- COMMAND</code>. Locks on Consul's keys belong to sessions.
     </PageTitle>
   );
 }
 
-function Table({ locks }: { readonly locks: readonly LockRecord[] }) {
+interface TableProps {
+  readonly locks: readonly LockRecord[];
+  readonly mayRevoke: (lock: LockRecord) => boolean;
+  readonly onRevoke: (lock: LockRecord) => void;
+}
+
+function Table({ locks, mayRevoke, onRevoke }: TableProps) {
+  const hasActions = locks.some(mayRevoke);
   const hasEnvironments = locks.some(({ environment }) => environment !== undefined);
   return (
     <table aria-label="Locks">
@@ -71,34 +89,51 @@ function Table({ locks }: { readonly locks: readonly LockRecord[] }) {
           <th class="number">Held for</th>
           <th class="number">Fencing token</th>
           <th>Waiting</th>
+          {hasActions && (
+            <th>
+              <span class="spoken">Action</span>
+            </th>
+          )}
         </tr>
       </thead>
       <tbody>
-        {locks.map(({ name, environment, holder, waiting, next }) => (
-          <tr key={`${name} ${environment}`}>
-            <td class="text">
-              <b>{name}</b>
-            </td>
-            {hasEnvironments && <td>{environment}</td>}
-            <td class="text">
-              {holder ? <bdi>{holder.owner}</bdi> : <span class="warn">none in the pause after a restore</span>}
-              {holder?.revoked && <span class="warn"> (revoked)</span>}
-            </td>
-            <td class="number" data-label="held for">
-              {holder && <Since time={holder.since} />}
-            </td>
-            <td class="number mono" data-label="token">
-              {holder?.fencing_token}
-            </td>
-            <td class="text" data-label="waiting">
-              {count(waiting)}
-              <span class="soft">
-                {next.slice(0, shownWaiting).map((owner, i) => [i > 0 ? ', ' : ': ', <bdi key={i}>{owner}</bdi>])}
-                {waiting > shownWaiting && ` and ${count(waiting - shownWaiting)} more`}
-              </span>
-            </td>
-          </tr>
-        ))}
+        {locks.map((lock) => {
+          const { name, environment, holder, waiting, next } = lock;
+          return (
+            <tr key={`${name} ${environment}`}>
+              <td class="text">
+                <b>{name}</b>
+              </td>
+              {hasEnvironments && <td>{environment}</td>}
+              <td class="text">
+                {holder ? <bdi>{holder.owner}</bdi> : <span class="warn">none in the pause after a restore</span>}
+                {holder?.revoked && <span class="warn"> (revoked)</span>}
+              </td>
+              <td class="number" data-label="held for">
+                {holder && <Since time={holder.since} />}
+              </td>
+              <td class="number mono" data-label="token">
+                {holder?.fencing_token}
+              </td>
+              <td class="text" data-label="waiting">
+                {count(waiting)}
+                <span class="soft">
+                  {next.slice(0, shownWaiting).map((owner, i) => [i > 0 ? ', ' : ': ', <bdi key={i}>{owner}</bdi>])}
+                  {waiting > shownWaiting && ` and ${count(waiting - shownWaiting)} more`}
+                </span>
+              </td>
+              {hasActions && (
+                <td class="number">
+                  {holder && !holder.revoked && mayRevoke(lock) && (
+                    <button type="button" class="action" aria-haspopup="dialog" onClick={() => onRevoke(lock)}>
+                      Revoke<span class="spoken"> {lockText(lock)}</span>
+                    </button>
+                  )}
+                </td>
+              )}
+            </tr>
+          );
+        })}
       </tbody>
     </table>
   );

@@ -17,6 +17,7 @@ export const pageTitles: ReadonlyMap<string, string> = new Map([
   ['graph', 'Graph'],
   ['timeline', 'Timeline'],
   ['locks', 'Locks'],
+  ['keys', 'Keys'],
   ['cluster', 'Cluster'],
   ['tokens', 'Tokens'],
   ['audit', 'Audit'],

@@ -1,11 +1,8 @@
 import { membersService } from '../../../../model/members-service.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
-import type { IdentityRecord } from '../../../../model/tokens.ts';
-import { askMember } from '../../../access/ask-member.ts';
 import { session } from '../../../access/session.ts';
-import { useResponse } from '../../../access/use-response.ts';
+import { callerText, obstacleFor, useIdentity } from '../../../parts/actions/rights.ts';
 import { type Action, type ActionKind, labels } from './actions.ts';
-import { obstacleFor } from './rights.ts';
 import './actions.css';
 
 interface ActionButtonsProps {
@@ -16,25 +13,21 @@ interface ActionButtonsProps {
 /** Offers the actions on an instance, or says why the user may not change it. The member checks each request anyway. */
 export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
   const { name, id, draining, source } = instance;
-  const anonymous = useResponse(session.value ? null : 'anonymous', () =>
-    askMember<IdentityRecord>({ method: 'GET', path: '/v1/whoami', returns: ['kind', 'write'] }),
-  );
-  const identity = session.value ? session.value.identity : anonymous;
+  const identity = useIdentity();
   // Only the members may change their own instances.
   if (name === membersService) return null;
   // The empty line keeps the room, so that the details below do not move when the rights arrive.
   if (identity === undefined) return <p class="instance-actions" />;
   // A gateway does not report rights. The actions are then offered, and the confirmation shows a refusal.
-  const obstacle = identity && obstacleFor(identity, instance);
+  const obstacle = identity && obstacleFor(identity, name, instance.metadata.environment);
   if (obstacle) {
     const { environment } = instance.metadata;
     const where = environment ? `in the environment ${environment}` : 'without an environment';
     const what = obstacle === 'service' ? name : `instances of ${name} ${where}`;
-    const who = session.value?.isFromProvider ? 'Your account' : 'The token';
     return (
       <p class="instance-actions soft">
         {session.value
-          ? `${who} "${identity.name}" may not change ${what}.`
+          ? `${callerText(identity)} may not change ${what}.`
           : `To ${source ? 'drain' : 'drain or deregister'} this instance, sign in with a token that may change ${name}.`}
       </p>
     );

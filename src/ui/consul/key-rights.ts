@@ -1,0 +1,10 @@
+import type { KeyRights } from '../../model/keys/key-rights.ts';
+
+/** Returns the prefixes of the keys that a caller may write. The empty prefix covers all keys. */
+export function writablePrefixes({ admin, write_keys = [] }: KeyRights): readonly string[] {
+  return admin ? [''] : write_keys;
+}
+
+export function readablePrefixes(rights: KeyRights): readonly string[] {
+  return [...new Set([...writablePrefixes(rights), ...(rights.read_keys ?? [])])];
+}

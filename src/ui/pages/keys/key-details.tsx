@@ -1,0 +1,115 @@
+import { useState } from 'preact/hooks';
+import { RegistryError } from '../../../model/errors.ts';
+import { mayWriteKey } from '../../../model/keys/key-rights.ts';
+import type { IdentityRecord } from '../../../model/tokens.ts';
+import { readFailureText } from '../../consul/ask-consul.ts';
+import { folderOf } from '../../consul/key-names.ts';
+import { deleteKey, readKey, type StoredKey } from '../../consul/keys.ts';
+import { useRead } from '../../consul/use-read.ts';
+import { toEditable } from '../../consul/values.ts';
+import { Confirmation } from '../../parts/actions/confirmation.tsx';
+import { failureText } from '../../parts/actions/failure-text.ts';
+import { callerText } from '../../parts/actions/rights.ts';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { counted } from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+import { draftOf } from './drafts.ts';
+import { Editor } from './editor.tsx';
+import { Value } from './value.tsx';
+
+interface KeyProps {
+  readonly name: string;
+  readonly identity: IdentityRecord;
+}
+
+export function KeyDetails(props: KeyProps) {
+  // A new component reads the key again, so that the old value is not shown or edited after a save.
+  const [edits, setEdits] = useState(0);
+  return <Details key={edits} {...props} onEdited={() => setEdits(edits + 1)} />;
+}
+
+function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: () => void }) {
+  const [{ value: stored, error }, readAgain] = useRead(() => readKey(name));
+  const [draft, changeDraft] = draftOf(identity, 'key', name);
+  const [toDelete, setToDelete] = useState<StoredKey | null>(null);
+  if (stored === undefined && !error && !draft) return <Loading />;
+  const described = draft ? draft.seen : stored;
+  const endEditing = () => {
+    changeDraft(null);
+    onEdited();
+  };
+  const remove = async (seen: StoredKey) => {
+    const openedAt = location.hash;
+    if (!(await deleteKey(seen))) {
+      readAgain();
+      throw new RegistryError('validation_error', 'Somebody has changed this key. Cancel to see its new value.');
+    }
+    if (location.hash === openedAt) location.hash = linkTo('keys', null, { folder: folderOf(name) });
+  };
+  return (
+    <>
+      <PageTitle headline={name}>
+        {described ? <Facts stored={described} /> : described === null && 'This key does not exist.'}
+      </PageTitle>
+      {draft ? (
+        <Editor draft={draft} onChange={changeDraft} onEnd={endEditing} />
+      ) : (
+        <>
+          <p class="bad" role="alert">
+            {!!error && `The key cannot be read. ${readFailureText(error)}`}
+          </p>
+          <div class="buttons">
+            {stored && mayWriteKey(identity, name) && (
+              <>
+                <button
+                  type="button"
+                  class="button"
+                  onClick={() => changeDraft({ key: name, seen: stored, ...toEditable(stored.value) })}
+                >
+                  Edit
+                </button>
+                <button type="button" class="button" aria-haspopup="dialog" onClick={() => setToDelete(stored)}>
+                  Delete
+                </button>
+              </>
+            )}
+            <button type="button" class="button" onClick={readAgain}>
+              Refresh
+            </button>
+            {!mayWriteKey(identity, name) && <p class="soft">{callerText(identity)} may not change this key.</p>}
+          </div>
+          {stored && <Value bytes={stored.value} />}
+        </>
+      )}
+      {toDelete && (
+        <Confirmation
+          title={`Delete ${name}?`}
+          effects={[
+            { text: 'The registry keeps no earlier values, so you cannot undo this.' },
+            ...(toDelete.session ? [{ text: 'A session holds this key, and loses its lock.', isWarning: true }] : []),
+          ]}
+          label="Delete"
+          isDestructive
+          send={() => remove(toDelete)}
+          explain={(thrown) => failureText(thrown, 'key')}
+          onClose={() => setToDelete(null)}
+        />
+      )}
+    </>
+  );
+}
+
+function Facts({ stored: { value, flags, modifyIndex, session } }: { readonly stored: StoredKey }) {
+  return (
+    <>
+      {counted(value.length, 'byte')}, last changed at index {modifyIndex}
+      {flags !== '0' && `, with the flags ${flags}`}.{' '}
+      {session && (
+        <span class="warn">
+          The session <a href={linkTo('locks', null, { session })}>{session}</a> has locked this key.
+        </span>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,47 @@
+import { RegistryError } from '../../../model/errors.ts';
+import type { LockRecord } from '../../../model/locks/locks.ts';
+import { askMember } from '../../access/ask-member.ts';
+import { Confirmation } from '../../parts/actions/confirmation.tsx';
+import { failureText } from '../../parts/actions/failure-text.ts';
+import { exactDuration } from '../../parts/time.tsx';
+
+export function lockText({ name, environment }: LockRecord): string {
+  return environment === undefined ? name : `${name} in ${environment}`;
+}
+
+interface RevokeDialogProps {
+  /** The lock as it was when the user chose it. */
+  readonly chosen: LockRecord;
+  /** The current locks, which the predicted effects follow while the dialog is open. */
+  readonly locks: readonly LockRecord[];
+  readonly onClose: () => void;
+}
+
+export function RevokeDialog({ chosen, locks, onClose }: RevokeDialogProps) {
+  const { name, environment, holder } = chosen;
+  if (!holder) return null;
+  const current = locks.find((lock) => lock.holder?.fencing_token === holder.fencing_token);
+  const gone = `${holder.owner} no longer holds this lock.`;
+  const next = current?.next[0];
+  const effects = [
+    { text: `${holder.owner} loses the lock, and must stop its work.`, isWarning: true },
+    { text: `The lock is free when the holder has released it, or after ${exactDuration(holder.ttl)} at most.` },
+    { text: next === undefined ? 'No client waits for the lock.' : `${next} gets the lock next.` },
+  ];
+  const send = async () => {
+    // A revocation hits whoever holds the lock, and the user has confirmed it only for this holder.
+    if (!current) throw new RegistryError('not_found', gone);
+    await askMember({ method: 'POST', path: `/v1/locks/${name}/revoke`, body: { environment }, returns: ['waiting'] });
+  };
+  return (
+    <Confirmation
+      title={`Revoke ${lockText(chosen)}?`}
+      effects={current ? effects : [{ text: gone }]}
+      label="Revoke"
+      isDestructive
+      send={send}
+      explain={(error) => failureText(error, 'lock')}
+      onClose={onClose}
+    />
+  );
+}

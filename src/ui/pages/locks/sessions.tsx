@@ -1,0 +1,158 @@
+import { useEffect, useState } from 'preact/hooks';
+import { mayReadKey, mayWriteKey } from '../../../model/keys/key-rights.ts';
+import type { IdentityRecord } from '../../../model/tokens.ts';
+import { askConsul, freshness, readFailureText } from '../../consul/ask-consul.ts';
+import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
+import { useRead } from '../../consul/use-read.ts';
+import { Confirmation } from '../../parts/actions/confirmation.tsx';
+import { failureText } from '../../parts/actions/failure-text.ts';
+import { count, exactDuration } from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+
+/** The list has no pages, so the pause between two reads also grows by a millisecond for each session. */
+const pauseMs = 2_000;
+
+const shownSessions = 200;
+
+/** A session in the format of Consul's API. */
+interface Session {
+  readonly ID: string;
+  readonly Name: string;
+  readonly Node: string;
+  readonly TTL: string;
+  /** The delay is in nanoseconds. */
+  readonly LockDelay: number;
+  readonly Behavior: 'release' | 'delete';
+  readonly ServiceChecks: readonly { readonly ID: string }[] | null;
+}
+
+interface SessionsProps {
+  readonly identity: IdentityRecord;
+  /** With an id, only that session is shown. */
+  readonly id: string | undefined;
+}
+
+export function Sessions({ identity, id }: SessionsProps) {
+  return (
+    <section>
+      <div class="heading">
+        <h2>Consul's sessions</h2>
+        {id && (
+          <a class="action" href={linkTo('locks')}>
+            All sessions
+          </a>
+        )}
+      </div>
+      {readablePrefixes(identity).length > 0 ? (
+        <SessionList key={id} identity={identity} id={id} />
+      ) : (
+        <p class="soft">To see the sessions, sign in with a token that has a right on keys.</p>
+      )}
+    </section>
+  );
+}
+
+function SessionList({ identity, id }: SessionsProps) {
+  const path = id ? `info/${encodeURIComponent(id)}` : 'list';
+  const [read, readAgain] = useRead<readonly Session[]>(async () =>
+    JSON.parse(await askConsul('GET', `session/${path}?${freshness()}`)),
+  );
+  const { value: sessions, error } = read;
+  useEffect(() => {
+    if (!sessions && !error) return;
+    const timer = setInterval(
+      () => {
+        if (document.hidden) return;
+        clearInterval(timer);
+        readAgain();
+      },
+      pauseMs + (sessions?.length ?? 0),
+    );
+    return () => clearInterval(timer);
+  }, [read]);
+  const [chosen, choose] = useState<Session | null>(null);
+  const seesOnlyOwn = !id && !mayReadKey(identity, '');
+  // The list does not say which keys a session holds, so a right on some keys counts only for the caller's own sessions.
+  const mayEnd = seesOnlyOwn ? writablePrefixes(identity).length > 0 : mayWriteKey(identity, '');
+  return (
+    <>
+      {!!error && <p class="bad">The sessions cannot be read. {readFailureText(error)}</p>}
+      {sessions?.length === 0 && <p class="soft">{id ? 'This session has ended.' : 'No session is open.'}</p>}
+      {!!sessions?.length && <Table sessions={sessions.slice(0, shownSessions)} onEnd={mayEnd ? choose : null} />}
+      {sessions && sessions.length > shownSessions && (
+        <p class="soft">
+          These are {shownSessions} of {count(sessions.length)} sessions. The page of a locked key links to its session.
+        </p>
+      )}
+      {seesOnlyOwn && <p class="soft">You may not read all keys, so only your own sessions are listed.</p>}
+      {chosen && (
+        <Confirmation
+          title={`End the session ${chosen.Name || chosen.ID}?`}
+          effects={effectsOfEnding(chosen)}
+          label="End session"
+          isDestructive
+          send={() => askConsul('PUT', `session/destroy/${chosen.ID}`).finally(readAgain)}
+          explain={(thrown) => failureText(thrown, 'session')}
+          onClose={() => choose(null)}
+        />
+      )}
+    </>
+  );
+}
+
+function effectsOfEnding({ Behavior, LockDelay }: Session) {
+  const isDeleting = Behavior === 'delete';
+  const delay = LockDelay > 0 ? `after ${exactDuration(Math.min(LockDelay / 1e9, 60))}` : 'at once';
+  return [
+    { text: `All keys that the session has locked are ${isDeleting ? 'deleted' : 'unlocked'}.`, isWarning: isDeleting },
+    { text: `Another session can lock them ${delay}, even if the program has not stopped its work.`, isWarning: true },
+  ];
+}
+
+interface TableProps {
+  readonly sessions: readonly Session[];
+  readonly onEnd: ((session: Session) => void) | null;
+}
+
+function Table({ sessions, onEnd }: TableProps) {
+  return (
+    <table aria-label="Sessions">
+      <thead>
+        <tr>
+          <th>Name</th>
+          <th>Id</th>
+          <th>Node</th>
+          <th>TTL</th>
+          <th>Checks</th>
+          {onEnd && (
+            <th>
+              <span class="spoken">Action</span>
+            </th>
+          )}
+        </tr>
+      </thead>
+      <tbody>
+        {sessions.map((session) => (
+          <tr key={session.ID}>
+            <td class="text">{session.Name && <b>{session.Name}</b>}</td>
+            <td class="text mono">{session.ID}</td>
+            <td class="text" data-label="node">
+              {session.Node}
+            </td>
+            <td data-label="TTL">{session.TTL || 'none'}</td>
+            <td class="text" data-label="checks">
+              {session.ServiceChecks?.map(({ ID }) => ID).join(', ') ?? 'none'}
+            </td>
+            {onEnd && (
+              <td class="number">
+                <button type="button" class="action" aria-haspopup="dialog" onClick={() => onEnd(session)}>
+                  End<span class="spoken"> {session.Name || session.ID}</span>
+                </button>
+              </td>
+            )}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

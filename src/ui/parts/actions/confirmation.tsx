@@ -1,0 +1,88 @@
+import type { ComponentChildren } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import './confirmation.css';
+
+interface ConfirmationProps {
+  readonly title: string;
+  readonly effects: readonly { readonly text: string; readonly isWarning?: boolean }[];
+  /** The label of the button that confirms. */
+  readonly label: string;
+  readonly isDestructive: boolean;
+  readonly send: () => Promise<unknown>;
+  /** Turns an error of `send` into the text that the dialog shows. */
+  readonly explain: (error: unknown) => string;
+  readonly onClose: () => void;
+  /** The input fields of the action. */
+  readonly children?: ComponentChildren;
+}
+
+/** Shows what an action will do, and sends it when the user confirms. The browser keeps the focus inside the dialog. */
+export function Confirmation(props: ConfirmationProps) {
+  const { title, effects, label, isDestructive, send, explain, onClose, children } = props;
+  const id = useId();
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [isSending, setSending] = useState(false);
+  const [failure, setFailure] = useState<string | null>(null);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const submit = (event: Event) => {
+    event.preventDefault();
+    if (isSending) return;
+    setSending(true);
+    setFailure(null);
+    send().then(
+      () => dialog.current?.close(),
+      (error) => {
+        setFailure(explain(error));
+        setSending(false);
+      },
+    );
+  };
+  const closed = () => {
+    // The browser returns the focus to the button that opened the dialog, but that button can be gone with its row.
+    const focused = document.activeElement;
+    if (focused === document.body || dialog.current?.contains(focused))
+      document.querySelector('main')?.focus({ preventScroll: true });
+    onClose();
+  };
+  return (
+    <dialog
+      ref={dialog}
+      class="action-dialog"
+      aria-labelledby={`${id}-title`}
+      aria-describedby={`${id}-effects`}
+      // A request cannot be taken back, so the dialog stays open until it can show the result.
+      onCancel={(event) => isSending && event.preventDefault()}
+      onClose={closed}
+    >
+      <form onSubmit={submit}>
+        <h2 id={`${id}-title`}>{title}</h2>
+        <ul id={`${id}-effects`}>
+          {effects.map(({ text, isWarning }) => (
+            <li key={text} class={isWarning ? 'warn' : ''}>
+              {text}
+            </li>
+          ))}
+        </ul>
+        {children}
+        {failure && (
+          <p class="bad" role="alert">
+            {failure}
+          </p>
+        )}
+        <div class="buttons">
+          <button type="button" class="button" disabled={isSending} onClick={() => dialog.current?.close()}>
+            Cancel
+          </button>
+          {/* A disabled button would lose the focus, so `submit` ignores a second click instead. */}
+          <button
+            type="submit"
+            class={`button confirm ${isDestructive ? 'destructive' : ''}`}
+            aria-disabled={isSending}
+          >
+            {label}
+          </button>
+        </div>
+      </form>
+    </dialog>
+  );
+}
