@@ -24,8 +24,8 @@ import { useSources } from '../../parts/sources.ts';
 import { count, counted, Since } from '../../parts/time.tsx';
 import { linkTo, type Route } from '../../route.ts';
 import type { Page } from '../page.ts';
-import { ActionDialog } from './actions/action-dialog.tsx';
 import type { Action } from './actions/actions.ts';
+import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
 import { Copies } from './copies.tsx';
 import { DnsName } from './dns-name.tsx';
@@ -90,7 +90,7 @@ function Service({ name, query }: ServiceProps) {
   const why = <Why name={name} problem={problem} history={history.value} isHeld={isPointed} />;
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
   const dialog = action?.instance.name === name && (
-    <ActionDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
+    <LoadedDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
   );
   if (!summary) {
     return (

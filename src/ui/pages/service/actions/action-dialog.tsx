@@ -13,7 +13,7 @@ import { effectsOf } from './effects.ts';
 const maxReasonCharacters = 200;
 const shownDependents = 10;
 
-interface ActionDialogProps {
+export interface ActionDialogProps {
   readonly action: Action;
   /** The current instances of the service. The predicted effects follow them while the dialog is open. */
   readonly instances: readonly InstanceRecord[];
