@@ -1,9 +1,10 @@
+import { writeReason } from '../model/causes/recorded-reasons.ts';
 import { type CheckState, isProbed } from '../model/checks/checks.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { heartbeatsMissing, noResult } from '../registry/check-states.ts';
 
-export const noHeartbeat = 'no heartbeat';
-export const registryRestarted = 'the registry restarted';
+const noHeartbeat = writeReason({ kind: 'no-heartbeat' });
+const registryRestarted = writeReason({ kind: 'registry-restarted' });
 
 /**
  * Returns why a change happened: the reason that was recorded with it, or else what the instance itself shows.
@@ -35,19 +36,19 @@ function failingCheck(
   withOutput: boolean,
 ): string | undefined {
   const { checks = [], registration } = instance;
-  for (const [status, verb] of type === 'expired' ? verbs.slice(0, 1) : verbs) {
+  for (const [status, kind] of type === 'expired' ? kinds.slice(0, 1) : kinds) {
     const position = checks.findIndex((state) => state.status === status && isSelected(state));
     const [check, state] = [registration.checks?.[position], checks[position]];
     if (!check || !state) continue;
     if (!isProbed(check) && state.output === heartbeatsMissing.output) return noHeartbeat;
-    return `check ${check.id} ${verb}${withOutput && state.output ? `: ${state.output}` : ''}`;
+    return writeReason({ kind, check: check.id, output: withOutput ? state.output : '' });
   }
   return undefined;
 }
 
 /** The statuses are listed with the worst first. */
-const verbs = [
-  ['critical', 'failed'],
-  ['unknown', 'has no result'],
-  ['warning', 'has a warning'],
+const kinds = [
+  ['critical', 'check-failed'],
+  ['unknown', 'check-without-result'],
+  ['warning', 'check-warning'],
 ] as const;

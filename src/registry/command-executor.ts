@@ -1,4 +1,5 @@
 import type { Sliced } from '../base/slices.ts';
+import { writeReason } from '../model/causes/recorded-reasons.ts';
 import { type CheckResult, type CheckState, needsHeartbeats, statusOfChecks } from '../model/checks/checks.ts';
 import type {
   CheckReport,
@@ -427,8 +428,8 @@ export class CommandExecutor {
       { origin, lastWriteMs, wasWriting: this.#catalog.size + this.copies.size > 0 },
       this,
     );
-    if (origin === 'backup') this.#reason = 'the registry was restored from a backup';
-    else if (command.leaderlessMs) this.#reason = 'the registry had no leader';
+    if (origin === 'backup') this.#reason = writeReason({ kind: 'registry-restored' });
+    else if (command.leaderlessMs) this.#reason = writeReason({ kind: 'registry-leaderless' });
   }
 
   /** Restarts the lease of an instance after a cold start, and forgets what heartbeats and probes have shown. */

@@ -1,4 +1,5 @@
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import { readReason } from '../../model/causes/recorded-reasons.ts';
 import { commonDifferences } from '../../model/differences.ts';
 import type { PastChange } from '../../model/history.ts';
 import { localDatacenter } from '../../model/regions/datacenters.ts';
@@ -90,17 +91,22 @@ function changesIn(change: PastChange): string {
   });
   const reason = reasonOf(change);
   // The reason is omitted if it only repeats the result of a check that the differences show.
-  const isRepeated = differences.some(
-    ({ field }) => reason.startsWith(`${field.replace(/^checks\./, 'check ')} `) && field.startsWith('checks.'),
-  );
+  const check = checkIn(reason);
+  const isRepeated = check !== undefined && differences.some(({ field }) => field === `checks.${check}`);
   return [...parts, isRepeated ? '' : reason].filter(Boolean).join(', ');
+}
+
+/** Returns the id of the check that a reason is about. */
+function checkIn(text: string): string | undefined {
+  const reason = readReason(text);
+  return reason && 'check' in reason ? reason.check : undefined;
 }
 
 /** Members of earlier releases send no reason, so the failing check is also taken from the record. */
 function reasonOf({ reason, type, count, record }: PastChange): string {
   const isGroup = count > 1;
   // The instances of a group can have different outputs of the same check.
-  if (reason) return isGroup && record.checks && reason.startsWith('check ') ? `latest: ${reason}` : reason;
+  if (reason) return isGroup && record.checks && checkIn(reason) ? `latest: ${reason}` : reason;
   const problem = type === 'expired' || (isGroup && record.changed?.includes('checks')) ? checkProblem(record) : '';
   return problem && `${isGroup ? 'latest: ' : ''}check ${problem}`;
 }

@@ -1,11 +1,18 @@
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
+import { type LeaderLoss, writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../model/machine.ts';
 import type { ChangeType, Environment } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { environments } from '../../model/validation/registration-schemas.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { causeOfLoss, type Loss } from './leader-losses.ts';
+
+type Loss = LeaderLoss | 'restored';
+
+/** Returns a clause such as "billing-1 was drained". */
+function causeOfLoss(loss: Loss, { registration: { id } }: Instance): string {
+  return writeReason(loss === 'restored' ? { kind: 'registry-restored' } : { kind: 'leader-lost', id, loss });
+}
 
 /** The parts of the state machine that an election reads and changes. */
 export interface ElectionHost {
@@ -106,7 +113,12 @@ export class Elections {
   resign({ name, id, leaderToken, leaseId, stopped, within }: ResignCommand): CommandResult {
     const instance = this.#catalog.find(name, id);
     if (leaderToken !== undefined && instance?.leaderToken === leaderToken) {
-      this.#depose(instance, 'resigned', 'resigned', !stopped && instance.registration.confirms_handover === true);
+      this.#depose(
+        instance,
+        'resigned',
+        writeReason({ kind: 'resigned' }),
+        !stopped && instance.registration.confirms_handover === true,
+      );
       return { type: 'resignation', resigned: true };
     }
     // A lease that still exists can begin another term, which a late copy of this command must not end.
@@ -207,7 +219,7 @@ export class Elections {
 
   #elect(key: string): void {
     const group = this.#groups.get(key);
-    const { cause = 'no other instance was the leader', resignedLeaseId } = this.#vacancies.get(key) ?? {};
+    const { cause = writeReason({ kind: 'no-earlier-leader' }), resignedLeaseId } = this.#vacancies.get(key) ?? {};
     let oldest = Number.POSITIVE_INFINITY;
     for (const leaseId of group?.eligible ?? []) {
       if (leaseId < oldest && (leaseId !== resignedLeaseId || group?.eligible.size === 1)) oldest = leaseId;
@@ -220,7 +232,7 @@ export class Elections {
     this.#host.update(
       candidate,
       { ...candidate, leaderToken: this.#host.nextToken() },
-      `elected because ${cause}`,
+      writeReason({ kind: 'elected', cause }),
       false,
     );
   }

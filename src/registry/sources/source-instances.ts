@@ -1,4 +1,5 @@
 import { crossingOf } from '../../model/access/environments.ts';
+import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { Instance } from '../../model/machine.ts';
 import { inService } from '../../model/maintenance.ts';
 import type { ChangeType, Registration } from '../../model/records.ts';
@@ -38,8 +39,8 @@ export interface SourceHost {
   record(type: ChangeType, instance: Instance, previous: Instance | null, actor?: string, reason?: string): void;
 }
 
-/** A drain is Consul's maintenance if it has a reason. Snapshots store this text, so it must not change. */
-const reportedMaintenance = 'The source reports maintenance.';
+/** A drain is Consul's maintenance if it has a reason. */
+const reportedMaintenance = writeReason({ kind: 'source-maintenance' });
 
 const bytesOf = (registration: Registration): number => memoryOf(registration) + estimateIndexMemory(registration);
 
@@ -112,13 +113,13 @@ export class SourceInstances {
 
   /** Returns `null` if the instance was removed, or if the source does not have it. */
   remove(key: InstanceKey, command: ChangeSourceCommand): RefusedItem | null {
-    const reason = `the source ${this.#name} no longer has it`;
+    const reason = writeReason({ kind: 'source-removed', source: this.#name });
     return this.#ifAllowed(key, command, (instance) => this.drop(instance, 'deregistered', this.#actor, reason));
   }
 
   /** Returns `null` if the doubt has taken effect, or if the source does not have the instance. */
   doubt(key: InstanceKey, command: ChangeSourceCommand): RefusedItem | null {
-    const reason = `the origin of the source ${this.#name} no longer confirms it`;
+    const reason = writeReason({ kind: 'source-doubts', source: this.#name });
     return this.#ifAllowed(key, command, (instance) => this.makeUnknown(instance, reason));
   }
 
@@ -217,7 +218,7 @@ export class SourceInstances {
     const instance = withPresumption({ ...before, registration, status, maintenance, revision }, undefined);
     this.#replace(before, instance);
     const isWorse = status !== 'up' && (status !== before.status || before.presumed !== undefined);
-    const reason = isWorse ? `the source ${this.#name} reports it as ${status}` : undefined;
+    const reason = isWorse ? writeReason({ kind: 'source-reports', source: this.#name, status }) : undefined;
     this.#host.record(isSame && status !== before.status ? 'status' : 'updated', instance, before, this.#actor, reason);
   }
 

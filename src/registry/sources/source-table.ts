@@ -1,5 +1,6 @@
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
+import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { Command, ExpiryItem, Instance, Refusal } from '../../model/machine.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import type {
@@ -26,8 +27,6 @@ export const maxCopiesPerEntry = 1_000;
 
 /** The command has changed only a part of the copies, and its sender must repeat it. */
 const unfinished: SourceResult = { type: 'done' };
-
-const notRenewed = (name: string): string => `the source ${name} was not renewed`;
 
 interface Row {
   source: StoredSource;
@@ -122,7 +121,7 @@ export class SourceTable {
       const { name, expiryId, deadlinesIndex } = row.source;
       const item = items.find(({ leaseId }) => leaseId === expiryId);
       if (item?.heartbeatIndex !== deadlinesIndex) continue;
-      const reason = notRenewed(name);
+      const reason = writeReason({ kind: 'source-not-renewed', source: name });
       yield* item.to === 'removed' ? this.#removing(row, 'expired', undefined, reason) : this.#distrusting(row, reason);
     }
   }
@@ -182,7 +181,11 @@ export class SourceTable {
       const rival = activeHolder(before.source, leaseMs);
       if (rival && rival.id !== holderId) return { type: 'source-opened', source: this.#recordOf(before) };
       // An opening restarts `unknown_after`, so the copies that are overdue must become `unknown` first.
-      if (this.#isPartlyDistrusted(before) && !(yield* this.#distrusting(before, notRenewed(name)))) return unfinished;
+      if (
+        this.#isPartlyDistrusted(before) &&
+        !(yield* this.#distrusting(before, writeReason({ kind: 'source-not-renewed', source: name })))
+      )
+        return unfinished;
     } else if (this.#rows.size >= maxSources) return { type: 'source-refused', cause: 'too-many' };
     const expiryId = before?.source.expiryId ?? counters.nextLeaseId++;
     const leaseId = counters.nextLeaseId++;
@@ -260,7 +263,7 @@ export class SourceTable {
 
   /** A holder that is in sync has put every instance that its origin confirms. Each further change ends the next part. */
   *#endingPresumptions(row: Row): Sliced<void> {
-    const reason = `the source ${row.source.name} has not confirmed it since the registry restarted`;
+    const reason = writeReason({ kind: 'source-silent-since-restart', source: row.source.name });
     const isPresumed = ({ presumed }: Instance): boolean => presumed !== undefined;
     yield* sweeping(row, isPresumed, (instance) => row.instances.makeUnknown(instance, reason));
   }
@@ -275,7 +278,8 @@ export class SourceTable {
     if (outside) return outside;
     const removed = row.source.sizeAtDeletion ?? row.instances.size;
     row.source = { ...row.source, sizeAtDeletion: removed };
-    const isGone = yield* this.#removing(row, 'deregistered', actor, `the source ${name} was deleted`);
+    const reason = writeReason({ kind: 'source-deleted', source: name });
+    const isGone = yield* this.#removing(row, 'deregistered', actor, reason);
     return isGone ? { type: 'source-deleted', removed } : unfinished;
   }
 

@@ -1,5 +1,6 @@
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Cause } from '../../model/causes/explanation.ts';
+import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import type { Outage } from './outages.ts';
@@ -65,7 +66,7 @@ function restartClauseOf(loss: Loss): string {
 
 /** Says what made a status `unknown`. The event has a reason only if that was not a restart. */
 export function registryClauseOf(event: RegistryEvent | undefined): string {
-  return event?.reason ?? 'the registry restarted';
+  return event?.reason ?? writeReason({ kind: 'registry-restarted' });
 }
 
 /** Returns whether the registry accepted no request during the period of this event, or has lost that period. */

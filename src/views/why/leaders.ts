@@ -5,6 +5,7 @@ import { shortLine } from '../../base/text/printable.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Leadership } from '../../model/causes/explanation.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
+import { readReason } from '../../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { Budget, EventReader } from './event-reader.ts';
@@ -163,7 +164,9 @@ function lossClauseOf(loss: Change): string {
   const subject = `instance ${leader.registration.id}`;
   if (instance.leaseId !== leader.leaseId) return `${subject} registered again`;
   if (environmentOf(instance) !== environmentOf(leader)) return `${subject} moved to another environment`;
-  if (isDeposition(loss)) return event.reason === 'resigned' ? `${subject} resigned` : 'the registry was restored';
+  const deposition = isDeposition(loss) ? readReason(event.reason)?.kind : undefined;
+  if (deposition === 'resigned') return `${subject} resigned`;
+  if (deposition === 'registry-restored') return 'the registry was restored';
   const kind = kindOfChange(event);
   return kind ? clauseOf({ kind, instance, event, release: undefined }) : `${subject} lost its place`;
 }

@@ -1,4 +1,6 @@
+import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { heartbeatsMissing } from '../../registry/check-states.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:
@@ -40,10 +42,8 @@ export interface Loss {
   end?: RegistryEvent;
 }
 
-const crashReason = /^(exit code (?!0$)-?\d+$|signal [A-Z0-9]+$|exception \S+$)/;
-
 export function isCrash(event: RegistryEvent | undefined): boolean {
-  return event?.type === 'deregistered' && crashReason.test(event.reason ?? '');
+  return event?.type === 'deregistered' && isCrashReason(readReason(event.reason));
 }
 
 export function isRemoval({ type }: RegistryEvent): boolean {
@@ -67,14 +67,14 @@ export function isUnknownKind(kind: LossKind): boolean {
 /** Returns whether the registry made this change because the holder of the instance's source had stopped renewing it. */
 export function isSourceExpiry({ type, instance, reason }: RegistryEvent): boolean {
   const { source } = instance.registration;
-  return source !== undefined && (type === 'expired' || reason === `the source ${source} was not renewed`);
+  return source !== undefined && (type === 'expired' || readReason(reason)?.kind === 'source-not-renewed');
 }
 
 /** Returns the first critical check. A `ttl` check that has only run out is a matter of heartbeats, and is omitted. */
 export function failingCheckOf({ registration, checks = [] }: Instance) {
   const position = checks.findIndex(
     ({ status, output }, at) =>
-      status === 'critical' && !(registration.checks?.[at]?.type === 'ttl' && output === 'TTL expired'),
+      status === 'critical' && !(registration.checks?.[at]?.type === 'ttl' && output === heartbeatsMissing.output),
   );
   const [check, state] = [registration.checks?.[position], checks[position]];
   return check && state && { ...check, ...state };

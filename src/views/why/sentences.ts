@@ -1,4 +1,5 @@
 import { shortLine } from '../../base/text/printable.ts';
+import { readReason } from '../../model/causes/recorded-reasons.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
@@ -89,9 +90,9 @@ export function removalClauseOf(event: RegistryEvent): string {
   }
   if (type !== 'deregistered') return `${subject} was moved to another environment${byWhom(event)}`;
   if (isCrash(event)) return `${subject} crashed with ${shortLine(reason ?? '', maxQuotedCharacters)}`;
-  if (reason === 'exit code 0') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
-  if (/^stopped by SIG[A-Z0-9]+$/.test(reason ?? ''))
-    return `${subject} was ${reason}, and deregistered${byWhom(event)}`;
+  const kind = readReason(reason)?.kind;
+  if (kind === 'exit') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
+  if (kind === 'stopped') return `${subject} was ${reason}, and deregistered${byWhom(event)}`;
   return `${subject} was deregistered${byWhom(event)}${withReason(reason)}`;
 }
 

@@ -3,6 +3,7 @@ import type { EventEmitter } from 'node:events';
 import { access, constants as modes, stat } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { writeReason } from '../../../model/causes/recorded-reasons.ts';
 
 const forwarded = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
@@ -153,12 +154,13 @@ export class ChildCommand {
   }
 
   /**
-   * Returns the reason for the deregistration. `why` tells a crash from a clean stop by this exact wording.
+   * Returns the reason for the deregistration. It tells a crash from a clean stop.
    * @param exitCode the result of `run`; it is absent only while the command still runs after a stop signal
    */
   reasonForEnd(exitCode?: number): string {
-    if (this.#stoppedBy !== null) return `stopped by ${this.#stoppedBy}`;
-    return this.#endedBySignal === null ? `exit code ${exitCode}` : `signal ${this.#endedBySignal}`;
+    if (this.#stoppedBy !== null) return writeReason({ kind: 'stopped', signal: this.#stoppedBy });
+    const signal = this.#endedBySignal;
+    return writeReason(signal === null ? { kind: 'exit', code: String(exitCode) } : { kind: 'killed', signal });
   }
 
   /** Removes the signal handlers, so that signals end this process again. */
