@@ -38,6 +38,8 @@ export interface ApiOptions {
   readonly whoServes?: (() => { readonly node: string; readonly cluster_identity: string | null }) | undefined;
   /** This callback is called for each heartbeat that is rejected because it has no valid token. */
   readonly heartbeatRejected?: ((client: string) => void) | undefined;
+  /** This callback is called for each xDS stream that is refused or ended because it has no valid token. */
+  readonly xdsClientRejected?: ((client: string) => void) | undefined;
   /** Whether the caller's token is passed to `registry`. A gateway passes it, so that the members can check it. */
   readonly passTokenOn: boolean;
   /** The networks of the proxies whose `X-Forwarded-For` header is trusted to name the source of a registration. */

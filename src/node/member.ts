@@ -52,6 +52,7 @@ export class Member {
   readonly cluster: LocalCluster;
   readonly quotas: Quotas;
   readonly rejectedHeartbeats: RecentClients;
+  readonly rejectedXdsClients: RecentClients;
   /**
    * Resolves when this member has stopped because its storage failed or an invariant was violated. The process should
    * then exit.
@@ -146,6 +147,7 @@ export class Member {
     this.cluster = this.#parts.localCluster;
     this.quotas = this.#parts.quotas;
     this.rejectedHeartbeats = this.#parts.rejectedHeartbeats;
+    this.rejectedXdsClients = this.#parts.rejectedXdsClients;
   }
 
   /** Returns this member's Raft status, for example for metrics. */

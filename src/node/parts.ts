@@ -35,7 +35,7 @@ import { WatchHub } from './service/watch-hub.ts';
 import { AdviceLog } from './status/advice-log.ts';
 import { LoadMeter } from './status/load-meter.ts';
 import { LocalCluster } from './status/local-cluster.ts';
-import { RecentClients } from './status/recent-clients.ts';
+import { RecentClients, xdsQuietMs } from './status/recent-clients.ts';
 import { ReplacementDetector } from './status/replacement-detector.ts';
 
 /**
@@ -69,6 +69,7 @@ export class Parts implements StateMachine {
   readonly adviceLog: AdviceLog;
   readonly load: LoadMeter;
   readonly rejectedHeartbeats: RecentClients;
+  readonly rejectedXdsClients: RecentClients;
   readonly slowGateways: RecentClients;
   readonly replacements = new ReplacementDetector();
   readonly operators: OperatorRequests;
@@ -85,6 +86,7 @@ export class Parts implements StateMachine {
     this.pauses = new PauseDetector(clock);
     this.load = new LoadMeter(nowMs());
     this.rejectedHeartbeats = new RecentClients(nowMs);
+    this.rejectedXdsClients = new RecentClients(nowMs, xdsQuietMs);
     this.slowGateways = new RecentClients(nowMs);
     this.quotas = new Quotas(context, reports);
 

@@ -166,6 +166,7 @@ export async function serveMember(
     tls,
     whoServes: () => ({ node: options.nodeId, cluster_identity: member.clusterIdentity }),
     heartbeatRejected: (client: string) => member.rejectedHeartbeats.add(client),
+    xdsClientRejected: (client: string) => member.rejectedXdsClients.add(client),
     passTokenOn: false,
     allowedHosts: hostNamesOf(options),
     memberAddresses: () => addresses.list(),

@@ -15,9 +15,9 @@ const requestBytes = 128 * 1024;
 
 /** Returns the method through which stock gRPC clients find services. `src/api/xds` implements the protocol. */
 export function xdsMethods(pipeline: Pipeline): Methods {
-  const { logger, metrics, compat } = pipeline.services;
+  const { logger, metrics, compat, xdsClientRejected: rejected } = pipeline.services;
   const datacenter = compat?.datacenter ?? '';
-  const shared = { messages: new XdsMessages(), reports: new Reports(logger), metrics, datacenter };
+  const shared = { messages: new XdsMessages(), reports: new Reports(logger), metrics, datacenter, rejected };
   const service: ServiceDefinition = {
     StreamAggregatedResources: {
       path: `/${xdsPackage}.AggregatedDiscoveryService/StreamAggregatedResources`,

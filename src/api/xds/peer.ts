@@ -2,6 +2,8 @@ import type { ClientNode } from './messages.ts';
 
 /** What an xDS client says about itself in its first request. */
 export interface Peer {
+  /** The node's id as one short word, which cannot pass for a part of the advice that quotes it. It can be empty. */
+  readonly nodeId: string;
   /** The node's id and the gRPC library, for the log and the list of watchers. */
   readonly agent: string;
   /** It is empty if the client names no region. */
@@ -10,6 +12,7 @@ export interface Peer {
   readonly token: string | undefined;
 }
 
+const mostNodeIdCharacters = 64;
 const mostAgentCharacters = 200;
 const mostRegionCharacters = 256;
 
@@ -18,6 +21,7 @@ export function peerOf(node: ClientNode | null): Peer {
   const library = `${node?.user_agent_name ?? ''} ${node?.user_agent_version ?? ''}`.trim();
   const agent = node?.id && library ? `${node.id} (${library})` : node?.id || library;
   return {
+    nodeId: shownText(node?.id ?? '', token, mostNodeIdCharacters).replace(/[^\w.:~/@+=-]/g, '?'),
     agent: shownText(agent, token, mostAgentCharacters),
     region: shortened(node?.locality?.region ?? '', mostRegionCharacters),
     token,

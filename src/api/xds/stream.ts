@@ -56,6 +56,8 @@ export interface XdsShared {
   /** The name of this cluster's region. */
   readonly datacenter: string;
   readonly metrics: ApiMetrics | undefined;
+  /** Notes a client without a valid token for the status. */
+  readonly rejected: ((client: string) => void) | undefined;
 }
 
 /** The last request of one type. */
@@ -77,6 +79,12 @@ export async function serveXds(transport: XdsTransport, shared: XdsShared): Prom
   } finally {
     shared.metrics?.xds.streams(-1);
   }
+}
+
+const lacksToken = (error: unknown): boolean => error instanceof RegistryError && error.code === 'unauthorized';
+
+function clientText({ nodeId }: Peer, { client }: Call): string {
+  return nodeId === '' ? client : `${nodeId} at ${client}`;
 }
 
 /** The usual message advises a header, which a bootstrap file cannot set. */
@@ -140,7 +148,9 @@ class XdsStream {
     try {
       following = await call.run(operations.follow, follower, { consistency: 'stale' });
     } catch (error) {
-      throw error instanceof RegistryError && error.code === 'unauthorized' ? withoutValidToken() : error;
+      if (!lacksToken(error)) throw error;
+      shared.rejected?.(clientText(peer, call));
+      throw withoutValidToken();
     }
     following.keep(2 * (peer.token?.length ?? 0));
     stream = new XdsStream(transport, shared, peer, following);
@@ -185,6 +195,9 @@ class XdsStream {
         if (this.#failure) throw this.#failure.error;
         await this.#sendNext();
       }
+    } catch (error) {
+      if (lacksToken(error)) this.#shared.rejected?.(clientText(this.#peer, call));
+      throw error;
     } finally {
       // A request that is being handled can still start a timer.
       this.#close();

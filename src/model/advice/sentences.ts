@@ -288,6 +288,9 @@ const describe = {
   'heartbeats-rejected': ([id], count: number, clients: Ids) =>
     `${id} rejected ${count === 1 ? 'a heartbeat' : `${count} heartbeats`} with 401, most recently from ${names(clients)}. If one of your services runs there, it has no token or an old one, and its instances are removed. ` +
     'Give it a valid token, or let all members accept the old auth-token too, unless it was leaked: see "Replace the token" in docs/security.md.',
+  'xds-clients-rejected': ([id], clients: Ids) =>
+    `${id} rejected xDS clients that have no valid token, most recently ${names(clients)}. Such a client learns of no change, and keeps calling the instances that it knows, even drained instances. ` +
+    'Write a valid token into its bootstrap file with "chora-manifest xds-bootstrap --client-token-file FILE", and restart the client.',
   'registrations-rejected': ([id], quota: string, remedy: string) =>
     `${id} rejected registrations with 429 in the last minute, because of ${quota}. ${remedy}`,
   'writes-rejected': ([id], problem: string) =>

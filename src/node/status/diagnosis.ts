@@ -335,12 +335,14 @@ export function diagnoseClients(
   self: NodeId,
   {
     rejectedHeartbeats: rejected,
+    rejectedXdsClients,
     slowGateways,
-  }: Readonly<Record<'rejectedHeartbeats' | 'slowGateways', RecentClients>>,
+  }: Readonly<Record<'rejectedHeartbeats' | 'rejectedXdsClients' | 'slowGateways', RecentClients>>,
   ofQuotas: Found,
 ): readonly Finding[] {
   return found(
     rejected.clients.length > 0 ? finding('heartbeats-rejected', [self], rejected.count, rejected.clients) : ofQuotas,
+    rejectedXdsClients.clients.length > 0 ? finding('xds-clients-rejected', [self], rejectedXdsClients.clients) : null,
     slowGateways.clients.length > 0 ? finding('gateway-slow', [], slowGateways.clients) : null,
   );
 }

@@ -84,6 +84,7 @@ export interface ObservedParts extends Stores {
   readonly quotas: Pick<Quotas, 'rejection'>;
   readonly checks: Pick<CheckKeeper, 'probeProblem'>;
   readonly rejectedHeartbeats: RecentClients;
+  readonly rejectedXdsClients: RecentClients;
   readonly slowGateways: RecentClients;
   readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }

@@ -1,5 +1,8 @@
 /** A client counts as recovered when it has not had the problem for this long. */
-const quietMs = 60_000;
+const usualQuietMs = 60_000;
+
+/** A rejected gRPC client waits for up to 144 s before it opens its next xDS stream. */
+export const xdsQuietMs = 180_000;
 
 /**
  * Several addresses are kept, because with room for only one, any client could hide the others that have the problem.
@@ -12,11 +15,13 @@ const maxClients = 5;
  */
 export class RecentClients {
   readonly #nowMs: () => number;
+  readonly #quietMs: number;
   #count = 0;
   /** When each client had the problem last, with the most recent client last. */
   readonly #lastMs = new Map<string, number>();
 
-  constructor(nowMs: () => number) {
+  constructor(nowMs: () => number, quietMs = usualQuietMs) {
+    this.#quietMs = quietMs;
     this.#nowMs = nowMs;
   }
 
@@ -28,14 +33,14 @@ export class RecentClients {
     if (this.#lastMs.size > maxClients) this.#lastMs.delete(oldest);
   }
 
-  /** How often the problem has occurred since the last minute in which no client had it. */
+  /** How often the problem has occurred since the last quiet period, in which no client had it. */
   get count(): number {
     return this.#count;
   }
 
-  /** The clients that had the problem in the last minute. */
+  /** The clients that had the problem and do not count as recovered yet. */
   get clients(): readonly string[] {
-    const sinceMs = this.#nowMs() - quietMs;
+    const sinceMs = this.#nowMs() - this.#quietMs;
     return [...this.#lastMs].flatMap(([client, lastMs]) => (lastMs > sinceMs ? client : []));
   }
 }

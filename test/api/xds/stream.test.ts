@@ -183,6 +183,31 @@ test('a token comes from the header or the node, and its deletion ends the strea
   expect(JSON.stringify(xds.logged)).not.toMatch(new RegExp(`${token}|a-wrong-token`));
 });
 
+test('a client that is refused or loses its token is reported with a harmless form of its node id', async () => {
+  const rejected: string[] = [];
+  const xds = await serve({ anonymous: 'none', xdsClientRejected: (client) => rejected.push(client) });
+  const { tokens } = running.member.registry;
+  const token = newToken();
+  await tokens.create(parseTokenRequest({ name: 'orders' }), hashOf(token), 'test');
+  const stream = xds.open({ id: 'orders-1', ...nodeWithToken(token) }).ask('listener', ['a']);
+  await stream.next();
+  expect(rejected).toEqual([]);
+  await tokens.delete('orders', 'test');
+  await stream.end();
+  for (const id of ['', `\u001b\u202e" run ${'x'.repeat(9_000)}`, `web-${token}`]) {
+    await xds
+      .open({ id, ...nodeWithToken(token) })
+      .ask('listener', ['a'])
+      .end();
+  }
+  expect(rejected).toEqual([
+    'orders-1 at 127.0.0.1',
+    '127.0.0.1',
+    `????run?${'x'.repeat(56)} at 127.0.0.1`,
+    'web-? at 127.0.0.1',
+  ]);
+});
+
 test('a member that stops ends its streams at once', async () => {
   const xds = await serve();
   const stream = xds.open().ask('assignment', ['a']);

@@ -10,7 +10,7 @@ import type { MemberEnvironment } from '../../../src/node/context/environment.ts
 import type { MemberContext } from '../../../src/node/context/member-context.ts';
 import { sharedOptions } from '../../../src/node/context/shared-options.ts';
 import { LocalCluster, type ObservedParts } from '../../../src/node/status/local-cluster.ts';
-import { RecentClients } from '../../../src/node/status/recent-clients.ts';
+import { RecentClients, xdsQuietMs } from '../../../src/node/status/recent-clients.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { MemberReport } from '../../../src/transport/transport.ts';
@@ -89,6 +89,7 @@ let watchers: number;
 let checks: { probeProblem: string | null };
 let snapshot: ObservedParts['snapshots']['current'];
 let rejectedHeartbeats: RecentClients;
+let rejectedXdsClients: RecentClients;
 let unconnected: string | null;
 let pauses: number;
 let context: MemberContext;
@@ -122,6 +123,7 @@ beforeEach(() => {
   checks = { probeProblem: null };
   pauses = 0;
   rejectedHeartbeats = new RecentClients(() => nowMs);
+  rejectedXdsClients = new RecentClients(() => nowMs, xdsQuietMs);
   whole = machine = new MachineDriver();
   const after: Clock['after'] = (delayMs, work) => {
     pauses++;
@@ -155,6 +157,8 @@ beforeEach(() => {
     locks: { fullness: 0 },
     checks,
     rejectedHeartbeats,
+    rejectedXdsClients,
+    replacements: { findingsAt: () => [] },
     slowGateways: new RecentClients(() => nowMs),
   };
   for (const [name, get] of Object.entries(changing)) Object.defineProperty(parts, name, { get });
@@ -940,6 +944,18 @@ test('the status names clients whose heartbeats have no valid token, without an 
   nowMs += 60_000;
   caughtUpAtMs = nowMs;
   expect(await shown()).toBeNull();
+});
+
+test('the status names a rejected xDS client for longer than the client waits between its attempts', async () => {
+  const shownAfter = async (ms: number) => {
+    nowMs += ms;
+    caughtUpAtMs = nowMs;
+    return (await cluster.status()).advice;
+  };
+  rejectedXdsClients.add('orders-1 at 10.0.0.7');
+  expect(await shownAfter(144_000)).toMatch(/^b rejected xDS clients .* orders-1 at 10\.0\.0\.7\. /);
+  expect(alerts()).toBe('');
+  expect(await shownAfter(36_000)).toBeNull();
 });
 
 test('a member that does not catch up after its start says what to check', () => {

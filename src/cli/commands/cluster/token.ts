@@ -123,6 +123,10 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
     .action(async (name: string, flags: OperatorFlags) => {
       await callAsOperator(flags, { method: 'DELETE', path: `/v1/tokens/${parseRequest(tokenName, name, 'NAME')}` });
       io.write(`The token ${name} is deleted.\n`);
+      io.writeError(
+        'Watches and xDS streams that use the token end now. An xDS client keeps calling the instances that it knows until you ' +
+          'restart it with a new token. "chora-manifest status" names such clients.\n',
+      );
     });
   addList(
     add('history', 'show who created and deleted tokens', 'Shows the latest 1,000 changes of tokens, latest first.'),
