@@ -120,3 +120,21 @@ export function checkBatchLength(length: number, limit: number): void {
     { field: 'instances', details: { limit } },
   );
 }
+
+/**
+ * Gives the registry a heartbeat of an instance that was refused because of its token, as evidence for its reports.
+ * @param target the part of the request that can name the instance, not yet validated
+ */
+export function noteRefusedHeartbeat(
+  { registry }: Services,
+  operation: { readonly lane: string; readonly right: string },
+  address: string,
+  { code }: RegistryError,
+  target: unknown,
+): void {
+  if (operation.lane !== 'heartbeat' || operation.right !== 'write') return;
+  if (code !== 'unauthorized' && code !== 'forbidden') return;
+  const { name, id } = Object(target);
+  const instance = typeof name === 'string' && typeof id === 'string' ? { name, id } : { name: '', id: '' };
+  registry.noteRefusedHeartbeat?.({ address, ...instance, lacksRight: code === 'forbidden' });
+}

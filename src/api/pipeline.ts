@@ -18,6 +18,7 @@ import type { Held } from './admission/held-memory.ts';
 import { TlsEntrance } from './admission/tls-entrance.ts';
 import { type ApiLimits, type ApiOptions, completeLimits } from './api-options.ts';
 import { asRegistryError } from './error-table.ts';
+import { noteRefusedHeartbeat } from './heartbeats.ts';
 import type { Protocol } from './metrics/api-metrics.ts';
 import type { Permissions, Services } from './operation-context.ts';
 import { type Operation, operations } from './operations.ts';
@@ -150,18 +151,21 @@ export class Call implements Permissions {
     };
   }
 
-  /** @throws RegistryError if the caller lacks the right, or the budget has no room */
-  admit(operation: Operation, lane: CallLane = operation.lane): void {
+  /**
+   * @param target the parameters of the request's path, if they can name an instance
+   * @throws RegistryError if the caller lacks the right, or the budget has no room
+   */
+  admit(operation: Operation, lane: CallLane = operation.lane, target?: unknown): void {
     const { services, budget } = this.#pipeline;
     this.#operation = operation;
     this.#entry = operation.audit && new PendingEntry(this.#pipeline.trail, operation.audit, this);
     try {
       const identity = services.access.identify(operation.right, this.arrival);
-      if (identity instanceof Promise) this.#awaitIdentity(operation, identity);
+      if (identity instanceof Promise) this.#awaitIdentity(operation, identity, target);
       else this.#identified(operation, identity);
     } catch (error) {
       // The operation is cleared, so that `run` does not treat it as admitted.
-      const rejection = this.#rejected(error as RegistryError);
+      const rejection = this.#rejected(error as RegistryError, target);
       this.#operation = null;
       throw rejection;
     }
@@ -173,10 +177,10 @@ export class Call implements Permissions {
     if (this.#identifying && this.#ticket.overLimit) throw this.#ticket.overLimit;
   }
 
-  #awaitIdentity(operation: Operation, identity: Promise<Identity>): void {
+  #awaitIdentity(operation: Operation, identity: Promise<Identity>, target: unknown): void {
     this.#identifying = identity
       .then((found) => this.#identified(operation, found))
-      .catch((error: RegistryError) => Promise.reject(this.#rejected(error)));
+      .catch((error: RegistryError) => Promise.reject(this.#rejected(error, target)));
     // The client can disconnect before `begin` awaits the promise. That must not cause an unhandled rejection.
     this.#identifying.catch(() => {});
   }
@@ -326,7 +330,7 @@ export class Call implements Permissions {
 
   refusalToChange(target: unknown): RegistryError | null {
     const refusal = this.#pipeline.services.access.refusalToChange(this.#identity, target, this.#operation?.subject);
-    return refusal && this.#rejected(refusal);
+    return refusal && this.#rejected(refusal, target);
   }
 
   refusalTo(action: string): RegistryError {
@@ -343,8 +347,9 @@ export class Call implements Permissions {
   }
 
   /** Counts and logs this call once, however many instances of its batch are refused. */
-  #rejected(error: RegistryError): RegistryError {
+  #rejected(error: RegistryError, target?: unknown): RegistryError {
     const { services, rejections } = this.#pipeline;
+    if (this.#operation) noteRefusedHeartbeat(services, this.#operation, this.client, error, target);
     // A client asks a newly discovered member for its identity before it sends its token. That rejection is expected,
     // so it is not counted.
     const isIntroduction = this.#operation === operations.status && error.details?.node !== undefined;

@@ -1,6 +1,7 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { Finding } from './advice/findings.ts';
 import type { Explanation, WhyQuery } from './causes/explanation.ts';
+import type { RefusedHeartbeats } from './causes/refused-heartbeats.ts';
 import type { DependencyGraph } from './dependencies.ts';
 import type { FigureHistory, MemberFigures } from './figures.ts';
 import type { DelayedLease } from './gateway.ts';
@@ -353,6 +354,8 @@ export interface ServedRegistry extends Omit<RegistryService, 'getInstances'> {
    * @returns for each lease, the milliseconds until the gateway should ask again; 0 if it should not
    */
   extendLeases?(leases: readonly DelayedLease[], options?: ServedOptions): Promise<readonly number[]>;
+  /** Notes that a heartbeat was refused because of its token. Only a member has this method. */
+  noteRefusedHeartbeat?(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void;
 }
 
 export interface MemberStatus {

@@ -1,3 +1,4 @@
+import type { RefusedHeartbeats } from '../model/causes/refused-heartbeats.ts';
 import type {
   Founder,
   JoinedMember,
@@ -156,6 +157,8 @@ export interface MemberReport {
   readonly leaseClock?: LeaseClockReport | null;
   /** The client that had most of the waiting work while the sender slowed the lease clock; empty for none. */
   readonly busiestClient?: string;
+  /** The heartbeats that the sender has refused in the last seconds. */
+  readonly refusedHeartbeats?: readonly RefusedHeartbeats[];
 }
 
 interface ReportedFinding {

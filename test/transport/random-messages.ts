@@ -219,6 +219,14 @@ const generators: Generators = {
     dataAdvice: random.text(),
     clientAdvice: random.text(),
     busiestClient: random.text(),
+    refusedHeartbeats: random.list(() => ({
+      address: random.text(),
+      name: random.text(),
+      id: random.text(),
+      lacksRight: random.boolean(),
+      firstMs: random.integer(100_000),
+      lastMs: random.integer(100_000),
+    })),
     replaces: random.text(),
     drained: random.boolean(),
     leaseClock: random.oneOf([

@@ -315,7 +315,7 @@ function serve(app: FastifyInstance, route: ServedRoute, hosts: HostCheck): void
         protect(route, request, reply, hosts);
         // Long polls use the lane `watch`. Thousands of them return together, and must not crowd out registrations.
         const isLongPoll = endpoint.query?.includes('index') && queryOf(request).index !== undefined;
-        request.call.admit(endpoint.operation, isLongPoll ? 'watch' : undefined);
+        request.call.admit(endpoint.operation, isLongPoll ? 'watch' : undefined, request.params);
         done();
       },
       handler: (request, reply) => {

@@ -4,7 +4,9 @@ import type { Lane, Requester, Scheduler } from '../../base/runtime/scheduler.ts
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { History } from '../../history/history.ts';
 import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
+import { RefusalRecord } from '../../history/refusal-record.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
+import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import { GraphMaker } from '../../model/dependency-graph.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -58,6 +60,7 @@ const overviewAgeMs = 1_000;
 
 /** Serves reads and watches from this member's state, as soon as that state is as up to date as the client requires. */
 export class LocalReads {
+  readonly refusals = new RefusalRecord();
   protected readonly listings: Listings;
   protected readonly followers: Followers;
   readonly #context: MemberContext;
@@ -246,7 +249,15 @@ export class LocalReads {
     const bytes = () => this.#memoryOfSearch() + this.#memoryOf(2 * defaultHistoryLimit);
     const requester = await this.#turnToSearch(() => ({}), options, bytes);
     const answer = this.#answer(null, options);
-    return { ...answer, value: await explain(this.#context.state, this.#history, this.#scheduler, requester, query) };
+    const { state } = this.#context;
+    return { ...answer, value: await explain(state, this.#history, this.#scheduler, requester, query, this.refusals) };
+  }
+
+  noteRefusedHeartbeat(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void {
+    const { state, environment } = this.#context;
+    // Any caller can invent names, so only those of listed instances are kept.
+    if (refusal.name === '' || state.catalog.find(refusal.name, refusal.id))
+      this.refusals.add(refusal, environment.clock.wallMs());
   }
 
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {

@@ -9,6 +9,7 @@ import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
 import type { Requester, Scheduler } from '../../base/runtime/scheduler.ts';
 import type { History } from '../../history/history.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
+import { noRefusals, type Refusals } from '../../model/causes/refused-heartbeats.ts';
 import type { Environment } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
@@ -43,6 +44,7 @@ export function explain(
   scheduler: Scheduler,
   requester: Requester,
   query: WhyQuery,
+  _refusals: Refusals = noRefusals,
 ): Promise<Explanation> {
   const queue = queues.get(history) ?? new OneAtATime();
   queues.set(history, queue);

@@ -188,7 +188,7 @@ class FastConnection {
       if (headers !== this.#checkedHeaders) hosts.check(request);
       this.#checkedHeaders = headers;
       protect(target.route, request, reply, hosts);
-      call.admit(target.route.endpoint.operation);
+      call.admit(target.route.endpoint.operation, undefined, params);
     } catch (thrown) {
       fail(thrown);
       return;

@@ -1,0 +1,28 @@
+import type { Instance } from '../machine.ts';
+
+/**
+ * Heartbeats from one address that a member refused because of their token. Anybody can send such a heartbeat, so it is
+ * evidence that a report shows with its address, and never the cause of an outage.
+ */
+export interface RefusedHeartbeats {
+  readonly address: string;
+  /** The instance that the heartbeats named. Both are empty for a batch, which is refused before it is read. */
+  readonly name: string;
+  readonly id: string;
+  /** True if the token was valid but lacked the right, and false if it was missing, unknown, deleted or expired. */
+  readonly lacksRight: boolean;
+  /** The times of the first and the latest refusal, by the wall clock. */
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+/** The refusals that a member knows. They are kept only in memory. */
+export interface Refusals {
+  /**
+   * Returns refusals after the last accepted heartbeat of an instance that were, or may have been, its own heartbeats.
+   * @param noticedMs refusals that began after this time are omitted, because they do not explain a silence until then
+   */
+  of(instance: Instance, noticedMs?: number): RefusedHeartbeats | undefined;
+}
+
+export const noRefusals: Refusals = { of: () => undefined };
