@@ -85,6 +85,7 @@ export { type FollowOptions, ServiceView, type ViewState } from './discovery/ser
 export {
   type DatacenterOption,
   DependenciesNotReadyError,
+  type PlaceOptions,
   type Resolved,
   type UnhealthyService,
   type WaitOptions,
@@ -92,7 +93,7 @@ export {
 export type { LockOptions } from './locks/acquiring.ts';
 export { HeldLock } from './locks/held-lock.ts';
 export { LockLostError, LockNotAcquiredError } from './locks/lock-errors.ts';
-export type { MemberAddresses, ReadRequestOptions, RequestOptions } from './manifest-client.ts';
+export type { ClientSettings, MemberAddresses, ReadRequestOptions, RequestOptions } from './manifest-client.ts';
 export type { KeepOptions, LeaderTerm } from './registration/keep-options.ts';
 export {
   KeptRegistration,

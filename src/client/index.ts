@@ -1,9 +1,8 @@
 /** Entry point of `chora-manifest-client`: the registry over REST, in Node.js, browsers and other runtimes. */
 
 import { checkOptionNames } from './calls/arguments.ts';
-import type { CallSettings } from './calls/attempts.ts';
 import { caFromEnvironment, tokenFromEnvironment } from './environment-settings.ts';
-import { ManifestClient as Client, type MemberAddresses } from './manifest-client.ts';
+import { ManifestClient as Client, type ClientSettings, type MemberAddresses } from './manifest-client.ts';
 import { restTransport } from './rest/rest-member.ts';
 
 export * from './exports.ts';
@@ -13,10 +12,10 @@ export class ManifestClient extends Client {
    * @param members URLs of one or more members; default: the variable `MANIFEST_URL`, then http://localhost:8500
    * @throws RegistryError `invalid_parameter`
    */
-  constructor(members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(), settings: CallSettings = {}) {
+  constructor(members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(), settings: ClientSettings = {}) {
     checkOptionNames(settings);
     const { authToken = tokenFromEnvironment(), ca = caFromEnvironment() } = settings;
-    super(restTransport, members, { ...settings, authToken, ca });
+    super(restTransport, members, { ...settings, authToken, ca }, fromEnvironment('MANIFEST_ENVIRONMENT'));
   }
 }
 

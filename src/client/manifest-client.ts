@@ -8,6 +8,7 @@ import type {
   AnyWatchEvent,
   Deregistration,
   DeregistrationResult,
+  Environment,
   HeartbeatResult,
   HeartbeatTarget,
   InstanceRecord,
@@ -32,11 +33,14 @@ import { responsesOf } from './calls/pages.ts';
 import { RegistryCalls } from './calls/registry-calls.ts';
 import { warnOnce } from './calls/warnings.ts';
 import type { WatchCallOptions } from './calls/watches.ts';
+import { allInstances, instancesOf } from './discovery/lookups.ts';
+import { checkedEnvironment } from './discovery/own-environment.ts';
 import { Rotation } from './discovery/rotation.ts';
 import { type FollowOptions, ServiceView } from './discovery/service-view.ts';
 import {
-  type DatacenterOption,
+  type Finder,
   findService,
+  type PlaceOptions,
   type Resolved,
   resolveServices,
   type WaitOptions,
@@ -52,6 +56,14 @@ import { checkRegistrationOptions } from './registration/misplaced-fields.ts';
 
 /** One member or several. A string can have several addresses, separated by commas. */
 export type MemberAddresses = string | URL | readonly (string | URL)[];
+
+export interface ClientSettings extends Omit<CallSettings, 'environment'> {
+  /**
+   * The environment in which lookups, views and waits stay. It applies neither to registrations nor to locks. The default
+   * is the variable `MANIFEST_ENVIRONMENT`, and `''` means all environments. Tests can pass an object with a clock instead.
+   */
+  readonly environment?: Environment | '' | CallSettings['environment'];
+}
 
 type LockedWork<Result> = (lock: HeldLock) => Result;
 
@@ -80,21 +92,28 @@ export class ManifestClient {
   /** The lower-level calls. Their reads also return the revision, the leader and the age of each response. */
   readonly calls: RegistryCalls;
   readonly #heartbeats: HeartbeatBatches;
-  readonly #rotation: Rotation;
+  readonly #finder: Finder;
   readonly #locks: ClientLocks;
   /** The registrations that this client keeps, by `name/id`. */
   readonly #kept = new Map<string, KeptRegistration>();
   /** Resolves when a closed client has given back its locks and leaderships. */
   #givenBack: Promise<unknown> | null = null;
 
-  /** @internal */
-  constructor(transport: Transport, members: MemberAddresses, settings: CallSettings) {
+  /**
+   * @param variable the value of `MANIFEST_ENVIRONMENT`
+   * @internal
+   */
+  constructor(transport: Transport, members: MemberAddresses, settings: ClientSettings, variable?: string) {
     const addresses = typeof members === 'string' ? members.split(',') : [members].flat();
     checkAddresses(addresses);
     const named = addresses.map((address) => String(address).trim()).filter((address) => address !== '');
-    this.calls = new RegistryCalls(transport, named, settings);
+    const given = settings.environment;
+    const clock = typeof given === 'object' ? given : undefined;
+    const [name, setting] = typeof given === 'object' || given === undefined ? [variable, 'MANIFEST_ENVIRONMENT'] : [given];
+    const environment = name === undefined || name === '' ? undefined : checkedEnvironment(name, setting);
+    this.calls = new RegistryCalls(transport, named, { ...settings, environment: clock });
     this.#heartbeats = new HeartbeatBatches(this.calls);
-    this.#rotation = new Rotation(this.calls.environment.random);
+    this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.environment.random), environment };
     this.#locks = new ClientLocks(this.calls);
   }
 
@@ -180,8 +199,13 @@ export class ManifestClient {
    * With `datacenter: 'nearest'`, the instance is from another region if no local instance is usable.
    * @throws RegistryError `service_not_found`
    */
-  getService(name: string, options: ReadRequestOptions & DatacenterOption = {}): Promise<InstanceRecord> {
-    return findService(this.calls, this.#rotation, name, options);
+  getService(name: string, options: ReadRequestOptions & PlaceOptions = {}): Promise<InstanceRecord> {
+    return findService(this.#finder, name, options);
+  }
+
+  /** A filter that names an environment replaces the client's environment, and matches exactly. */
+  #environmentFor(filter: InstanceFilter): Environment | undefined {
+    return filter?.environment === undefined ? this.#finder.environment : undefined;
   }
 
   /** All instances of a service, healthy ones first. */
@@ -191,7 +215,8 @@ export class ManifestClient {
     options?: ReadRequestOptions,
   ): Promise<readonly InstanceRecord[]> {
     checkOnlyFilters(filter);
-    return (await this.calls.getInstances(name, queryCopy(filter), options)).value;
+    const environment = this.#environmentFor(filter);
+    return instancesOf(this.calls, name, { filter: queryCopy(filter), environment, options });
   }
 
   /** All instances that match, by name and id. */
@@ -204,9 +229,7 @@ export class ManifestClient {
   /** Yields the same instances as `list`, but reads them page by page. Use it for long lists. */
   async *instances(filter: InstanceFilter = {}, options?: ReadRequestOptions): AsyncGenerator<InstanceRecord, void> {
     checkOnlyFilters(filter);
-    const query = queryCopy(filter);
-    const pages = responsesOf((cursor) => this.calls.list({ ...query, cursor, limit: maxLimit }, options));
-    for await (const { value } of pages) yield* value.instances;
+    yield* allInstances(this.calls, { filter: queryCopy(filter), environment: this.#environmentFor(filter), options });
   }
 
   /** All services, by name, with their versions and the number of instances in each status. */
@@ -269,7 +292,7 @@ export class ManifestClient {
   /** The matching instances in memory, kept up to date by a watch: reading them costs no request. */
   follow(filter: InstanceFilter = {}, options: FollowOptions = {}): ServiceView {
     checkOnlyFilters(filter);
-    return new ServiceView(this.calls, queryCopy(filter), options);
+    return new ServiceView(this.calls, queryCopy(filter), options, this.#environmentFor(filter));
   }
 
   /**
@@ -278,14 +301,14 @@ export class ManifestClient {
    */
   resolve<Name extends string>(
     names: readonly Name[],
-    options: ReadRequestOptions & DatacenterOption = {},
+    options: ReadRequestOptions & PlaceOptions = {},
   ): Promise<Resolved<Name>> {
-    return resolveServices(this.calls, this.#rotation, names, options);
+    return resolveServices(this.#finder, names, options);
   }
 
   /** Waits until each of the services has an instance that is up, and then returns the same as `resolve`. */
   waitFor<Name extends string>(names: readonly Name[], options: WaitOptions = {}): Promise<Resolved<Name>> {
-    return waitForServices(this.calls, this.#rotation, names, options);
+    return waitForServices(this.#finder, names, options);
   }
 
   /**

@@ -172,7 +172,8 @@ async function connect(
     return latest ?? (await memberToken()) ?? '';
   };
   const ca = caOf(flags);
-  return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken, ca }));
+  // Commands such as `drain` and `apply` must see all instances, so only `--environment` limits what a command reads.
+  return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken, ca, environment: '' }));
 }
 
 function withUrl<Result>(connecting: () => Result): Result {

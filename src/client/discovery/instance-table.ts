@@ -19,6 +19,10 @@ export class InstanceTable {
     return [...this.#services.keys()].sort();
   }
 
+  has(name: string): boolean {
+    return this.#services.has(name);
+  }
+
   find(name: string, id: string): InstanceRecord | null {
     return this.#services.get(name)?.get(id) ?? null;
   }

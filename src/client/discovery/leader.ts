@@ -1,18 +1,22 @@
 import { RegistryError } from '../../model/errors.ts';
+import { electionOf } from '../../model/locks/election-groups.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 
 /**
  * Returns the leader among the instances of one service.
- * @throws RegistryError `invalid_parameter` if the candidates are of several environments and none is named. The result
- *   would otherwise be the leader of another environment during each handover
+ * @throws RegistryError `invalid_parameter` if the candidates take part in several elections and no environment is named.
+ *   The result would otherwise be the leader of another environment during each handover
  */
 export function leaderAmong(instances: readonly InstanceRecord[], environment?: string): InstanceRecord | null {
+  const electionIn = ({ metadata }: InstanceRecord) => electionOf(metadata?.environment);
   const candidates = instances.filter(
-    ({ candidate, metadata }) => candidate && (environment === undefined || metadata?.environment === environment),
+    (record) => record.candidate && (environment === undefined || electionIn(record) === environment),
   );
-  if (new Set(candidates.map(({ metadata }) => metadata?.environment)).size > 1) {
+  // Below feature level 10, the candidates without an environment have a leader of their own.
+  const leaders = candidates.filter(({ leader }) => leader);
+  if (environment === undefined && (leaders.length > 1 || new Set(candidates.map(electionIn)).size > 1)) {
     const message = `The service "${candidates[0]?.name}" elects a leader in each of several environments. Pass the environment as the second argument.`;
     throw new RegistryError('invalid_parameter', message, { field: 'environment' });
   }
-  return candidates.find(({ leader }) => leader) ?? null;
+  return leaders.find(({ metadata }) => metadata?.environment === environment) ?? leaders[0] ?? null;
 }

@@ -1,6 +1,6 @@
 import { RegistryError } from '../../model/errors.ts';
 import { rejectFilters } from '../../model/queries/query-parameters.ts';
-import type { InstanceRecord, WatchEvent } from '../../model/records.ts';
+import type { Environment, InstanceRecord, WatchEvent } from '../../model/records.ts';
 import type { InstanceFilter, WatchQuery } from '../../model/service.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
@@ -10,7 +10,7 @@ import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
 import { ChangeFeed, type Difference, type ViewChange } from './change-feed.ts';
 import { CopyTimes } from './copy-times.ts';
-import { leaderAmong } from './leader.ts';
+import { ownFilterOf } from './own-environment.ts';
 import { Rotation } from './rotation.ts';
 import { type KeptTimes, ViewContents } from './view-contents.ts';
 
@@ -90,6 +90,9 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   readonly #waiting = new Set<() => void>();
   readonly #close = () => this.close();
   readonly #signals: readonly AbortSignal[];
+  /** A second view finds the instances in this view's environment that the filter hides (see `ownFilterOf`). */
+  readonly #unfiltered: ServiceView | undefined;
+  #onChange: ((name: string) => void) | undefined;
   #state: ViewState = 'starting';
   #failure: unknown = null;
   #lastError: unknown = null;
@@ -105,7 +108,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #refusal: { readonly error: unknown; readonly atMs: number } | null = null;
 
   /** @internal Use `ManifestClient.follow` to create a view. */
-  constructor(calls: RegistryCalls, filter: InstanceFilter, options: FollowOptions) {
+  constructor(calls: RegistryCalls, filter: InstanceFilter, options: FollowOptions, environment?: Environment) {
     const { keepMs = outageKeepMs, signal, waitMs = Number.POSITIVE_INFINITY } = options;
     if (!(keepMs >= 0)) {
       throw new RegistryError('invalid_parameter', 'keepMs must be a number of milliseconds, 0 or more.', {
@@ -115,7 +118,13 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     }
     this.#calls = calls;
     this.#rotation = new Rotation(calls.environment.random);
-    this.#contents = new ViewContents(filter, options.exceptSource, (difference) => this.#report(difference));
+    const own = environment && ownFilterOf(filter, environment);
+    const unfiltered = own ? new ServiceView(calls, own, { ...options, signal: this.#end.signal }) : undefined;
+    const hasHidden = (name: string) => (unfiltered ? unfiltered.#contents.held.has(name) : false);
+    const scope = environment && { environment, hasHidden };
+    this.#contents = new ViewContents(filter, options.exceptSource, (difference) => this.#report(difference), scope);
+    this.#unfiltered = unfiltered;
+    if (unfiltered) unfiltered.#onChange = (name) => this.#contents.review(name);
     this.keepMs = keepMs;
     this.#graceMs = options.keepMs ?? graceMs;
     this.#timeoutMs = Math.min(calls.timeoutMs, Math.max(leastWaitMs, waitMs));
@@ -135,7 +144,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 
   /** Why the watch was interrupted most recently; `null` if it never was. */
   get lastError(): unknown {
-    return this.#lastError;
+    return this.#lastError ?? this.#unfiltered?.lastError ?? null;
   }
 
   /**
@@ -148,7 +157,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 
   /** The message of `lastError` with a space before it; empty if there was none. @internal */
   get lastReason(): string {
-    return this.#lastError instanceof Error ? ` ${this.#lastError.message}` : '';
+    return this.lastError instanceof Error ? ` ${this.lastError.message}` : '';
   }
 
   /**
@@ -241,11 +250,11 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   /**
    * Returns the elected leader of a service, or `null` if it has none. The view can be a moment behind the registry.
    * A leader is always a local instance, also while a view with `nearest` shows another region.
-   * @param environment is needed if the view has candidates of the service in several environments
+   * @param environment is needed if the client has no environment, and the service has several elections
    * @throws the same errors as `get`
    */
   leader(name: string, environment?: string): InstanceRecord | null {
-    return leaderAmong(this.#current().held.get(name), environment);
+    return this.#current().leader(name, environment);
   }
 
   /**
@@ -357,6 +366,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     const { signal } = this.#end;
     while (!signal.aborted) {
       try {
+        if (this.#unfiltered) await this.#unfiltered.ready({ signal });
         for await (const event of this.#calls.watch(this.#query(), {
           signal,
           timeoutMs: this.#timeoutMs,
@@ -436,6 +446,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 
   #report({ before, after }: Difference): void {
     for (const feed of this.#feeds) feed.note(before, after);
+    this.#onChange?.((after ?? before)?.name ?? '');
     this.#notify();
   }
 

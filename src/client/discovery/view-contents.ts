@@ -1,10 +1,15 @@
+import { RegistryError } from '../../model/errors.ts';
+import { electionOf } from '../../model/locks/election-groups.ts';
 import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
-import { allDatacenters, nearestDatacenter } from '../../model/regions/datacenters.ts';
+import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { Difference } from './change-feed.ts';
+import { EnvironmentTable, type ViewScope } from './environment-table.ts';
 import { InstanceTable } from './instance-table.ts';
+import { leaderAmong } from './leader.ts';
 import { NearestTable } from './nearest-table.ts';
+import { isUsed, widened } from './own-environment.ts';
 
 /** The times of the instances that a view keeps after the registry has lost its data, on the client's clock. */
 export interface KeptTimes {
@@ -33,7 +38,10 @@ export class ViewContents {
   readonly #status: InstanceFilter['status'];
   readonly #exceptSource: string | undefined;
   readonly #report: (difference: Difference) => void;
+  readonly #scope: ViewScope | undefined;
   #held = new InstanceTable();
+  /** It is `undefined` unless the view has an environment. The nearest region is chosen among its instances. */
+  #inEnvironment: EnvironmentTable | undefined;
   /** It is `null` unless the filter asks for the nearest region. */
   #nearest: NearestTable | null = null;
   /** Collects a full state while the watch delivers it. It replaces `#held` only when it is complete. */
@@ -44,26 +52,41 @@ export class ViewContents {
   readonly #unconfirmed = new Map<string, Unconfirmed>();
 
   /** @param report is called for each change of `shown` */
-  constructor(filter: InstanceFilter, exceptSource: string | undefined, report: (difference: Difference) => void) {
+  constructor(filter: InstanceFilter, exceptSource: string | undefined, report: (difference: Difference) => void, scope?: ViewScope) {
     this.#status = filter.status;
     this.#exceptSource = exceptSource;
     this.#report = report;
-    if (filter.datacenter === nearestDatacenter) this.#nearest = new NearestTable(this.#held);
-    this.watched = {
-      ...filter,
-      ...(filter.status === 'up' && { status: undefined }),
-      ...(this.#nearest && { datacenter: allDatacenters }),
-    };
+    this.#scope = scope;
+    this.#inEnvironment = scope && new EnvironmentTable(this.#held, scope);
+    if (filter.datacenter === nearestDatacenter) this.#nearest = new NearestTable(this.held);
+    this.watched = { ...widened(filter), ...(filter.status === 'up' && { status: undefined }) };
   }
 
   /** The instances of all watched regions. */
   get held(): InstanceTable {
-    return this.#held;
+    return this.#inEnvironment?.shown ?? this.#held;
   }
 
   /** The instances that reads return. */
   get shown(): InstanceTable {
-    return this.#nearest?.shown ?? this.#held;
+    return this.#nearest?.shown ?? this.held;
+  }
+
+  /** See `ServiceView.leader`. */
+  leader(name: string, asked?: string): InstanceRecord | null {
+    const own = this.#scope?.environment;
+    if (own === undefined) return leaderAmong(this.#held.get(name), asked);
+    if (asked !== undefined && asked !== own) {
+      const message = `This view has only the instances for ${own}. Call follow({ environment: "${asked}" }) for another view.`;
+      throw new RegistryError('invalid_parameter', message, { field: 'environment' });
+    }
+    // An instance without an environment can lead production, even while the view hides that instance.
+    return own === electionOf(undefined) ? leaderAmong(this.#held.get(name), own) : leaderAmong(this.held.get(name));
+  }
+
+  /** Call this when the result of `hasHidden` may have changed for a service. */
+  review(name: string): void {
+    this.#changed(name, []);
   }
 
   /** When the oldest instances from before a loss of data were last listed; `null` if there are no such instances. */
@@ -95,7 +118,8 @@ export class ViewContents {
     this.#arriving = new InstanceTable();
     this.#keepUnconfirmed(whole, times);
     this.#held = whole;
-    this.#nearest &&= new NearestTable(whole);
+    this.#inEnvironment = this.#scope && new EnvironmentTable(whole, this.#scope);
+    this.#nearest &&= new NearestTable(this.held);
     const { shown } = this;
     for (const before of earlier) if (!shown.find(before.name, before.id)) this.#report({ before, after: null });
     for (const after of shown) {
@@ -131,6 +155,8 @@ export class ViewContents {
   #includes(record: InstanceRecord): boolean {
     const { name, id, status, presumed, source } = record;
     if (source !== undefined && source === this.#exceptSource) return false;
+    // After a loss of data, an instance of another environment must not count as the return of its service.
+    if (this.#scope && !isUsed(record, this.#scope.environment, false)) return false;
     if (this.#status !== 'up' || isTakenAsUp(record)) return true;
     return status === 'unknown' && presumed !== 'unhealthy' && this.#held.find(name, id) !== null;
   }
@@ -168,7 +194,8 @@ export class ViewContents {
   }
 
   #changed(name: string, differences: readonly Difference[]): void {
-    for (const difference of this.#nearest?.update(name, differences) ?? differences) this.#report(difference);
+    const used = this.#inEnvironment?.update(name, differences) ?? differences;
+    for (const difference of this.#nearest?.update(name, used) ?? used) this.#report(difference);
   }
 }
 

@@ -1,12 +1,13 @@
 import { RegistryError } from '../../model/errors.ts';
 import { checkFilters, rejectFilters } from '../../model/queries/query-parameters.ts';
-import type { InstanceRecord, Status } from '../../model/records.ts';
-import { placeOf } from '../../model/regions/datacenters.ts';
+import type { Environment, InstanceRecord, Status } from '../../model/records.ts';
 import type { InstanceFilter, ReadOptions } from '../../model/service.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { Ending } from '../calls/ending.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
+import { instancesOf } from './lookups.ts';
+import { checkedEnvironment, whereOf } from './own-environment.ts';
 import type { Rotation } from './rotation.ts';
 import { ServiceView } from './service-view.ts';
 
@@ -74,7 +75,6 @@ interface ServiceState {
   readonly found: InstanceRecord | Status | 'missing' | 'unchecked';
 }
 
-/** The only filter of the calls that choose an instance for you. */
 export interface DatacenterOption {
   /**
    * The region to choose from: its name, `*` for all regions, or `nearest` for the nearest region that has a usable
@@ -83,7 +83,23 @@ export interface DatacenterOption {
   readonly datacenter?: string | undefined;
 }
 
-export interface WaitOptions extends DatacenterOption {
+/** Where the calls that choose an instance for you look for it. They have no other filters. */
+export interface PlaceOptions extends DatacenterOption {
+  /**
+   * The environment to choose from, instead of the client's. Instances without an environment are chosen only if the
+   * service has no instance in this environment.
+   */
+  readonly environment?: Environment | undefined;
+}
+
+/** The parts of a client that these calls use. */
+export interface Finder {
+  readonly calls: RegistryCalls;
+  readonly rotation: Rotation;
+  readonly environment: Environment | undefined;
+}
+
+export interface WaitOptions extends PlaceOptions {
   /** How long to wait, in milliseconds. The default is 30 seconds. */
   readonly timeoutMs?: number | undefined;
   /** Aborting this signal ends the wait, which then fails with the signal's reason. */
@@ -98,18 +114,16 @@ export type Resolved<Name extends string> = Readonly<Record<Name, InstanceRecord
  * @throws RegistryError `service_not_found`
  */
 export async function findService(
-  calls: RegistryCalls,
-  rotation: Rotation,
+  finder: Finder,
   name: string,
-  given: ReadOptions & DatacenterOption,
+  given: ReadOptions & PlaceOptions,
 ): Promise<InstanceRecord> {
-  const [filter, options] = splitOptions(given);
-  const { value } = await calls.getInstances(name, filter, options);
-  const best = rotation.choose(value);
+  const lookup = lookupOf(finder, given);
+  const best = finder.rotation.choose(await instancesOf(finder.calls, name, lookup));
   if (best) return best;
   throw new RegistryError(
     'service_not_found',
-    `No instance of the service '${name}' is registered${placeOf(filter)}.`,
+    `No instance of the service '${name}' is registered${lookup.where}.`,
     {
       field: 'name',
       value: name,
@@ -122,21 +136,19 @@ export async function findService(
  * @throws DependenciesNotReadyError after the timeout
  */
 export async function waitForServices<Name extends string>(
-  calls: RegistryCalls,
-  rotation: Rotation,
+  finder: Finder,
   names: readonly Name[],
   given: WaitOptions,
 ): Promise<Resolved<Name>> {
-  const [filter, options] = splitOptions(given);
+  const { calls, rotation } = finder;
+  const { filter, environment, options, where } = lookupOf(finder, given);
   checkOptionNames(options);
   const { timeoutMs = defaultWaitMs, signal } = options;
   signal?.throwIfAborted();
   const services: readonly string[] = distinct(names);
+  const watched = services.length <= maxWatched ? { ...filter, services } : filter;
   // With `keepMs: 0`, instances from before a loss of the registry's data do not count as ready.
-  const view = new ServiceView(calls, services.length <= maxWatched ? { ...filter, services } : filter, {
-    keepMs: 0,
-    waitMs: timeoutMs,
-  });
+  const view = new ServiceView(calls, watched, { keepMs: 0, waitMs: timeoutMs }, environment);
   const ending = new Ending([signal], timeoutMs, calls.environment);
   const response = new Ending([signal], Math.max(leastResponseMs, timeoutMs), calls.environment);
   try {
@@ -153,7 +165,7 @@ export async function waitForServices<Name extends string>(
       if (resolved) return resolved;
       signal?.throwIfAborted();
       const limit = isLive ? ending : response;
-      if (limit.timedOut) return fail(states, `${placeOf(filter)} within ${timeoutMs} ms`, view.lastReason);
+      if (limit.timedOut) return fail(states, `${where} within ${timeoutMs} ms`, view.lastReason);
       await view.next(limit.signal);
     }
   } finally {
@@ -165,33 +177,34 @@ export async function waitForServices<Name extends string>(
 
 /** Works like `waitForServices`, but fails at once if a service is not up. */
 export async function resolveServices<Name extends string>(
-  calls: RegistryCalls,
-  rotation: Rotation,
+  finder: Finder,
   names: readonly Name[],
-  given: ReadOptions & DatacenterOption,
+  given: ReadOptions & PlaceOptions,
 ): Promise<Resolved<Name>> {
-  const [filter, options] = splitOptions(given);
+  const lookup = lookupOf(finder, given);
   const states = await Promise.all(
     distinct(names).map(async (name) =>
-      stateOf(name, (await calls.getInstances(name, filter, options)).value, rotation),
+      stateOf(name, await instancesOf(finder.calls, name, lookup), finder.rotation),
     ),
   );
-  return allUp<Name>(states) ?? fail(states, placeOf(filter));
+  return allUp<Name>(states) ?? fail(states, lookup.where);
 }
 
 /**
- * Separates `datacenter` from the other options.
+ * Separates `datacenter` and `environment` from the other options.
  * @throws RegistryError `invalid_parameter` if the options have any other filter
  */
-function splitOptions<Options extends DatacenterOption>(given: Options): [InstanceFilter, Omit<Options, 'datacenter'>] {
-  if (typeof given !== 'object' || !('datacenter' in given)) {
+function lookupOf<Options extends PlaceOptions>(finder: Finder, given: Options) {
+  if (typeof given !== 'object') {
     rejectFilters(given);
-    return [{}, given];
+    checkOptionNames(given);
   }
-  const { datacenter, ...options } = given;
+  const { datacenter, environment: named, ...options } = given;
   rejectFilters(options);
   checkFilters({ datacenter });
-  return [{ datacenter }, options];
+  const filter: InstanceFilter = datacenter === undefined ? {} : { datacenter };
+  const environment = named === undefined ? finder.environment : checkedEnvironment(named);
+  return { filter, environment, options, where: whereOf(filter, environment) };
 }
 
 /**

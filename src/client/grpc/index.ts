@@ -1,10 +1,9 @@
 /** Entry point of `chora-manifest` and `chora-manifest-client/grpc`: the same client over gRPC. */
 
 import { checkOptionNames } from '../calls/arguments.ts';
-import type { CallSettings } from '../calls/attempts.ts';
 import { warnFirst } from '../calls/warnings.ts';
 import { caFromEnvironment, tokenFromEnvironment } from '../environment-settings.ts';
-import { ManifestClient as Client, type MemberAddresses } from '../manifest-client.ts';
+import { ManifestClient as Client, type ClientSettings, type MemberAddresses } from '../manifest-client.ts';
 import { grpcTransport } from './grpc-member.ts';
 
 export * from '../exports.ts';
@@ -15,10 +14,10 @@ export class ManifestClient extends Client {
    * @param members gRPC addresses of one or more members; default: the variable `MANIFEST_ENDPOINTS`, then localhost:8502
    * @throws RegistryError `invalid_parameter`
    */
-  constructor(members: MemberAddresses = defaultAddresses(), settings: CallSettings = {}) {
+  constructor(members: MemberAddresses = defaultAddresses(), settings: ClientSettings = {}) {
     checkOptionNames(settings);
     const { authToken = tokenFromEnvironment(), ca = caFromEnvironment() } = settings;
-    super(grpcTransport, members, { ...settings, authToken, ca });
+    super(grpcTransport, members, { ...settings, authToken, ca }, process.env.MANIFEST_ENVIRONMENT);
   }
 }
 

@@ -28,6 +28,8 @@ export interface RegionFollowerOptions
     Partial<CopyLimits> {
   /** The follower copies only these services. The default is all services. */
   readonly services?: readonly string[] | undefined;
+  /** The follower copies only the instances with this environment. The default is all instances. */
+  readonly environment?: string | undefined;
   /** Checks the status of the peer region before its state is copied. If it throws, the follower copies nothing. */
   readonly accept?: ((status: ClusterStatus) => Promise<void>) | undefined;
 }
@@ -186,6 +188,7 @@ export class RegionFollower {
     const from = this.#isRefillDue() ? null : this.#revision;
     const query = {
       services: this.#options.services,
+      ...(this.#options.environment !== undefined && { environment: this.#options.environment }),
       ...(from === null ? { initial: true } : { from }),
       ...(this.#knowsRegions && { consul: true, progress: progressSeconds }),
     };
@@ -246,7 +249,9 @@ export class RegionFollower {
   }
 
   #apply(type: WatchEvent['type'], record: RegionRecord): void {
-    const isGone = type === 'deregistered' || type === 'expired';
+    // A watch reports once that an instance has left the environment that the follower copies.
+    const hasLeft = 'matches' in record && record.matches === false;
+    const isGone = type === 'deregistered' || type === 'expired' || hasLeft;
     const change = isGone ? this.#budget?.remove(record) : this.#budget?.put(record, type === 'registered');
     if (change?.put) this.holder.put(change.put);
     if (change?.remove) this.holder.remove(change.remove);

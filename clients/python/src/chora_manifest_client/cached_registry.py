@@ -16,7 +16,7 @@ from .errors import ManifestError, RateLimitError, ServiceNotFoundError, Unavail
 from .filters import Filters, InstanceFilters, datacenter_query, filter_query, matches_nothing
 from .keep_times import KeepTimes
 from .member import Query
-from .nearest import place_of
+from .own_environment import own_query, where_of, without_fallback
 from .records import ServiceRecord
 from .rotation import Rotation
 from .service_view import ServiceView
@@ -42,6 +42,9 @@ _WARNING_SECONDS = 60.0
 #: Watches of one cache: one for all services that are read by name, and one for each other filter.
 MAX_WATCHES = 32
 
+#: The kind of a read, its filters and its environment.
+_ViewKey = Tuple[str, Query, Optional[str]]
+
 
 class CachedRegistry:
     """Finds services as ``ManifestClient`` does, from memory.
@@ -57,6 +60,7 @@ class CachedRegistry:
     - If the registry lost its data, the last known instances of a service stay until one instance is registered, for up to
       5 minutes.
     - With ``datacenter="nearest"``, the watch covers all regions. So reads fail over, and return, without a request.
+    - Reads stay in the environment of the client.
 
     Records are shared and read-only: use ``copy.deepcopy`` to change one. Their ``last_heartbeat`` is that of the latest
     change. The cache is thread safe. Methods that end in ``_async`` return at once if no request is needed.
@@ -86,7 +90,7 @@ class CachedRegistry:
         self._keep = KeepTimes() if keep is None else KeepTimes.all_of(arguments.positive_seconds(keep, "keep"))
         self._monotonic = client._calls.environment.monotonic
         self._rotation = Rotation()
-        self._views: Dict[Tuple[str, Query], ServiceView] = {}
+        self._views: Dict[_ViewKey, ServiceView] = {}
         self._is_requesting = threading.Lock()
         self._pause_until = float("-inf")
         #: Why the latest request failed, while no member responds.
@@ -95,31 +99,33 @@ class CachedRegistry:
         self._is_closed = False
         fork_safety.watch(self)
 
-    def get_service(self, name: str, *, datacenter: Optional[str] = None) -> ServiceRecord:
+    def get_service(self, name: str, *, datacenter: Optional[str] = None, environment: Optional[str] = None) -> ServiceRecord:
         """See ``ManifestClient.get_service``. Chooses the instances in turn."""
-        question = _Question(arguments.service_name(name), datacenter_query(datacenter))
-        return self._chosen(name, datacenter, self._read(question))
+        question = self._service_of(name, datacenter, environment)
+        return self._chosen(question, self._read(question))
 
     def get_instances(self, name: str, **filters: Unpack[InstanceFilters]) -> Records:
         """See ``ManifestClient.get_instances``."""
-        return self._read(_instances_of(name, filters))
+        return self._read(self._instances_of(name, filters))
 
     def list_services(self, **filters: Unpack[Filters]) -> Records:
         """The instances of all services by name, healthy ones first."""
-        return self._read(_Question(None, filter_query(filters)))
+        return self._read(self._list_of(filters))
 
-    async def get_service_async(self, name: str, *, datacenter: Optional[str] = None) -> ServiceRecord:
+    async def get_service_async(
+        self, name: str, *, datacenter: Optional[str] = None, environment: Optional[str] = None
+    ) -> ServiceRecord:
         """See ``get_service``."""
-        question = _Question(arguments.service_name(name), datacenter_query(datacenter))
-        return self._chosen(name, datacenter, await self._read_async(question))
+        question = self._service_of(name, datacenter, environment)
+        return self._chosen(question, await self._read_async(question))
 
     async def get_instances_async(self, name: str, **filters: Unpack[InstanceFilters]) -> Records:
         """See ``get_instances``."""
-        return await self._read_async(_instances_of(name, filters))
+        return await self._read_async(self._instances_of(name, filters))
 
     async def list_services_async(self, **filters: Unpack[Filters]) -> Records:
         """See ``list_services``."""
-        return await self._read_async(_Question(None, filter_query(filters)))
+        return await self._read_async(self._list_of(filters))
 
     def age(self, name: str, **filters: Unpack[InstanceFilters]) -> Optional[float]:
         """Returns how old the cached result of a read can be at most, in seconds. It sends no request.
@@ -131,11 +137,15 @@ class CachedRegistry:
         Returns:
             ``None`` if the cache has no result for this read, or if no member has reported the age of a copy in the result.
         """
-        return self._age(_instances_of(name, filters))
+        age = self._age(self._instances_of(name, filters))
+        # ``get_service`` keeps its result in another view, because its environment is no exact filter.
+        if age is None and filters.get("environment") and set(filters) <= {"datacenter", "environment"}:
+            return self._age(self._service_of(name, filters.get("datacenter"), filters.get("environment")))
+        return age
 
     def list_age(self, **filters: Unpack[Filters]) -> Optional[float]:
         """Works like ``age`` for the result of ``list_services``."""
-        return self._age(_Question(None, filter_query(filters)))
+        return self._age(self._list_of(filters))
 
     def clear(self) -> None:
         """Forgets everything: the next reads are requests."""
@@ -175,19 +185,36 @@ class CachedRegistry:
         view = self._views.get(question.view)
         return None if view is None else view.age(question.name)
 
-    def _chosen(self, name: str, datacenter: Optional[str], records: Records) -> ServiceRecord:
+    def _service_of(self, name: str, datacenter: Optional[str], environment: Optional[str]) -> "_Question":
+        return _Question(arguments.service_name(name), datacenter_query(datacenter), self._client._environment_or(environment))
+
+    def _instances_of(self, name: str, filters: Any) -> "_Question":
+        name, query = arguments.service_name(name), filter_query(filters, InstanceFilters)
+        return _Question(name, query, self._client._environment_for(query))
+
+    def _list_of(self, filters: Any) -> "_Question":
+        query = filter_query(filters)
+        return _Question(None, query, self._client._environment_for(query))
+
+    def _chosen(self, question: "_Question", records: Records) -> ServiceRecord:
         if records:
             return self._rotation.choose(records)
-        message = f"No instance of {name} is registered{place_of(datacenter)}."
-        raise ServiceNotFoundError("service_not_found", message, value=name)
+        where = where_of(question.environment, dict(question.filters).get("datacenter"))
+        message = f"No instance of {question.name} is registered{where}."
+        raise ServiceNotFoundError("service_not_found", message, value=question.name)
 
     def _read(self, question: "_Question") -> Records:
         known = self._known(question)
-        return self._requested(question) if known is None else known
+        records = self._requested(question) if known is None else known
+        own = question.about_own(records)
+        return records if own is None else without_fallback(records, self._read(own))
 
     async def _read_async(self, question: "_Question") -> Records:
         known = self._known(question)
-        return await self._client._in_thread(functools.partial(self._read, question)) if known is None else known
+        if known is None:
+            return await self._client._in_thread(functools.partial(self._read, question))
+        own = question.about_own(known)
+        return known if own is None else without_fallback(known, await self._read_async(own))
 
     def _known(self, question: "_Question") -> Optional[Records]:
         """The instances, if no request is needed."""
@@ -274,7 +301,7 @@ class CachedRegistry:
 
     def _new_view(self, question: "_Question") -> ServiceView:
         services = None if question.name is None else ()
-        return ServiceView(self._client._calls, question.filters, services, self._keep)
+        return ServiceView(self._client._calls, question.filters, services, self._keep, environment=question.environment)
 
     def _watch(self, view: ServiceView) -> None:
         """Starts the watch of a view, if there are not too many."""
@@ -298,14 +325,16 @@ class _Question(NamedTuple):
     #: The service; ``None`` for all.
     name: Optional[str]
     filters: Query
+    environment: Optional[str] = None
 
     @property
-    def view(self) -> Tuple[str, Query]:
-        return ("list" if self.name is None else "instances", self.filters)
+    def view(self) -> _ViewKey:
+        return ("list" if self.name is None else "instances", self.filters, self.environment)
 
-
-def _instances_of(name: str, filters: Any) -> _Question:
-    return _Question(arguments.service_name(name), filter_query(filters, InstanceFilters))
+    def about_own(self, records: Records) -> Optional["_Question"]:
+        """Returns the second read that decides whether these instances may be used, if one is needed."""
+        query = None if self.environment is None else own_query(self.filters, self.environment, records)
+        return None if query is None else _Question(self.name, query)
 
 
 def _is_outage(error: ManifestError) -> bool:

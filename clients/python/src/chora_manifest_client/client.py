@@ -92,7 +92,7 @@ class ManifestClient(SyncManifestClient):
         discover: bool = True,
         ca_file: Optional[FilePath] = None,
         ssl_context: Optional[ssl.SSLContext] = None,
-        environment: Environment = Environment(),
+        environment: Union[str, Environment, None] = None,
     ) -> None:
         super().__init__(
             manifest_url,
@@ -242,10 +242,17 @@ class ManifestClient(SyncManifestClient):
         return await self._in_thread(lambda: self.revoke_lock(name, environment=environment))
 
     async def get_service_async(
-        self, name: str, *, consistency: Optional[str] = None, datacenter: Optional[str] = None
+        self,
+        name: str,
+        *,
+        consistency: Optional[str] = None,
+        datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
     ) -> ServiceRecord:
         """See ``get_service``."""
-        return await self._in_thread(functools.partial(self.get_service, name, consistency=consistency, datacenter=datacenter))
+        return await self._in_thread(
+            functools.partial(self.get_service, name, consistency=consistency, datacenter=datacenter, environment=environment)
+        )
 
     async def get_instances_async(
         self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]
@@ -335,9 +342,11 @@ class ManifestClient(SyncManifestClient):
         """See ``get_dependents``."""
         return await self._in_thread(lambda: self.get_dependents(name, transitive=transitive, consistency=consistency))
 
-    async def resolve_async(self, names: Iterable[str], *, datacenter: Optional[str] = None) -> Dict[str, ServiceRecord]:
+    async def resolve_async(
+        self, names: Iterable[str], *, datacenter: Optional[str] = None, environment: Optional[str] = None
+    ) -> Dict[str, ServiceRecord]:
         """See ``resolve``."""
-        return await self._in_thread(functools.partial(self.resolve, names, datacenter=datacenter))
+        return await self._in_thread(functools.partial(self.resolve, names, datacenter=datacenter, environment=environment))
 
     async def wait_for_async(
         self,
@@ -347,9 +356,10 @@ class ManifestClient(SyncManifestClient):
         on_progress: Optional[Callable[[WaitProgress], None]] = None,
         handle_signals: bool = False,
         datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
     ) -> Dict[str, ServiceRecord]:
         """See ``wait_for``."""
-        return await self._wait(names, timeout, on_progress, handle_signals, datacenter).run_async()
+        return await self._wait(names, timeout, on_progress, handle_signals, datacenter, environment).run_async()
 
     def watch_async(
         self,

@@ -1,4 +1,4 @@
-"""A lookup that also returns the revision and the age of its result."""
+"""Requests for instances, which stay in the environment of the client."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, List, Optional
 
 from . import arguments
-from .filters import InstanceFilters, filter_query, query_of
-from .member import Request, Response, not_a_registry
+from .filters import InstanceFilters, filter_query, matches_nothing, query_of
+from .member import Query, Request, Response, not_a_registry
+from .own_environment import NEAREST, checked_environment, own_query, used_of_services, widened, without_fallback
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
 
@@ -17,6 +18,9 @@ if sys.version_info >= (3, 11):
     from typing import Unpack
 elif TYPE_CHECKING:
     from typing_extensions import Unpack
+
+#: The largest page that the registry returns.
+PAGE_SIZE = 1_000
 
 
 @dataclass(frozen=True)
@@ -39,11 +43,59 @@ class LookupCalls:
     """A part of ``ManifestClient``."""
 
     _calls: RegistryCalls
+    _environment: Optional[str]
 
     def lookup(self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]) -> Lookup:
         """Works like ``get_instances``, but also returns how old the copies from other regions are."""
-        query = filter_query(filters, InstanceFilters) + query_of(consistency=consistency)
-        return lookup_in(self._calls.call(Request("GET", f"/v1/services/{arguments.service_name(name)}/instances", query)))
+        query = filter_query(filters, InstanceFilters)
+        return self._find(arguments.service_name(name), query, self._environment_for(query), consistency)
+
+    def _environment_or(self, named: Optional[str]) -> Optional[str]:
+        """Returns the environment of a call that chooses an instance."""
+        return self._environment if named is None else checked_environment(named)
+
+    def _environment_for(self, filters: Query) -> Optional[str]:
+        """A filter that names an environment replaces the environment of the client, and matches exactly."""
+        return None if self._environment is None or "environment" in dict(filters) else self._environment
+
+    def _find(
+        self, name: Optional[str], filters: Query, environment: Optional[str], consistency: Optional[str] = None
+    ) -> Lookup:
+        """Works like ``_request_instances``, but returns only the instances that a client in the environment uses."""
+        if environment is None:
+            return self._request_instances(name, filters, consistency)
+        found = self._request_instances(name, widened(filters), consistency)
+        used = used_of_services(found.instances, environment, NEAREST in filters)
+        if own := own_query(filters, environment, used):
+            used = list(without_fallback(used, self._request_instances(name, own, consistency).instances))
+        is_local = NEAREST in filters and not any("datacenter" in record for record in used)
+        return Lookup(used, found.revision, None if is_local else found.copy_age)
+
+    def _request_instances(self, name: Optional[str], filters: Query, consistency: Optional[str] = None) -> Lookup:
+        """The instances of one service, or all pages of all services, and a revision that they show at least."""
+        query = filters + query_of(consistency=consistency)
+        if name is not None:
+            path = f"/v1/services/{arguments.service_name(name)}/instances"
+            return lookup_in(self._calls.call(Request("GET", path, query)))
+        return self._pages("/v1/services", query)
+
+    def _pages(self, path: str, query: Query) -> Lookup:
+        """All pages of a list, and a revision that they show at least."""
+        if matches_nothing(query):
+            return Lookup([], 0, None)
+        pages: List[Lookup] = []
+        cursor: Optional[str] = ""
+        # A cursor names an instance and not a position, so changes between two pages neither hide nor repeat an instance.
+        while cursor is not None:
+            page = (("limit", str(PAGE_SIZE)), ("cursor", cursor))
+            response = self._calls.call(Request("GET", path, query + page))
+            pages.append(lookup_in(response))
+            following = response.headers.get("x-manifest-cursor")
+            if following == cursor:
+                raise not_a_registry("The server")
+            cursor = following
+        copy_age = max((each.copy_age for each in pages if each.copy_age is not None), default=None)
+        return Lookup([record for each in pages for record in each.instances], min(each.revision for each in pages), copy_age)
 
 
 def lookup_in(response: Response) -> Lookup:

@@ -10,6 +10,7 @@ from typing import Any, Callable, Dict, FrozenSet, Iterable, List, Optional, Seq
 from .keep_times import KeepTimes
 from .member import Query
 from .nearest import LOCAL, region_of
+from .own_environment import NEAREST, is_usable, widened
 from .read_only import read_only
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
@@ -33,8 +34,6 @@ _MAX_CHANGES = 10_000_000
 #: A program that starts looks up several services in a row. The watch includes all of them after this pause.
 _GROWTH_SECONDS = 0.05
 
-_NEAREST = ("datacenter", "nearest")
-
 _SEVERAL_REGIONS = ("*", "all")
 
 
@@ -53,6 +52,7 @@ class ServiceView:
         keep: KeepTimes = KeepTimes(),
         on_change: Callable[[], None] = lambda: None,
         max_seconds: float = float("inf"),
+        environment: Optional[str] = None,
     ) -> None:
         """Prepares a view; ``start`` begins the watch.
 
@@ -61,24 +61,22 @@ class ServiceView:
             keep: how long instances stay that the registry does not confirm, or that nobody reads.
             on_change: called by the thread after each event and interruption.
             max_seconds: limit for the client's timeout.
+            environment: the environment in which the view stays.
         """
         self._max_seconds = max_seconds
         self._calls = calls
         self._filters = filters
         self._has_only_up = [value for name, value in filters if name == "status"] == ["up"]
-        self._is_nearest = _NEAREST in filters
+        self._is_nearest = NEAREST in filters
+        self._environment = environment
         #: What the registry filters by. It would not report the end of an instance that is ``unknown`` to a watch of those
         #: that are ``up``. For the nearest region, the view needs all regions and chooses among them when it is read.
-        self.query: Query = tuple(
-            ("datacenter", "*") if each == _NEAREST else each
-            for each in filters
-            if not self._has_only_up or each[0] != "status"
-        )
+        self.query: Query = tuple(each for each in widened(filters) if not self._has_only_up or each[0] != "status")
         self._has_all = services is None
         self._keep = keep
         self._on_change = on_change
         self._monotonic = calls.environment.monotonic
-        self._services: Dict[str, ViewedService] = {name: ViewedService(self._is_nearest) for name in services or ()}
+        self._services: Dict[str, ViewedService] = {name: ViewedService(self._is_nearest, environment) for name in services or ()}
         self._lock = threading.RLock()
         self._watch: Optional[Watch] = None
         #: The watch does not cover all services, or is that of another cluster.
@@ -206,7 +204,7 @@ class ServiceView:
         """Takes the response to a request for one service, or for all. The watch continues from there."""
         with self._lock:
             if name is not None and name not in self._services:
-                self._services[name] = ViewedService(self._is_nearest, requested_at)
+                self._services[name] = ViewedService(self._is_nearest, self._environment, requested_at)
                 self._grow(requested_at)
             if self._latest_revision >= 0 and abs(revision - self._latest_revision) > _MAX_CHANGES:
                 self._is_mixed = True
@@ -245,7 +243,7 @@ class ServiceView:
         known = self._revision_of(name) if self._has_all else self._services[name].revision
         if revision < known and not is_new_cluster:
             return  # a later response or event has arrived
-        service = self._services.setdefault(name, ViewedService(self._is_nearest))
+        service = self._services.setdefault(name, ViewedService(self._is_nearest, self._environment))
         # A service that registers again is up, so a view of another status would not notice.
         is_lost = is_new_cluster and dict(self._filters).get("status", "up") == "up"
         if known >= 0 and is_lost:
@@ -258,11 +256,14 @@ class ServiceView:
             del self._services[name]
 
     def _includes(self, record: ServiceRecord, service: ViewedService) -> bool:
-        """Whether an instance meets a filter by ``up``.
+        """Whether an instance meets a filter by ``up``, and is not in another environment.
 
         After a restart of the whole registry, each instance is ``unknown`` until its next heartbeat. The presumed
         statuses count, and the other instances that the view already has stay.
         """
+        # After a loss of data, an instance of another environment must not count as the return of its service.
+        if self._environment is not None and not is_usable(record, self._environment):
+            return False
         status = traffic_status(record)
         return not self._has_only_up or status == "up" or (status == "unknown" and record in service)
 
@@ -351,7 +352,7 @@ class ServiceView:
         if service is None:
             if not self._has_all:
                 return  # not read any more
-            service = self._services[name] = ViewedService(self._is_nearest)
+            service = self._services[name] = ViewedService(self._is_nearest, self._environment)
         # A watch that began before the latest request repeats what that showed.
         if revision > service.revision:
             record = _listed(event)

@@ -21,9 +21,9 @@ from .leases import Leases
 from .locks.candidacy import resignation
 from .locks.lock_calls import LockCalls
 from .locks.term import Lead
-from .lookups import Lookup, LookupCalls, lookup_in
+from .lookups import LookupCalls, lookup_in
 from .member import Query, Request, not_a_registry
-from .nearest import place_of
+from .own_environment import checked_environment, where_of
 from .records import (
     Check,
     DependencyGraph,
@@ -55,9 +55,6 @@ elif TYPE_CHECKING:
 #: For services that do not state a version.
 UNSTATED_VERSION = "0.0.0"
 
-#: The largest page that the registry returns.
-PAGE_SIZE = 1_000
-
 
 class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
     """See ``ManifestClient``."""
@@ -72,7 +69,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         discover: bool = True,
         ca_file: Optional[FilePath] = None,
         ssl_context: Optional[ssl.SSLContext] = None,
-        environment: Environment = Environment(),
+        environment: Union[str, Environment, None] = None,
     ) -> None:
         """Sends nothing before the first call.
 
@@ -87,7 +84,9 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             ca_file: the only certificates to trust, in PEM. It is read again when it changes. Default: the variable
                 ``MANIFEST_CA_FILE``, then the certificates of the system.
             ssl_context: your own TLS settings, instead of ``ca_file``.
-            environment: time and randomness, for tests.
+            environment: ``development``, ``staging`` or ``production``. Lookups, caches and waits stay in it. It applies
+                neither to registrations nor to locks. Default: the variable ``MANIFEST_ENVIRONMENT``; ``""`` means all
+                environments. Tests can pass an ``Environment`` with time and randomness instead.
 
         Raises:
             ValidationError: ``field`` names the wrong argument.
@@ -95,6 +94,11 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         if manifest_url is None or manifest_url == "":
             manifest_url = os.environ.get("MANIFEST_URL") or DEFAULT_URL
         self._addresses = parse_addresses(manifest_url)
+        clock = environment if isinstance(environment, Environment) else Environment()
+        named, setting = environment, "environment"
+        if environment is None or environment is clock:
+            named, setting = os.environ.get("MANIFEST_ENVIRONMENT", ""), "MANIFEST_ENVIRONMENT"
+        self._environment = None if named == "" else checked_environment(named, setting)
         token = token_from_environment() if auth_token is None else auth_token
         self._calls = RegistryCalls(
             self._addresses,
@@ -103,9 +107,9 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             arguments.whole_number(retries, "retries", 0),
             discover,
             trust_of(ca_file, ssl_context),
-            environment,
+            clock,
         )
-        self._rotation = Rotation(environment.random)
+        self._rotation = Rotation(clock.random)
         self._leases = Leases(self._calls)
         fork_safety.watch(self)
 
@@ -340,7 +344,14 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         with self._leases.stepping_down(name, instance_id, "it resigned"):
             return bool(self._calls.call(request).content["resigned"])
 
-    def get_service(self, name: str, *, consistency: Optional[str] = None, datacenter: Optional[str] = None) -> ServiceRecord:
+    def get_service(
+        self,
+        name: str,
+        *,
+        consistency: Optional[str] = None,
+        datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
+    ) -> ServiceRecord:
         """Returns one instance of a service. It chooses the instances that are ``up`` in turn, or the best of the others.
 
         Instances that an operator drains come last. If instances have different weights, it chooses in proportion to them.
@@ -348,18 +359,24 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         Args:
             consistency: ``"stale"`` returns the state of one member at once, without asking the leader.
             datacenter: the region to choose from. ``"nearest"`` uses another region if no local instance is usable.
+            environment: the environment to choose from, instead of the client's. Instances without an environment are
+                chosen only if the service has no instance in this environment.
 
         Raises:
             ServiceNotFoundError: no instance is registered.
             UnavailableError: no member could be reached.
         """
         path = f"/v1/services/{arguments.service_name(name)}"
-        found = self._get(path, datacenter_query(datacenter) + query_of(consistency=consistency))
+        environment = self._environment_or(environment)
+        if environment is None:
+            found = self._get(path, datacenter_query(datacenter) + query_of(consistency=consistency))
+        else:
+            found = self._find(name, datacenter_query(datacenter), environment, consistency).instances
         records = cast(List[ServiceRecord], found if isinstance(found, list) else [found])
         if not all(isinstance(record, dict) and "status" in record for record in records):
             raise not_a_registry("The server")
         if not records:
-            message = f"No instance of {name} is registered{place_of(datacenter)}."
+            message = f"No instance of {name} is registered{where_of(environment, datacenter)}."
             raise ServiceNotFoundError("service_not_found", message, value=name)
         return self._rotation.choose(records)
 
@@ -375,7 +392,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             ValidationError: ``field`` names the wrong filter.
             UnavailableError: no member could be reached.
         """
-        return self._request_instances(name, filter_query(filters, InstanceFilters), consistency).instances
+        return self.lookup(name, consistency=consistency, **filters).instances
 
     def list_services(
         self,
@@ -398,9 +415,12 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         """
         query = filter_query(filters)
         arguments.whole_number(offset, "offset", 0)
-        if limit is None:
-            return self._request_instances(None, query, consistency).instances[offset:]
-        arguments.whole_number(limit, "limit", 1)
+        if limit is not None:
+            arguments.whole_number(limit, "limit", 1)
+        environment = self._environment_for(query)
+        # The registry cannot count the instances that a client in an environment uses.
+        if limit is None or environment is not None:
+            return self._find(None, query, environment, consistency).instances[offset:][:limit]
         if matches_nothing(query):
             return []
         page = query_of(consistency=consistency, limit=str(limit), offset=str(offset))
@@ -446,32 +466,6 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             raise not_a_registry("The server")
         return cast(List[SearchHit], hits)
 
-    def _request_instances(self, name: Optional[str], filters: Query, consistency: Optional[str] = None) -> Lookup:
-        """The instances of one service, or all pages of all services, and a revision that they show at least."""
-        query = filters + query_of(consistency=consistency)
-        if name is not None:
-            path = f"/v1/services/{arguments.service_name(name)}/instances"
-            return lookup_in(self._calls.call(Request("GET", path, query)))
-        return self._pages("/v1/services", query)
-
-    def _pages(self, path: str, query: Query) -> Lookup:
-        """All pages of a list, and a revision that they show at least."""
-        if matches_nothing(query):
-            return Lookup([], 0, None)
-        pages: List[Lookup] = []
-        cursor: Optional[str] = ""
-        # A cursor names an instance and not a position, so changes between two pages neither hide nor repeat an instance.
-        while cursor is not None:
-            page = (("limit", str(PAGE_SIZE)), ("cursor", cursor))
-            response = self._calls.call(Request("GET", path, query + page))
-            pages.append(lookup_in(response))
-            following = response.headers.get("x-manifest-cursor")
-            if following == cursor:
-                raise not_a_registry("The server")
-            cursor = following
-        copy_age = max((each.copy_age for each in pages if each.copy_age is not None), default=None)
-        return Lookup([record for each in pages for record in each.instances], min(each.revision for each in pages), copy_age)
-
     @overload
     def get_dependencies(self, *, consistency: Optional[str] = None) -> DependencyGraph: ...
 
@@ -508,22 +502,24 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         query = query_of(transitive="true" if transitive else None, consistency=consistency)
         return self._get(f"/v1/services/{arguments.service_name(name)}/{direction}", query, returns=(direction,))
 
-    def resolve(self, names: Iterable[str], *, datacenter: Optional[str] = None) -> Dict[str, ServiceRecord]:
-        """Returns one instance that is ``up`` for each service, by name. ``datacenter`` works as in ``get_service``.
+    def resolve(
+        self, names: Iterable[str], *, datacenter: Optional[str] = None, environment: Optional[str] = None
+    ) -> Dict[str, ServiceRecord]:
+        """Returns one instance that is ``up`` for each service, by name. The options work as in ``get_service``.
 
         Raises:
             DependenciesNotReadyError: some services are not up. One error names all of them.
             UnavailableError: no member could be reached.
         """
-        checked = waiting.checked_names(names)
+        checked, environment = waiting.checked_names(names), self._environment_or(environment)
         found: Dict[str, List[ServiceRecord]] = {name: [] for name in checked}
         for begin in range(0, len(checked), MAX_SERVICES):
             query = filter_query({"service": checked[begin : begin + MAX_SERVICES], "datacenter": datacenter})
-            for record in self._request_instances(None, query).instances:
+            for record in self._find(None, query, environment).instances:
                 found[record["name"]].append(record)
         resolution = waiting.Resolution(found, self._rotation)
         if resolution.waiting:
-            raise resolution.not_ready(place_of(datacenter))
+            raise resolution.not_ready(where_of(environment, datacenter))
         return resolution.records
 
     def wait_for(
@@ -534,6 +530,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         on_progress: Optional[Callable[[WaitProgress], None]] = None,
         handle_signals: bool = False,
         datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
     ) -> Dict[str, ServiceRecord]:
         """Waits until an instance of each service is ``up``. It also waits for a registry that cannot be reached yet.
 
@@ -544,7 +541,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             on_progress: called when other services than before are missing. Its exceptions end the wait.
             handle_signals: SIGTERM and SIGINT end the wait. Set this in the lifespan function of a web framework: its signal
                 handlers only note the signal until the application has started.
-            datacenter: the region to wait for, as in ``get_service``.
+            datacenter, environment: where to wait for the services, as in ``get_service``.
 
         Returns:
             One record for each name.
@@ -553,7 +550,7 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
             DependenciesNotReadyError: the time is over, or a signal arrived. One error names all services that are not up.
             ValidationError: ``field`` names the wrong argument.
         """
-        return self._wait(names, timeout, on_progress, handle_signals, datacenter).run()
+        return self._wait(names, timeout, on_progress, handle_signals, datacenter, environment).run()
 
     def _wait(
         self,
@@ -562,10 +559,12 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         on_progress: Optional[Callable[[WaitProgress], None]],
         handle_signals: bool,
         datacenter: Optional[str],
+        environment: Optional[str],
     ) -> waiting.Wait:
         timeout_seconds = arguments.optional_seconds(timeout, "timeout")
         checked, filters = waiting.checked_names(names), datacenter_query(datacenter)
-        return waiting.Wait(self._calls, checked, timeout_seconds, on_progress, handle_signals, filters)
+        environment = self._environment_or(environment)
+        return waiting.Wait(self._calls, checked, timeout_seconds, on_progress, handle_signals, filters, environment)
 
     def watch(
         self,

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Dict, Iterable, Optional, Sequence, Tuple
 
 from .keep_times import Kept
-from .nearest import nearest_records, region_of
+from .nearest import region_of
+from .own_environment import used_records
 from .records import ServiceRecord
 from .rotation import list_order
 
@@ -19,7 +20,8 @@ class ViewedService:
     Copies usually return before local instances register again, and would otherwise draw all traffic to another region.
     """
 
-    def __init__(self, is_nearest: bool, read_at: float = float("-inf")) -> None:
+    def __init__(self, is_nearest: bool, environment: Optional[str], read_at: float = float("-inf")) -> None:
+        self._environment = environment
         self._is_nearest = is_nearest
         self._instances: Dict[str, ServiceRecord] = {}
         self._version = 0
@@ -95,5 +97,5 @@ class ViewedService:
         if known[0] != version:
             instances = list(self._instances.values())
             instances.sort(key=list_order)
-            known = self._sorted = (version, nearest_records(instances) if self._is_nearest else tuple(instances))
+            known = self._sorted = (version, used_records(instances, self._environment, self._is_nearest))
         return known[1]

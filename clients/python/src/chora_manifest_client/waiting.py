@@ -15,7 +15,7 @@ from .errors import DependenciesNotReadyError, ValidationError
 from .exit_handlers import ExitHandlers
 from .keep_times import KeepTimes
 from .member import Query
-from .nearest import place_of
+from .own_environment import where_of
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
 from .rotation import Rotation, is_taken_as_up
@@ -101,10 +101,11 @@ class Wait:
         on_progress: Optional[Callable[[WaitProgress], None]],
         handle_signals: bool,
         filters: Query = (),
+        environment: Optional[str] = None,
     ) -> None:
         self._calls = calls
         self._names = names
-        self._place = place_of(dict(filters).get("datacenter"))
+        self._place = where_of(environment, dict(filters).get("datacenter"))
         self._timeout_seconds = timeout_seconds
         self._on_progress = on_progress
         self._monotonic = calls.environment.monotonic
@@ -115,7 +116,8 @@ class Wait:
         # A member that hangs gets half of this, so that it does not take the whole wait.
         max_seconds = float("inf") if timeout_seconds is None else max(2 * _LEAST_SECONDS, timeout_seconds)
         # Instances of a registry that lost its data do not count.
-        self._view = ServiceView(calls, filters, names, KeepTimes.all_of(0.0), lambda: self._on_change(), max_seconds)
+        keep = KeepTimes.all_of(0.0)
+        self._view = ServiceView(calls, filters, names, keep, lambda: self._on_change(), max_seconds, environment)
         self._exit_handlers = ExitHandlers(self._end, self._end, handle_signals) if handle_signals else None
         self._is_ending = False
 

@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
+import { whereOf } from '../../../client/discovery/own-environment.ts';
 import { RegistryError } from '../../../model/errors.ts';
-import { nearestDatacenter, placeOf } from '../../../model/regions/datacenters.ts';
+import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../../model/service.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions } from '../../options/filter-options.ts';
 import { nameAndIdOf } from '../../options/flag-values.ts';
@@ -12,11 +14,12 @@ import { recordFormats, renderRecords } from '../../terminal/records.ts';
 
 interface GetFlags extends ConnectionFlags {
   readonly leader?: boolean;
+  readonly environment?: string;
   readonly datacenter?: string;
 }
 
 export function addGetCommand(program: Command, io: CommandIo): void {
-  addConnectionOptions(addFilterOptions(program.command('get'), ['leader', 'datacenter']), recordFormats)
+  addConnectionOptions(addFilterOptions(program.command('get'), ['leader', 'environment', 'datacenter']), recordFormats)
     .argument('<NAME>', 'name of the service, or NAME/ID')
     .argument('[ID]', 'id of one instance')
     .summary('show the instances of one service')
@@ -27,7 +30,7 @@ export function addGetCommand(program: Command, io: CommandIo): void {
 Examples:
   $ chora-manifest get billing
   $ chora-manifest get billing billing-1 -o yaml
-  $ chora-manifest get billing --leader
+  $ chora-manifest get billing --leader --environment production
   $ chora-manifest get billing --datacenter nearest
 
   The address of an instance that is up, for a script; a draining instance is used only if no other instance is up:
@@ -39,14 +42,15 @@ ${exitCodesHelp}`,
 
 async function get(name: string, id: string | undefined, flags: GetFlags, io: CommandIo): Promise<void> {
   const client = await clientFor(flags);
-  const { leader, datacenter } = flags;
-  const { value: records, copy_age } = await client.calls.getInstances(name, { instance_id: id, leader, datacenter });
+  const { leader, environment, datacenter } = flags;
+  const filter = { instance_id: id, leader, environment, datacenter };
+  const { value: records, copy_age } = await client.calls.getInstances(name, filter);
   noteCopyAge(io, copy_age);
   if (records.length === 0) {
     const what =
       id === undefined ? `No instance of the service '${name}'` : `No instance '${id}' of the service '${name}'`;
-    const message = `${what} is ${leader ? 'the leader' : 'registered'}${placeOf({ datacenter })}.`;
-    const hint = leader || datacenter !== undefined ? null : await hintAtRegions(client.calls, name, id);
+    const message = `${what} is ${leader ? 'the leader' : 'registered'}${whereOf(filter, environment)}.`;
+    const hint = leader || datacenter !== undefined ? null : await hintAtRegions(client.calls, name, filter);
     if (hint !== null) throw new CommandError(`${message} [service_not_found]`, exitCodes.notFound, hint);
     throw new RegistryError('service_not_found', message);
   }
@@ -54,8 +58,8 @@ async function get(name: string, id: string | undefined, flags: GetFlags, io: Co
 }
 
 /** Returns `null` if no other region has such an instance, or if the registry does not say so within a second. */
-async function hintAtRegions(calls: RegistryCalls, name: string, id: string | undefined): Promise<string | null> {
-  const filter = { instance_id: id, datacenter: nearestDatacenter };
+async function hintAtRegions(calls: RegistryCalls, name: string, local: InstanceFilter): Promise<string | null> {
+  const filter = { ...local, datacenter: nearestDatacenter };
   const found = await calls.getInstances(name, filter, { timeoutMs: 1_000 }).catch(() => null);
   const region = found?.value[0]?.datacenter;
   return region ? `the region ${region} has this service; to look there, add --datacenter ${region}` : null;

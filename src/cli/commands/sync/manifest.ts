@@ -12,7 +12,7 @@ import { RegistryError } from '../../../model/errors.ts';
 import { membersService } from '../../../model/members-service.ts';
 import { datacenterKeywords, defaultDistance, maxDistance } from '../../../model/regions/datacenters.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
-import { serviceName } from '../../../model/validation/registration-schemas.ts';
+import { environments, serviceName } from '../../../model/validation/registration-schemas.ts';
 import { collect, durationMsOf, once, wholeNumberOf, withoutCommas } from '../../options/flag-values.ts';
 import {
   checkRegions,
@@ -32,6 +32,7 @@ interface RegionFlags extends Omit<SyncFlags, 'source'>, PeerRegionFlags {
   readonly source?: string;
   readonly distance: string;
   readonly service?: readonly string[];
+  readonly environment?: string;
   readonly maxInstances?: string;
 }
 
@@ -52,6 +53,7 @@ export function addRegionSync(sync: Command, io: CommandIo): void {
     .option('--from-ca <FILE>', 'file with the CA of the peer region', once)
     .option('--from-token-file <FILE>', 'file with a token that may read the peer region', once)
     .option('--service <NAME>', 'copy only this service; can be repeated', collect)
+    .option('--environment <NAME>', 'copy only instances with this environment: development, staging or production', once)
     .option('--max-instances <N>', 'copy at most this many instances (default: as many as fit the heap)', once);
   const sourceHelp = "name of the peer region in this registry (default: the peer region's --datacenter)";
   addSyncOptions(command, { sourceHelp, unknownAfter: `${defaultUnknownAfter}s` })
@@ -67,7 +69,7 @@ ${exitCodesHelp}`,
 }
 
 async function syncRegion(urls: string, flags: RegionFlags, io: CommandIo): Promise<void> {
-  const options = { ...limitsOf(flags), distance: distanceOf(flags), services: servicesOf(flags) };
+  const options = { ...limitsOf(flags), distance: distanceOf(flags), services: servicesOf(flags), environment: environmentOf(flags) };
   if (flags.source !== undefined && datacenterKeywords.includes(flags.source)) {
     const message = `--source cannot be "${flags.source}", because the filter datacenter gives that word another meaning`;
     throw new CommandError(message, exitCodes.usage);
@@ -167,6 +169,11 @@ function distanceOf({ distance }: RegionFlags): number {
     `--distance must be a whole number from 1 to ${maxDistance}, not "${distance}"`,
     exitCodes.usage,
   );
+}
+
+function environmentOf({ environment }: RegionFlags): string | undefined {
+  if (environment === undefined || environments.some((name) => name === environment)) return environment;
+  throw new CommandError(`--environment must be one of ${environments.join(', ')}, not "${environment}"`, exitCodes.usage);
 }
 
 function servicesOf({ service }: RegionFlags): readonly string[] | undefined {

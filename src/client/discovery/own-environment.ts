@@ -1,0 +1,57 @@
+/**
+ * Decides which instances a client in an environment uses (docs/environments.md). It uses the instances of that
+ * environment, and the instances without an environment only if the service has none in it. The client applies this rule
+ * itself, so the rule also holds with members of older releases. `own_environment.py` has the same rule for Python.
+ */
+
+import { RegistryError } from '../../model/errors.ts';
+import { electionOf } from '../../model/locks/election-groups.ts';
+import type { Environment, InstanceRecord } from '../../model/records.ts';
+import { allDatacenters, datacenterOf, nearestDatacenter, placeOf } from '../../model/regions/datacenters.ts';
+import type { InstanceFilter } from '../../model/service.ts';
+
+/** The validation of registrations has the same list, but the client must not load its library. */
+const names = Object.keys({ development: 0, staging: 0, production: 0 } satisfies Record<Environment, 0>);
+
+/**
+ * @param setting the name of the option or variable, for the error
+ * @throws RegistryError `invalid_parameter`, because a misspelled name would only find instances without an environment
+ */
+export function checkedEnvironment(value: unknown, setting = 'environment'): Environment {
+  if (typeof value === 'string' && names.includes(value)) return value as Environment;
+  const message = `${setting} must be "development", "staging" or "production".`;
+  throw new RegistryError('invalid_parameter', message, { field: 'environment', value });
+}
+
+export function isIn(record: InstanceRecord, environment: Environment): boolean {
+  return record.metadata?.environment === environment;
+}
+
+/** @param hasOwn whether the service has an instance in the environment, whatever its status is */
+export function isUsed(record: InstanceRecord, environment: Environment, hasOwn: boolean): boolean {
+  return isIn(record, environment) || (!hasOwn && record.metadata?.environment === undefined);
+}
+
+/** Returns the filter to send. It asks for all regions instead of the nearest, which may have only other environments. */
+export function widened(filter: InstanceFilter): InstanceFilter {
+  return filter.datacenter === nearestDatacenter ? { ...filter, datacenter: allDatacenters } : filter;
+}
+
+/**
+ * A filter such as a tag can hide the instances that a service has in the environment. The client must not fall back to
+ * instances without an environment then, so it looks for the hidden instances with a second filter.
+ * @returns that second filter, or `null` if the result of `filter` is enough to decide
+ */
+export function ownFilterOf(filter: InstanceFilter, environment: Environment): InstanceFilter | null {
+  const { services, name, datacenter: _, ...conditions } = filter;
+  if (Object.values(conditions).every((value) => value === undefined)) return null;
+  // An instance without an environment can be the leader of the candidates in production.
+  if (filter.leader === true && environment === electionOf(undefined)) return null;
+  const isLocal = filter.datacenter === undefined && filter.source === undefined;
+  return widened({ services, name, environment, ...(!isLocal && { datacenter: datacenterOf(filter) }) });
+}
+
+/** Returns the words that name the environment and the regions of a lookup in an error, with a space before them. */
+export function whereOf(filter: InstanceFilter, environment: string | undefined): string {
+  return `${environment ? ` in ${environment}` : ''}${placeOf(filter)}`;
+}
