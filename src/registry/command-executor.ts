@@ -50,6 +50,7 @@ import {
   firstLevel,
   levelOf,
   locksLevel,
+  mergedElectionsLevel,
   presumptionLevel,
   sourcesLevel,
 } from './levels.ts';
@@ -122,6 +123,7 @@ export class CommandExecutor {
       entryIndex: () => this.entryIndex,
       leaseMs: () => this.leaseMs,
       mayGrant: () => !this.locks.isPaused,
+      isMerged: () => this.featureLevel >= mergedElectionsLevel,
       nextToken: () => this.locks.nextToken(),
       update: (previous, changed, reason, isRequested) => {
         const instance = { ...changed, revision: ++this.revision };
@@ -192,7 +194,7 @@ export class CommandExecutor {
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':
-        return this.#raiseLevel(command.featureLevel);
+        return yield* this.#raiseLevel(command.featureLevel);
       case 'create-token':
       case 'delete-token':
       case 'note-token-use':
@@ -380,16 +382,18 @@ export class CommandExecutor {
       this.#replace(instance, withPresumption({ ...instance, revision: ++this.revision }, 'unhealthy'));
   }
 
-  #raiseLevel(featureLevel: number): CommandResult {
+  *#raiseLevel(featureLevel: number): Sliced<CommandResult> {
     checkLevel(featureLevel, this.#supportedLevel);
+    const merges = this.featureLevel < mergedElectionsLevel && featureLevel >= mergedElectionsLevel;
     this.featureLevel = Math.max(this.featureLevel, featureLevel);
     if (this.featureLevel >= checksLevel) this.changes ??= new LastChanges({ since: this.revision });
+    if (merges) yield* this.elections.merging();
     return { type: 'done' };
   }
 
   *#openTerm(command: OpenTermCommand, lastWriteMs: number): Sliced<CommandResult> {
     const { term, coldStart, featureLevel = 0 } = command;
-    this.#raiseLevel(featureLevel);
+    yield* this.#raiseLevel(featureLevel);
     // Every log begins with an `open-term` command, so entry 1 is the founding of the cluster.
     if (this.entryIndex === 1) {
       this.foundingRevision = revisionAtFounding(this.wallMs);

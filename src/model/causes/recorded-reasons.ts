@@ -11,6 +11,7 @@ const leaderLosses = {
   unknown: 'has a check without a result',
   silent: 'sent no heartbeat after the registry restarted',
   moved: 'moved to another environment',
+  merged: 'was the later of two leaders in production',
   registered: 'was registered again',
   deregistered: 'was deregistered',
   expired: 'expired',

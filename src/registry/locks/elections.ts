@@ -1,6 +1,7 @@
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { type LeaderLoss, writeReason } from '../../model/causes/recorded-reasons.ts';
+import { electionOf } from '../../model/locks/election-groups.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../model/machine.ts';
 import type { ChangeType, Environment } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
@@ -20,6 +21,8 @@ export interface ElectionHost {
   leaseMs(): number;
   /** Returns false during the pause after a restore. */
   mayGrant(): boolean;
+  /** Returns whether the candidates without an environment take part in the election of production. */
+  isMerged(): boolean;
   nextToken(): number;
   /**
    * Replaces an instance by one with the next revision, and records an `updated` event without calling `changed`.
@@ -40,15 +43,21 @@ export interface Handover {
 /** A group whose leader has lost its place, and that has not elected the next one. Snapshots store these objects. */
 export interface Vacancy {
   readonly name: string;
+  /** The former leader's own environment, which decides whose tokens may end the handover. */
   readonly environment?: Environment | undefined;
   /** Completes the sentence "elected because". */
   readonly cause: string;
   readonly handover?: Handover | undefined;
   /** The lease of the former leader if it resigned. That instance is elected only if no other candidate can lead. */
   readonly resignedLeaseId?: number | undefined;
+  /**
+   * Marks a handover that is left over from `merging`, beside the leader or the vacancy of the merged group. It also
+   * delays the group's next election. It is kept under the key that the candidates without an environment had.
+   */
+  readonly isLeftOver?: true | undefined;
 }
 
-/** The candidates of one service and environment. */
+/** The candidates of one service that elect a leader together. */
 interface Group {
   /** The lease ids of the candidates that are `up` and not draining. */
   readonly eligible: Set<number>;
@@ -96,16 +105,19 @@ export class Elections {
     let after = instance;
     if (previous?.leaderToken !== undefined) {
       // Of the entries that make an instance `unknown`, only a cold start also renews its lease.
-      const loss = lossOf(type, instance, previous, instance.lastHeartbeatIndex === this.#host.entryIndex());
+      const loss = lossOf(type, instance, previous, {
+        isColdStart: instance.lastHeartbeatIndex === this.#host.entryIndex(),
+        hasMoved: this.#keyOf(instance) !== this.#keyOf(previous),
+      });
       if (loss) {
         this.#vacate(previous, loss, previous.registration.confirms_handover === true);
         after = withoutToken(instance);
         if (!isRemoved && after !== instance) this.#catalog.replace(instance, after);
       }
     }
-    if (previous?.registration.candidate) this.#groups.get(keyOf(previous))?.eligible.delete(previous.leaseId);
+    if (previous?.registration.candidate) this.#groups.get(this.#keyOf(previous))?.eligible.delete(previous.leaseId);
     if (!isRemoved) this.#enter(after);
-    if (previous) this.#review(keyOf(previous));
+    if (previous) this.#review(this.#keyOf(previous));
     return after;
   }
 
@@ -136,6 +148,43 @@ export class Elections {
     return { type: 'resignation', resigned: false };
   }
 
+  /**
+   * Moves the candidates without an environment into the groups of production. Call this when `isMerged` has become true.
+   * Of two leaders, the later one hands over. No handover ends early, because its former leader may still be at work.
+   */
+  *merging(): Sliced<void> {
+    const keys = new Set([...this.#groups.keys(), ...this.#vacancies.keys()]);
+    const names = [...keys].map(nameIn).filter((name) => keys.has(groupKey(name, undefined)));
+    for (const [count, name] of [...new Set(names)].sort().entries()) {
+      if (count > 0 && count % sliceGroups === 0) yield;
+      this.#merge(name);
+    }
+  }
+
+  #merge(name: string): void {
+    const [key, oldKey] = [groupKey(name, electionOf(undefined)), groupKey(name, undefined)];
+    const groups = [key, oldKey].flatMap((each) => this.#groups.get(each) ?? []);
+    const vacancies = [key, oldKey].flatMap((each) => this.#vacancies.get(each) ?? []);
+    const [leader, later] = groups
+      .flatMap(({ leaderLeaseId }) => (leaderLeaseId === null ? [] : (this.#catalog.byLease(leaderLeaseId) ?? [])))
+      .sort((a, b) => (a.leaderToken ?? 0) - (b.leaderToken ?? 0));
+    if (later) {
+      const vacancy = this.#vacancyOf(later, 'merged', later.registration.confirms_handover === true);
+      vacancies.push(vacancy);
+      this.#host.update(later, withoutToken(later), vacancy.cause, false);
+    }
+    for (const each of [key, oldKey])
+      for (const table of [this.#groups, this.#vacancies, this.#due]) table.delete(each);
+    const eligible = new Set(groups.flatMap((group) => [...group.eligible]));
+    this.#groups.set(key, { eligible, leaderLeaseId: leader?.leaseId ?? null });
+    // Each group had either a leader or a vacancy, so at most one vacancy is left over.
+    const own = leader ? undefined : vacancies.shift();
+    const [leftOver] = vacancies;
+    if (own) this.#vacancies.set(key, own);
+    if (leftOver?.handover) this.#vacancies.set(oldKey, { ...leftOver, isLeftOver: true });
+    this.#review(key);
+  }
+
   /** Ends the leaderships and handovers of a backup that was restored. */
   *endingAll(): Sliced<void> {
     for (const key of [...this.#vacancies.keys()]) this.#endHandover(key);
@@ -157,8 +206,7 @@ export class Elections {
       for (const [key, vacancy] of this.#vacancies) {
         if (!vacancy.handover || vacancy.handover.untilLeaseMs > leaseMs) continue;
         const cause = `${vacancy.cause} and did not confirm the handover in time`;
-        this.#vacancies.set(key, { ...vacancy, cause, handover: undefined });
-        this.#review(key);
+        this.#dropHandover(key, { ...vacancy, cause });
       }
       this.#findNextDeadline();
     }
@@ -181,19 +229,26 @@ export class Elections {
 
   restoreVacancies(vacancies: readonly Vacancy[]): void {
     for (const vacancy of vacancies) {
-      const key = groupKey(vacancy.name, vacancy.environment);
-      this.#vacancies.set(key, vacancy);
-      this.#due.delete(key);
-      if (!vacancy.handover) this.#review(key);
+      const key = this.#groupKey(vacancy.name, vacancy.environment);
+      this.#vacancies.set(vacancy.isLeftOver ? groupKey(vacancy.name, undefined) : key, vacancy);
+      this.#review(key);
     }
     this.#findNextDeadline();
+  }
+
+  #groupKey(name: string, environment: Environment | undefined): string {
+    return groupKey(name, this.#host.isMerged() ? electionOf(environment) : environment);
+  }
+
+  #keyOf({ registration: { name, metadata } }: Instance): string {
+    return this.#groupKey(name, metadata.environment);
   }
 
   #enter(instance: Instance): void {
     const { registration, status, maintenance, leaseId, leaderToken } = instance;
     const isEligible = registration.candidate === true && status === 'up' && !maintenance?.draining;
     if (!isEligible && leaderToken === undefined) return;
-    const key = keyOf(instance);
+    const key = this.#keyOf(instance);
     const group = this.#groups.get(key) ?? { eligible: new Set(), leaderLeaseId: null };
     this.#groups.set(key, group);
     if (isEligible) group.eligible.add(leaseId);
@@ -210,11 +265,17 @@ export class Elections {
     const isOpen = (group?.leaderLeaseId ?? null) === null;
     const hasCandidates = group !== undefined && group.eligible.size > 0;
     const isHandingOver = this.#vacancies.get(key)?.handover !== undefined;
-    if (isOpen && hasCandidates && !isHandingOver) this.#due.add(key);
+    if (isOpen && hasCandidates && !isHandingOver && !this.#hasLeftOver(key)) this.#due.add(key);
     else this.#due.delete(key);
     if (!isOpen || hasCandidates) return;
     this.#groups.delete(key);
     if (!isHandingOver) this.#vacancies.delete(key);
+  }
+
+  #hasLeftOver(key: string): boolean {
+    if (this.#vacancies.size === 0) return false;
+    const vacancy = this.#vacancies.get(groupKey(nameIn(key), undefined));
+    return vacancy?.isLeftOver === true && this.#groupKey(vacancy.name, vacancy.environment) === key;
   }
 
   #elect(key: string): void {
@@ -241,29 +302,39 @@ export class Elections {
   #depose(leader: Instance, loss: Loss, reason: string, mayBeAtWork: boolean): void {
     this.#vacate(leader, loss, mayBeAtWork);
     this.#host.update(leader, withoutToken(leader), reason, loss === 'resigned');
-    this.#review(keyOf(leader));
+    this.#review(this.#keyOf(leader));
   }
 
   #vacate(leader: Instance, loss: Loss, mayBeAtWork: boolean): void {
+    const key = this.#keyOf(leader);
+    this.#vacancies.set(key, this.#vacancyOf(leader, loss, mayBeAtWork));
+    const group = this.#groups.get(key);
+    if (group) group.leaderLeaseId = null;
+  }
+
+  /** Describes the loss of a leader, and notes the deadline of its handover. */
+  #vacancyOf(leader: Instance, loss: Loss, mayBeAtWork: boolean): Vacancy {
     const { registration, leaseId, leaseRenewedAtMs, leaderToken: token = 0 } = leader;
     const { name, id, ttl, metadata } = registration;
-    const key = keyOf(leader);
     const untilLeaseMs = leaseRenewedAtMs + Math.ceil(ttl.unhealthy_after * 1_000);
     const handover =
       mayBeAtWork && untilLeaseMs > this.#host.leaseMs() ? { id, leaseId, token, untilLeaseMs } : undefined;
     const vacancy = { name, environment: metadata.environment, cause: causeOfLoss(loss, leader), handover };
-    this.#vacancies.set(key, loss === 'resigned' ? { ...vacancy, resignedLeaseId: leaseId } : vacancy);
     if (handover) this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, untilLeaseMs);
-    const group = this.#groups.get(key);
-    if (group) group.leaderLeaseId = null;
+    return loss === 'resigned' ? { ...vacancy, resignedLeaseId: leaseId } : vacancy;
   }
 
   #endHandover(key: string): void {
     const vacancy = this.#vacancies.get(key);
     if (!vacancy?.handover) return;
-    this.#vacancies.set(key, { ...vacancy, handover: undefined });
-    this.#review(key);
+    this.#dropHandover(key, vacancy);
     if (vacancy.handover.untilLeaseMs === this.#nextDeadlineMs) this.#findNextDeadline();
+  }
+
+  #dropHandover(key: string, vacancy: Vacancy): void {
+    if (vacancy.isLeftOver) this.#vacancies.delete(key);
+    else this.#vacancies.set(key, { ...vacancy, handover: undefined });
+    this.#review(this.#groupKey(vacancy.name, vacancy.environment));
   }
 
   #findNextDeadline(): void {
@@ -275,11 +346,16 @@ export class Elections {
 }
 
 /** Returns why a change ends the leadership of `previous`, or `null` if the instance stays the leader. */
-function lossOf(type: ChangeType, instance: Instance, previous: Instance, isColdStart: boolean): Loss | null {
+function lossOf(
+  type: ChangeType,
+  instance: Instance,
+  previous: Instance,
+  { isColdStart, hasMoved }: { readonly isColdStart: boolean; readonly hasMoved: boolean },
+): Loss | null {
   if (type === 'deregistered' || type === 'expired') return type;
   if (instance.leaseId !== previous.leaseId || !instance.registration.candidate) return 'registered';
   if (instance.maintenance?.draining) return 'drained';
-  if (instance.registration.metadata.environment !== previous.registration.metadata.environment) return 'moved';
+  if (hasMoved) return 'moved';
   if (instance.status === 'unhealthy') return 'unhealthy';
   if (isColdStart || isTakenAsUp(instance) || !isTakenAsUp(previous)) return null;
   return instance.checks ? 'unknown' : 'silent';
@@ -295,8 +371,8 @@ function groupKey(name: string, environment: string | undefined): string {
   return `${name} ${environment ?? ''}`;
 }
 
-function keyOf({ registration: { name, metadata } }: Instance): string {
-  return groupKey(name, metadata.environment);
+function nameIn(key: string): string {
+  return key.slice(0, key.lastIndexOf(' '));
 }
 
 /** Returns the keys of all groups that a service can have. */

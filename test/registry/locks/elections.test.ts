@@ -5,68 +5,13 @@ import { concerns, toChangeEvent } from '../../../src/history/watching.ts';
 import { completeChecks } from '../../../src/model/checks/check-schemas.ts';
 import type { ApplyOutcome, Instance } from '../../../src/model/machine.ts';
 import type { Registration } from '../../../src/model/records.ts';
-import { latestLevel } from '../../../src/registry/levels.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
-import { captureOf, hashOf, MachineDriver, registration, stateOf, throughSnapshot, ttl } from '../machine-driver.ts';
+import { captureOf, hashOf, stateOf, throughSnapshot, ttl } from '../machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
+import { Candidates } from './candidates.ts';
 
 const unhealthyAfterMs = ttl.unhealthy_after * 1_000;
 const staging = { metadata: { environment: 'staging' } } as const;
-
-/** A state machine with the candidates `a`, `b` and `c` of the service `billing`, of which `a` leads. */
-class Candidates extends MachineDriver {
-  readonly #common: Partial<Registration>;
-
-  constructor(common: Partial<Registration> = {}, ids: readonly string[] = ['a', 'b', 'c']) {
-    super();
-    this.#common = common;
-    this.openTerm(1, false);
-    this.apply({ type: 'raise-level', featureLevel: latestLevel }, '');
-    for (const id of ids) this.stand(id);
-  }
-
-  stand(id: string, own: Partial<Registration> = {}, updatesRevision?: number): ApplyOutcome {
-    const candidate = { ...registration('billing', id), candidate: true, ...this.#common, ...own };
-    return this.apply({ type: 'register', registration: candidate, validateDependencies: false, updatesRevision });
-  }
-
-  of(id: string): Instance {
-    const instance = this.state.catalog.find('billing', id);
-    if (!instance) throw new Error(`${id} is not listed.`);
-    return instance;
-  }
-
-  tokenOf(id: string): number {
-    return this.of(id).leaderToken ?? 0;
-  }
-
-  get leaders(): readonly string[] {
-    return this.state.catalog.select({ leader: true }, 100, 0).instances.map(({ registration: { id } }) => id);
-  }
-
-  drain(id: string, draining = true): ApplyOutcome {
-    return this.apply({ type: 'set-maintenance', name: 'billing', id, draining });
-  }
-
-  resign(id: string, leaderToken: number, within?: readonly string[]): ApplyOutcome {
-    return this.apply({ type: 'resign', name: 'billing', id, leaderToken, stopped: true, within });
-  }
-
-  /** Sends `resign` without `stopped`, as somebody does who has read the token from the leader's record. */
-  askToResign(id: string, leaderToken: number): ApplyOutcome {
-    return this.apply({ type: 'resign', name: 'billing', id, leaderToken });
-  }
-
-  /** Lets time pass, and writes the lease clock to the log as an idle cluster does. */
-  idle(durationMs: number): ApplyOutcome {
-    this.pass(durationMs);
-    return this.apply({ type: 'advance-clock' }, '');
-  }
-
-  restart(from: RegistryState): void {
-    Object.assign(this, { state: from });
-  }
-}
 
 const confirming = { confirms_handover: true };
 const withChecks = {
@@ -341,23 +286,26 @@ test.each([1, 2, 3])(
     const log = new RandomLog(seed);
     const state = new RegistryState();
     let copy = new RegistryState();
-    const tokens = new Map<string, number>();
+    const leaders = new Map<number, Instance>();
+    const groupOf = ({ registration: { name, metadata } }: Instance) =>
+      `${name} ${metadata.environment ?? (state.position.featureLevel >= 10 ? 'production' : '')}`;
     let greatest = 0;
     for (let index = 1; index <= 1_500; index++) {
       const bytes = log.next(state);
       copy.apply(index, bytes);
       for (const { instance, previous } of state.apply(index, bytes).events) {
         if (instance.leaderToken === previous?.leaderToken) continue;
-        const groupOf = ({ registration: { name, metadata } }: Instance) => `${name} ${metadata.environment}`;
-        if (previous?.leaderToken) tokens.delete(groupOf(previous));
+        if (previous?.leaderToken) leaders.delete(previous.leaderToken);
         if (!instance.leaderToken) continue;
-        expect([tokens.has(groupOf(instance)), instance.leaderToken > greatest]).toEqual([false, true]);
+        expect(instance.leaderToken).toBeGreaterThan(greatest);
         greatest = instance.leaderToken;
-        tokens.set(groupOf(instance), greatest);
+        expect([...leaders.values()].map(groupOf)).not.toContain(groupOf(instance));
+        leaders.set(greatest, instance);
       }
+      expect(new Set([...leaders.values()].map(groupOf)).size).toBe(leaders.size);
       if (index % 50 > 0) continue;
       expect(hashOf(copy)).toBe(hashOf(state));
-      expect(state.catalog.select({ leader: true }, 100, 0).total).toBe(tokens.size);
+      expect(state.catalog.select({ leader: true }, 100, 0).total).toBe(leaders.size);
       copy = throughSnapshot(copy);
     }
     expect(greatest).toBeGreaterThan(0);

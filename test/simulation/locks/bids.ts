@@ -86,6 +86,8 @@ function leaderBid({ calls, lock, id, lifeSeconds }: BidPlan, confirmsHandover: 
         interfaces: { CLI: 'x' },
         ttl: { heartbeat_interval: 1, unhealthy_after: lifeSeconds, remove_after: 2 * lifeSeconds },
         candidate: true,
+        // Candidates with and without the environment production must exclude each other.
+        ...(id.charCodeAt(id.length - 1) % 2 === 0 && { metadata: { environment: 'production' } }),
         ...(confirmsHandover && { confirms_handover: true }),
       });
       if (isFailure(registered)) return registered;

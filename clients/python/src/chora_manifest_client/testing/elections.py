@@ -8,7 +8,7 @@ from typing import Any, Callable, Dict, Iterable, List, Optional, Tuple
 
 Record = Dict[str, Any]
 
-#: The name of a service and an environment, which is empty for the candidates without one.
+#: The name of a service and the environment of an election.
 Group = Tuple[str, str]
 
 LEADER_FIELDS = ("leader", "leader_token")
@@ -100,5 +100,10 @@ def without_leadership(record: Record) -> Record:
     return {name: value for name, value in record.items() if name not in LEADER_FIELDS}
 
 
+def election_of(record: Record) -> str:
+    """A candidate without an environment takes part in the election of production."""
+    return str(record["metadata"].get("environment", "production"))
+
+
 def _group_of(record: Record) -> Group:
-    return record["name"], record["metadata"].get("environment", "")
+    return record["name"], election_of(record)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Dict, List, Mapping, Optional, Sequence
 
+from .elections import election_of
 from .state import Record
 
 #: An address that has a host and a port, or a scheme that implies the port.
@@ -49,8 +50,8 @@ def _unserved(records: Sequence[Record]) -> Optional[Record]:
     }
     interfaces = [name for name in is_served if not is_served[name]]
     candidates = [record for record in records if "candidate" in record]
-    led = {_leader_lookup_of(record) for record in candidates if "leader" in record or _state_of(record) == "up"}
-    unled = [record for record in candidates if _leader_lookup_of(record) not in led]
+    led = {election_of(record) for record in candidates if "leader" in record or _state_of(record) == "up"}
+    unled = [record for record in candidates if election_of(record) not in led]
     states = sorted(set(map(_state_of, records if interfaces else unled)))
     interfaces += sorted(set(map(_leader_lookup_of, unled)))
     return {"interfaces": interfaces, "states": states} if interfaces else None

@@ -1,5 +1,6 @@
 import { needsHeartbeats } from '../../../../model/checks/checks.ts';
 import { endpointsOf } from '../../../../model/endpoints.ts';
+import { electionOf } from '../../../../model/locks/election-groups.ts';
 import { defaultWeight } from '../../../../model/maintenance.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 import { chosenRecords, interfaceNames, isTakenAsUp, type TrafficInterface } from '../../../../model/traffic.ts';
@@ -86,7 +87,12 @@ function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]
 function handoverOf({ name, leader, metadata }: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
   if (!leader) return [];
   const [next] = others
-    .filter((other) => other.candidate && isServing(other) && other.metadata.environment === metadata.environment)
+    .filter(
+      (other) =>
+        other.candidate &&
+        isServing(other) &&
+        electionOf(other.metadata.environment) === electionOf(metadata.environment),
+    )
     .sort((one, other) => one.lease_id - other.lease_id);
   const role = `This instance is the leader of ${name}${metadata.environment ? ` in ${metadata.environment}` : ''}`;
   if (!next) return [{ text: `${role}, and no other candidate can take over.`, isWarning: true }];
