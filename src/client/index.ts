@@ -12,7 +12,10 @@ export class ManifestClient extends Client {
    * @param members URLs of one or more members; default: the variable `MANIFEST_URL`, then http://localhost:8500
    * @throws RegistryError `invalid_parameter`
    */
-  constructor(members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(), settings: ClientSettings = {}) {
+  constructor(
+    members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(),
+    settings: ClientSettings = {},
+  ) {
     checkOptionNames(settings);
     const { authToken = tokenFromEnvironment(), ca = caFromEnvironment() } = settings;
     super(restTransport, members, { ...settings, authToken, ca }, fromEnvironment('MANIFEST_ENVIRONMENT'));

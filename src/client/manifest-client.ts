@@ -109,7 +109,8 @@ export class ManifestClient {
     const named = addresses.map((address) => String(address).trim()).filter((address) => address !== '');
     const given = settings.environment;
     const clock = typeof given === 'object' ? given : undefined;
-    const [name, setting] = typeof given === 'object' || given === undefined ? [variable, 'MANIFEST_ENVIRONMENT'] : [given];
+    const [name, setting] =
+      typeof given === 'object' || given === undefined ? [variable, 'MANIFEST_ENVIRONMENT'] : [given];
     const environment = name === undefined || name === '' ? undefined : checkedEnvironment(name, setting);
     this.calls = new RegistryCalls(transport, named, { ...settings, environment: clock });
     this.#heartbeats = new HeartbeatBatches(this.calls);

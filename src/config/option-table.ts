@@ -278,4 +278,9 @@ export const variableOf = (optionName: string) => `MANIFEST_${optionName.toUpper
 export const configVariable = 'MANIFEST_CONFIG';
 
 /** Clients and the gateway read these variables. Members ignore them, instead of reporting unknown options. */
-export const variablesOfOthers: readonly string[] = ['MANIFEST_URL', 'MANIFEST_ENDPOINTS', 'MANIFEST_CA_FILE', 'MANIFEST_ENVIRONMENT'];
+export const variablesOfOthers: readonly string[] = [
+  'MANIFEST_URL',
+  'MANIFEST_ENDPOINTS',
+  'MANIFEST_CA_FILE',
+  'MANIFEST_ENVIRONMENT',
+];

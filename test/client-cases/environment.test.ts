@@ -33,10 +33,12 @@ const web = { name: 'web', version: '1.0.0', interfaces: { REST: 'http://10.0.0.
 describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
   async function start() {
     const registry = await startTestRegistry();
-    onTestFinished(() => registry.stop());
+    onTestFinished(() => registry.close());
     const connect = (settings: ClientSettings = {}) => {
       const client =
-        protocol === 'REST' ? new ManifestClient(registry.url, settings) : new GrpcClient(registry.grpcAddress, settings);
+        protocol === 'REST'
+          ? new ManifestClient(registry.url, settings)
+          : new GrpcClient(registry.grpcAddress, settings);
       onTestFinished(() => client.close());
       return client;
     };

@@ -183,7 +183,11 @@ describe('a name that is not an option', () => {
   });
 
   it('is no mistake where it belongs to clients or to the gateway', () => {
-    expect(problemsOf({ environment: { MANIFEST_URL: 'http://x', MANIFEST_ENDPOINTS: 'a:1', MANIFEST_ENVIRONMENT: 'staging' } })).toEqual([]);
+    expect(
+      problemsOf({
+        environment: { MANIFEST_URL: 'http://x', MANIFEST_ENDPOINTS: 'a:1', MANIFEST_ENVIRONMENT: 'staging' },
+      }),
+    ).toEqual([]);
   });
 
   it('is no mistake where Kubernetes put it there for a Service called manifest', () => {

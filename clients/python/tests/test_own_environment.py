@@ -12,6 +12,7 @@ import support  # noqa: F401
 from support.fake_registry import FakeRegistry
 
 from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError, ServiceRecord, ValidationError
+from chora_manifest_client.testing import state
 
 CASES = pathlib.Path(__file__).parents[3] / "test/client-cases/environment-cases.json"
 
@@ -34,6 +35,8 @@ class OwnEnvironment(unittest.TestCase):
         place: Dict[str, Any] = {"datacenter": region, "distance": 100} if region else {}
         self.registry.list_instance("web", id, metadata=metadata, **place)
 
+    # The test registry is one region, and would drop the fields of a copy.
+    @mock.patch.object(state, "_FIELDS", (*state._FIELDS, "datacenter", "distance"))
     def test_uses_the_same_instances_as_the_typescript_client(self) -> None:
         for case in json.loads(CASES.read_text()):
             self.setUp()
@@ -91,10 +94,10 @@ class OwnEnvironment(unittest.TestCase):
             self.assertIsNotNone(cache.age("web", environment="staging"))
 
     def test_refuses_an_unknown_environment(self) -> None:
-        self.assertRaisesRegex(ValidationError, "^environment must be", self.connect, environment="prod")
+        self.assertRaisesRegex(ValidationError, ": environment must be", self.connect, environment="prod")
         self.assertRaises(ValidationError, self.connect().get_service, "web", environment="prod")
         with mock.patch.dict(os.environ, MANIFEST_ENVIRONMENT="prod"):
-            self.assertRaisesRegex(ValidationError, "^MANIFEST_ENVIRONMENT must be", self.connect)
+            self.assertRaisesRegex(ValidationError, ": MANIFEST_ENVIRONMENT must be", self.connect)
 
     def test_a_leader_without_an_environment_leads_production_but_not_staging(self) -> None:
         writer, address = self.connect(), {"REST": "http://10.0.0.1:80"}

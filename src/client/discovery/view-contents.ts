@@ -52,7 +52,12 @@ export class ViewContents {
   readonly #unconfirmed = new Map<string, Unconfirmed>();
 
   /** @param report is called for each change of `shown` */
-  constructor(filter: InstanceFilter, exceptSource: string | undefined, report: (difference: Difference) => void, scope?: ViewScope) {
+  constructor(
+    filter: InstanceFilter,
+    exceptSource: string | undefined,
+    report: (difference: Difference) => void,
+    scope?: ViewScope,
+  ) {
     this.#status = filter.status;
     this.#exceptSource = exceptSource;
     this.#report = report;

@@ -121,14 +121,10 @@ export async function findService(
   const lookup = lookupOf(finder, given);
   const best = finder.rotation.choose(await instancesOf(finder.calls, name, lookup));
   if (best) return best;
-  throw new RegistryError(
-    'service_not_found',
-    `No instance of the service '${name}' is registered${lookup.where}.`,
-    {
-      field: 'name',
-      value: name,
-    },
-  );
+  throw new RegistryError('service_not_found', `No instance of the service '${name}' is registered${lookup.where}.`, {
+    field: 'name',
+    value: name,
+  });
 }
 
 /**
@@ -183,9 +179,7 @@ export async function resolveServices<Name extends string>(
 ): Promise<Resolved<Name>> {
   const lookup = lookupOf(finder, given);
   const states = await Promise.all(
-    distinct(names).map(async (name) =>
-      stateOf(name, await instancesOf(finder.calls, name, lookup), finder.rotation),
-    ),
+    distinct(names).map(async (name) => stateOf(name, await instancesOf(finder.calls, name, lookup), finder.rotation)),
   );
   return allUp<Name>(states) ?? fail(states, lookup.where);
 }

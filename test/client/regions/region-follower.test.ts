@@ -333,3 +333,13 @@ test('copies nothing from another region behind the same addresses', async () =>
   await pass(20_000);
   expect(statuses()).toEqual({ 'us-a': 'up' });
 });
+
+test('watches one environment, and removes the copy of an instance that leaves it', async () => {
+  const { region, follow, statuses } = world('a', 'b');
+  const watch = vi.spyOn(region, 'watch');
+  await follow({ environment: 'production' });
+  expect(watch.mock.calls[0]?.[0]).toMatchObject({ environment: 'production' });
+  region.put('b', { metadata: { environment: 'staging' }, matches: false });
+  await pass(1_000);
+  expect(statuses()).toEqual({ 'us-a': 'up' });
+});

@@ -53,7 +53,11 @@ export function addRegionSync(sync: Command, io: CommandIo): void {
     .option('--from-ca <FILE>', 'file with the CA of the peer region', once)
     .option('--from-token-file <FILE>', 'file with a token that may read the peer region', once)
     .option('--service <NAME>', 'copy only this service; can be repeated', collect)
-    .option('--environment <NAME>', 'copy only instances with this environment: development, staging or production', once)
+    .option(
+      '--environment <NAME>',
+      'copy only instances with this environment: development, staging or production',
+      once,
+    )
     .option('--max-instances <N>', 'copy at most this many instances (default: as many as fit the heap)', once);
   const sourceHelp = "name of the peer region in this registry (default: the peer region's --datacenter)";
   addSyncOptions(command, { sourceHelp, unknownAfter: `${defaultUnknownAfter}s` })
@@ -69,7 +73,12 @@ ${exitCodesHelp}`,
 }
 
 async function syncRegion(urls: string, flags: RegionFlags, io: CommandIo): Promise<void> {
-  const options = { ...limitsOf(flags), distance: distanceOf(flags), services: servicesOf(flags), environment: environmentOf(flags) };
+  const options = {
+    ...limitsOf(flags),
+    distance: distanceOf(flags),
+    services: servicesOf(flags),
+    environment: environmentOf(flags),
+  };
   if (flags.source !== undefined && datacenterKeywords.includes(flags.source)) {
     const message = `--source cannot be "${flags.source}", because the filter datacenter gives that word another meaning`;
     throw new CommandError(message, exitCodes.usage);
@@ -173,7 +182,10 @@ function distanceOf({ distance }: RegionFlags): number {
 
 function environmentOf({ environment }: RegionFlags): string | undefined {
   if (environment === undefined || environments.some((name) => name === environment)) return environment;
-  throw new CommandError(`--environment must be one of ${environments.join(', ')}, not "${environment}"`, exitCodes.usage);
+  throw new CommandError(
+    `--environment must be one of ${environments.join(', ')}, not "${environment}"`,
+    exitCodes.usage,
+  );
 }
 
 function servicesOf({ service }: RegionFlags): readonly string[] | undefined {

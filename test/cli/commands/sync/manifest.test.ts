@@ -71,6 +71,7 @@ test.each([
   ['--distance', '0'],
   ['--max-instances', 'many'],
   ['--service', 'manifest'],
+  ['--environment', 'prod'],
   ['--from-ca', 'missing.pem'],
   ['--from-token-file', 'missing.token'],
 ])('rejects %s %s before it connects', async (flag, value) => {
