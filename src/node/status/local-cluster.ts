@@ -1,5 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
+import type { RefusalRecord } from '../../history/refusal-record.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../model/advice/expiry.ts';
 import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
@@ -86,6 +87,7 @@ export interface ObservedParts extends Stores {
   readonly rejectedHeartbeats: RecentClients;
   readonly rejectedXdsClients: RecentClients;
   readonly slowGateways: RecentClients;
+  readonly local: { readonly refusals: Pick<RefusalRecord, 'news' | 'heard'> };
   readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }
 
@@ -127,6 +129,7 @@ export class LocalCluster implements ClusterService, Reports {
   heard(from: NodeId, report: MemberReport, machine = ''): void {
     this.#copies.heard(from, machine, this.#context.nowMs());
     this.#reports.heard(from, report, machine);
+    this.#parts.local.refusals.heard(report.refusedHeartbeats ?? []);
   }
 
   /** Notes that the process of a peer has ended. */
@@ -208,6 +211,7 @@ export class LocalCluster implements ClusterService, Reports {
     return {
       type: 'member-report',
       busiestClient: this.#context.scheduler.backlog.busiestClient,
+      refusedHeartbeats: this.#parts.local.refusals.news(environment.clock.wallMs()),
       role: raft.role,
       leaderId: raft.leaderId,
       term: raft.term,

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { RefusalRecord } from '../../../src/history/refusal-record.ts';
 import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { finding } from '../../../src/model/advice/sentences.ts';
 import { loadFigures } from '../../../src/model/figures.ts';
@@ -73,6 +74,7 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
   dataAdvice: '',
   clientAdvice: '',
   busiestClient: '',
+  refusedHeartbeats: [],
   replaces: '',
   drained: false,
   ...parts,
@@ -160,6 +162,7 @@ beforeEach(() => {
     rejectedXdsClients,
     replacements: { findingsAt: () => [] },
     slowGateways: new RecentClients(() => nowMs),
+    local: { refusals: new RefusalRecord() },
   };
   for (const [name, get] of Object.entries(changing)) Object.defineProperty(parts, name, { get });
   cluster = new LocalCluster(context, parts as unknown as ObservedParts);
