@@ -76,7 +76,9 @@ class ServiceView:
         self._keep = keep
         self._on_change = on_change
         self._monotonic = calls.environment.monotonic
-        self._services: Dict[str, ViewedService] = {name: ViewedService(self._is_nearest, environment) for name in services or ()}
+        self._services: Dict[str, ViewedService] = {
+            name: ViewedService(self._is_nearest, environment) for name in services or ()
+        }
         self._lock = threading.RLock()
         self._watch: Optional[Watch] = None
         #: The watch does not cover all services, or is that of another cluster.
