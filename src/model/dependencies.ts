@@ -1,5 +1,6 @@
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
 import type { Status } from './records.ts';
+import type { Verdict } from './verdict.ts';
 
 /**
  * A service is `up` if at least one instance is up. It is `missing` if other services depend on it and it has no
@@ -15,6 +16,8 @@ export interface ServiceNode {
   readonly instances_unhealthy: number;
   /** The sorted names of the services that any instance of this service depends on. */
   readonly dependencies: readonly string[];
+  /** Whether the service is up. Members of earlier releases omit it. */
+  readonly verdict?: Verdict | undefined;
 }
 
 export interface DependencyEdge {
@@ -25,6 +28,8 @@ export interface DependencyEdge {
 export interface MissingService {
   readonly name: string;
   readonly required_by: readonly string[];
+  /** The verdict tells a service that is up in a peer region from one that has crashed or never ran. */
+  readonly verdict?: Verdict | undefined;
 }
 
 /**
@@ -55,6 +60,8 @@ export interface RelatedService {
   readonly instances_unhealthy: number;
   /** This is false if the two services are related only through other services. */
   readonly direct: boolean;
+  /** Whether the service is up. Members of earlier releases omit it. */
+  readonly verdict?: Verdict | undefined;
 }
 
 const nothing = { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0 } as const;
@@ -114,9 +121,11 @@ export function* findingRelated(
   }
   found.delete(name);
   const services: RelatedService[] = [];
+  const absent = new Map(missing > 0 ? graph.missing.map((each) => [each.name, each.verdict]) : []);
   for (const each of [...found.keys()].sort()) {
     // The fields are copied one by one, because objects made by a spread take several times as much memory.
     const { status, instances, instances_up, instances_unhealthy } = nodes.get(each) ?? nothing;
+    const verdict = nodes.get(each)?.verdict ?? absent.get(each);
     services.push({
       name: each,
       status,
@@ -124,6 +133,7 @@ export function* findingRelated(
       instances_up,
       instances_unhealthy,
       direct: found.get(each) === true,
+      verdict,
     });
     if (slice.isOver()) yield;
   }

@@ -1,14 +1,15 @@
 import type { Environment, Status } from './records.ts';
+import type { Verdict } from './verdict.ts';
 
 /**
- * The kinds of problem that a service can have:
+ * The verdict decides whether a service has a problem. The kind says which of its instances are affected:
  *
  * - `missing`: it has no instance, and other services depend on it, or did until they expired.
  * - `down`: it has instances, but none is up. This also applies if none is up in production, although the service runs
  *   there, ran there recently, or is needed there.
  * - `unhealthy`: some of its instances are unhealthy.
- * - `expired`: in the last hour, instances were removed for missing heartbeats or a failing check, and were not
- *   replaced.
+ * - `expired`: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and
+ *   were not replaced.
  * - `flapping`: its instances probably crash. In the last 10 minutes, one instance became unhealthy or registered again
  *   with the same version at least 3 times, or 3 successive instances stopped within a minute of their registration.
  *   The problem ends when there was no further stop for twice the time that the last three stops spanned, and for at
@@ -39,9 +40,11 @@ export interface EnvironmentCounts extends Pick<Problem, 'instances' | 'instance
 export interface Problem {
   readonly service: string;
   readonly kind: ProblemKind;
+  /** Whether the service is up. Members of earlier releases omit it. */
+  readonly verdict?: Verdict | undefined;
   readonly instances: number;
   readonly instances_up: number;
-  /** Instances that were removed in the last hour for missing heartbeats or a failing check, and were not replaced. */
+  /** Instances that crashed or expired in the last hour, and were not replaced. */
   readonly instances_expired: number;
   /**
    * The instance counts for each environment, with production first. Instances without an environment are not counted

@@ -20,6 +20,7 @@ import type {
   Status,
   WatchEvent,
 } from './records.ts';
+import type { Verdict } from './verdict.ts';
 
 export type Consistency = 'linearizable' | 'stale';
 
@@ -213,6 +214,8 @@ export interface ServiceSummary {
    * which the member started.
    */
   readonly changed_at: string | null;
+  /** Whether the service is up. It is absent for the copies of another region, and from members of earlier releases. */
+  readonly verdict?: Verdict | undefined;
 }
 
 export interface CatalogPage {

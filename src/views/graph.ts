@@ -1,16 +1,18 @@
 import type { Sliced } from '../base/slices.ts';
 import type { DependencyGraph } from '../model/dependencies.ts';
 import type { GraphMaker } from '../model/dependency-graph.ts';
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { Position } from '../registry/command-executor.ts';
+import { addingVerdicts, type Records } from './verdict/index.ts';
 
 /** Builds the dependency graph of all services, after the catalog has finished its pending sorting. */
 export function* makingGraph(
-  catalog: ReadonlyCatalog,
+  records: Records,
   now: Position,
   maker: GraphMaker,
 ): Sliced<{ readonly value: DependencyGraph; readonly revision: number }> {
-  yield* catalog.tidying();
+  yield* records.catalog.tidying();
   const { revision } = now;
-  return { revision, value: yield* maker.making(catalog.nodes()) };
+  const graph = yield* maker.making(records.catalog.nodes());
+  const services = yield* addingVerdicts(records, graph.services);
+  return { revision, value: { ...graph, services, missing: yield* addingVerdicts(records, graph.missing) } };
 }

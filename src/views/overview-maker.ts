@@ -3,26 +3,27 @@ import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
+import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import type { Position } from '../registry/command-executor.ts';
 import { deadline } from '../registry/leases.ts';
-import { countsOfEnvironments, findingAbsentFromProduction } from './environments.ts';
+import { countsOfEnvironments } from './environments.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
-import { findingLostDependents, type LostDependents } from './lost-dependents.ts';
+import type { LostDependents } from './lost-dependents.ts';
 import {
   expiredMs as failuresCountMs,
-  findingFailures,
-  findingFailuresOf,
   findingFirstStop,
   findingLastUpChange,
   findingUpHistory,
   type RecentFailures,
   unhealthySince,
 } from './service-past.ts';
-import { findingUnserved } from './unserved.ts';
+import { type Surroundings, Verdicts } from './verdict/index.ts';
+import { isOutsideProduction } from './verdict/needs.ts';
+import { isPlainlyUp } from './verdict/tally.ts';
 
 const maxProblems = 10_000;
 /**
@@ -41,12 +42,11 @@ const maxDependentInstances = 100;
  */
 const maxMissing = 10_000;
 
-const noFailures: RecentFailures = { expired: [], flapping: new Set() };
-
 type ProblemSummary = Pick<
   Problem,
   | 'service'
   | 'kind'
+  | 'verdict'
   | 'instances'
   | 'instances_up'
   | 'instances_expired'
@@ -63,14 +63,6 @@ export interface OverviewOfRevision {
   readonly revision: number;
 }
 
-/** Facts about services that the catalog has no index for. */
-interface Needs {
-  readonly lost: LostDependents;
-  /** Services that production needs, and that run only elsewhere. */
-  readonly absent: ReadonlySet<string>;
-  readonly unserved: ReadonlyMap<string, Unserved>;
-}
-
 interface Candidate {
   readonly summary: ProblemSummary;
   /**
@@ -80,7 +72,7 @@ interface Candidate {
   readonly canBeCalled: boolean;
   /** Set if the service is down in production, but has usable instances in other environments. */
   readonly downIn: 'production' | undefined;
-  /** True if all failed instances are in staging or development. */
+  /** True if only staging or development needs attention. */
   readonly sparesProduction: boolean;
   readonly failures: RecentFailures;
   /** True if a dependency of the service has failed as well, and may be the cause. */
@@ -102,33 +94,33 @@ export function* makingOverview(
   catalog: ReadonlyCatalog,
   now: Position,
   history: LocalEvents,
+  surroundings: Surroundings = {},
 ): Sliced<OverviewOfRevision> {
   // The result gets the revision from the start. With a later revision, it would count as current although it may have
   // missed a change between two slices.
   const firstRevision = now.revision;
   const worst = new TopN<Candidate>(maxDetailedProblems, isWorse);
-  const failing = yield* findingFailures(history, now.wallMs);
-  const lost = yield* findingLostDependents(catalog, failing, history);
-  const absent = yield* findingAbsentFromProduction(catalog);
-  const needs = { lost, absent, unserved: yield* findingUnserved(catalog) };
+  const verdicts = yield* Verdicts.preparing({ catalog, history, nowMs: now.wallMs, ...surroundings });
+  const { failing } = verdicts;
+  const lost = yield* verdicts.findingLostDependents();
+  const doubtful = yield* findingDoubtful(catalog);
   // `servicesToCheck` can yield a service twice, for example if the service changes between two slices.
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
   const regions = new FailedRegions(history);
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
-  for (const service of servicesToCheck(catalog, failing, needs)) {
+  for (const service of servicesToCheck(catalog, failing, lost, doubtful)) {
     if (checked.has(service)) continue;
     checked.add(service);
     const hasFailed = failing.has(service);
     const dependencies = hasFailed ? dependenciesOf(catalog, service, history) : [];
     if (slice.isOver(hasFailed ? longStep : 1)) yield;
-    const failures = hasFailed
-      ? yield* findingFailuresOf(service, catalog.service(service), history, now.wallMs)
-      : noFailures;
+    const failures = yield* verdicts.findingFailuresOf(service);
+    const verdict = yield* verdicts.judging(service, failures);
+    if (!verdict.needs_attention) continue;
     const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
-    const candidate = candidateOf(catalog, service, failures, needs, hasCause, history);
-    if (!candidate) continue;
+    const candidate = candidateOf(catalog, service, verdict, failures, lost, hasCause, history);
     yield* regions.add(catalog.service(service), failures.expired);
     worst.take(candidate);
     if (summaries.length < maxProblems) summaries.push(candidate.summary);
@@ -137,10 +129,14 @@ export function* makingOverview(
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
-  const found = worst.items.flatMap(
-    ({ summary, failures, hasCause }) =>
-      candidateOf(catalog, summary.service, failures, needs, hasCause, history) ?? [],
-  );
+  const found: Candidate[] = [];
+  // The worst problems are judged again if the state has changed meanwhile, so that their details fit their counts.
+  for (const candidate of worst.items) {
+    const { summary, failures, hasCause } = candidate;
+    const verdict = revision === firstRevision ? summary.verdict : yield* verdicts.judging(summary.service, failures);
+    if (!verdict?.needs_attention) continue;
+    found.push(candidateOf(catalog, summary.service, verdict, failures, lost, hasCause, history));
+  }
   const parts = found
     .sort((one, other) => (isWorse(one, other) ? -1 : 1))
     .map((candidate) => partsOf(catalog, candidate, lost, history));
@@ -225,7 +221,23 @@ export function* makingOverview(
   return { value: overview, revision: firstRevision };
 }
 
-function* servicesToCheck(catalog: ReadonlyCatalog, failing: ReadonlySet<string>, needs: Needs): Iterable<string> {
+/** Finds the listed services that can need attention without any failure. Only few services need a whole verdict. */
+function* findingDoubtful(catalog: ReadonlyCatalog): Sliced<readonly string[]> {
+  const doubtful: string[] = [];
+  for (const service of catalog.allServices()) {
+    if (slice.isOver()) yield;
+    const mayBeAbsent = isOutsideProduction(service) && catalog.dependents.countOf(service.name) > 0;
+    if (mayBeAbsent || !isPlainlyUp(service)) doubtful.push(service.name);
+  }
+  return doubtful;
+}
+
+function* servicesToCheck(
+  catalog: ReadonlyCatalog,
+  failing: Iterable<string>,
+  lost: LostDependents,
+  doubtful: readonly string[],
+): Iterable<string> {
   let left = maxMissing;
   for (const name of catalog.dependents.missing) {
     if (left-- === 0) break;
@@ -233,9 +245,8 @@ function* servicesToCheck(catalog: ReadonlyCatalog, failing: ReadonlySet<string>
   }
   for (const { name } of catalog.unhealthy) yield name;
   yield* failing;
-  yield* needs.lost.keys();
-  yield* needs.absent;
-  yield* needs.unserved.keys();
+  yield* lost.keys();
+  yield* doubtful;
 }
 
 /** Returns the services that depended on `service` until their own last instance expired. */
@@ -275,40 +286,45 @@ function hasInstanceToCall({ up, unknown }: ListedService['counts']): boolean {
   return up + unknown > 0;
 }
 
-/**
- * Returns whether all usable instances are in staging or development. An instance without an environment may serve
- * production.
- */
-function isDownInProduction(service: ListedService): boolean {
-  const toCall = ({ up, unknown }: ListedService['counts']) => up + unknown;
-  return toCall(service.counts) === toCall(service.countsIn('staging')) + toCall(service.countsIn('development'));
+/** Returns whether the verdict says that no local instance can respond. */
+function isOut({ state }: EnvironmentVerdict): boolean {
+  return state === 'down' || state === 'missing' || state === 'failed_over';
 }
 
-/** Classifies the problem of a service, or returns `null` if the service has no problem. */
+/** Describes the problem of a service whose verdict needs attention. */
 function candidateOf(
   catalog: ReadonlyCatalog,
   service: string,
+  verdict: Verdict,
   failures: RecentFailures,
-  { lost, absent, unserved: allUnserved }: Needs,
+  lost: LostDependents,
   hasCause: boolean,
   history: LocalEvents,
-): Candidate | null {
+): Candidate {
   const listed = catalog.service(service);
   const dependents_total = catalog.dependents.countOf(service) + lostOf(catalog, service, lost).length;
   const { expired, flapping } = failures;
-  const environments = countsOfEnvironments(listed, expired, absent.has(service));
-  const isInProduction = environments[0]?.environment === 'production';
-  const isCalled = listed !== undefined && hasInstanceToCall(listed.counts);
-  const isDown = isCalled && isInProduction && isDownInProduction(listed);
-  const unserved = isCalled ? allUnserved.get(service) : undefined;
-  const failure = isDown ? 'down' : listed ? kindOf(listed, failures) : kindOfUnlisted(failures, dependents_total > 0);
-  const kind = failure ?? (unserved ? 'unserved' : null);
-  if (kind === null) return null;
+  const all = verdictsOf(verdict);
+  const isOutInProduction =
+    verdict.environment === 'production' &&
+    (isOut(verdict) || verdict.region !== undefined) &&
+    verdict.state !== 'draining';
+  const environments = countsOfEnvironments(listed, expired, listed !== undefined && isOutInProduction);
+  const isCalled = listed !== undefined && !all.every(isOut);
+  const isDown = isCalled && isOutInProduction;
+  const unserved = unservedOf(all);
+  const isNeeded = dependents_total > 0 && verdict.state !== 'failed_over';
+  const kind = !listed
+    ? kindOfUnlisted(failures, isNeeded)
+    : isDown || !isCalled
+      ? 'down'
+      : kindOf(listed, all, failures);
   const { up = 0, unhealthy = 0 } = listed?.counts ?? {};
   const affected: Partial<Record<ProblemKind, number>> = { expired: expired.length, flapping: flapping.size };
   const summary: ProblemSummary = {
     service,
     kind,
+    verdict,
     instances: listed?.size ?? 0,
     instances_up: up,
     instances_expired: expired.length,
@@ -317,32 +333,37 @@ function candidateOf(
     dependents_total,
     ...(unserved && { unserved }),
   };
-  const elsewhere = environments.filter(({ environment }) => environment !== 'production');
-  const failedElsewhere = elsewhere.reduce(
-    (sum, each) => sum + each.instances_expired + (listed?.countsIn(each.environment).unhealthy ?? 0),
-    0,
-  );
-  const isNeededThere = isInProduction && (isDown || !isCalled);
-  const sparesProduction = failedElsewhere > 0 && failedElsewhere === unhealthy + expired.length && !isNeededThere;
+  const sparesProduction = verdict.environment !== undefined && verdict.environment !== 'production';
   const isUnheardOf = !listed && !isGone(catalog, service, history);
   const downIn = isDown ? 'production' : undefined;
   return { summary, canBeCalled: isCalled && !isDown, downIn, sparesProduction, failures, hasCause, isUnheardOf };
 }
 
-function kindOfUnlisted(failures: RecentFailures, isNeeded: boolean): ProblemKind | null {
-  if (failures.flapping.size > 0 && !hasLost(failures)) return 'flapping';
-  if (isNeeded) return 'missing';
-  return hasLost(failures) ? 'expired' : null;
+function unservedOf(verdicts: readonly EnvironmentVerdict[]): Unserved | undefined {
+  const all = verdicts.flatMap(({ unserved }) => unserved ?? []);
+  if (all.length < 2) return all[0];
+  const interfaces = new Set(all.flatMap((each) => each.interfaces));
+  return { interfaces: [...interfaces], states: [...new Set(all.flatMap((each) => each.states))].sort() };
 }
 
-function kindOf(service: ListedService, failures: RecentFailures): ProblemKind | null {
+function kindOfUnlisted(failures: RecentFailures, isNeeded: boolean): ProblemKind {
+  if (failures.flapping.size > 0 && !hasLost(failures)) return 'flapping';
+  return isNeeded || !hasLost(failures) ? 'missing' : 'expired';
+}
+
+function kindOf(
+  service: ListedService,
+  verdicts: readonly EnvironmentVerdict[],
+  failures: RecentFailures,
+): ProblemKind {
   const { flapping } = failures;
-  if (!hasInstanceToCall(service.counts)) return 'down';
   // Flapping instances do not count as unhealthy here, or the kind would alternate between `flapping` and `unhealthy`.
   const flappingNow = [...flapping].filter((id) => service.find(id)?.instance.status === 'unhealthy');
-  if (service.counts.unhealthy > flappingNow.length) return 'unhealthy';
+  const hasFailed = verdicts.some((each) => each.failed > 0 || isOut(each));
+  if (hasFailed && service.counts.unhealthy > flappingNow.length) return 'unhealthy';
   if (hasLost(failures)) return 'expired';
-  return flapping.size > 0 ? 'flapping' : null;
+  if (flapping.size > 0) return 'flapping';
+  return hasFailed ? 'unhealthy' : 'unserved';
 }
 
 /** Returns whether any instance has expired that is not part of a crash loop with changing ids. */

@@ -1,14 +1,15 @@
 import { longStep, type Sliced, slice, sorting } from '../base/slices.ts';
-import { isFailure } from '../history/event-history.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { isCrashReason, readReason } from '../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { membersService } from '../model/members-service.ts';
 import type { Problem } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
+import { isTerminating } from './verdict/rollouts.ts';
 
-/** How long the overview lists a service as a problem after one of its instances has expired. */
+/** How long the overview lists a service as a problem after one of its instances has crashed or expired. */
 export const expiredMs = 3_600_000;
 
 /** An instance that stops three times in this time is flapping. */
@@ -31,10 +32,12 @@ const mostAddresses = 8;
 
 /** What went wrong with a service recently. */
 export interface RecentFailures {
-  /** The expiries of instances that no other instance has replaced, with the latest failure first. */
+  /** The crashes and expiries of instances that no other instance has replaced, with the latest failure first. */
   readonly expired: readonly RegistryEvent[];
   /** Ids of the instances that stop again and again. */
   readonly flapping: ReadonlySet<string>;
+  /** The environments of those instances. */
+  readonly flappingIn: ReadonlySet<Environment | undefined>;
 }
 
 /**
@@ -45,23 +48,19 @@ function isFarAhead({ atMs }: RegistryEvent, nowMs: number): boolean {
   return atMs > nowMs + expiredMs;
 }
 
-function isRecentFailure(event: RegistryEvent, nowMs: number): boolean {
-  if (isFarAhead(event, nowMs)) return false;
-  return isFailure(event) ? event.atMs > nowMs - expiredMs : isStop(event) && event.atMs > nowMs - flappingMs;
+/** Returns whether an instance left the catalog because it crashed or expired. */
+function isLoss({ type, reason }: RegistryEvent): boolean {
+  return type === 'expired' || (type === 'deregistered' && isCrashReason(readReason(reason)));
 }
 
-/** Finds the services of which an instance has failed recently. */
-export function* findingFailures(history: LocalEvents, nowMs: number): Sliced<ReadonlySet<string>> {
-  const services = new Set<string>();
-  const { lastRevision } = history;
-  for (let revision = history.startRevision; revision < lastRevision; ) {
-    const event = history.localAt(++revision);
-    if (event && isRecentFailure(event, nowMs)) services.add(event.instance.registration.name);
-    if (slice.isOver()) yield;
-    // The history may have dropped old events between two slices.
-    revision = Math.max(revision, history.startRevision);
-  }
-  return services;
+/** Returns until when an event can make its service a problem, or `null` if it is no failure. */
+export function countsUntilMs(event: RegistryEvent): number | null {
+  if (isLoss(event)) return event.atMs + expiredMs;
+  return isStop(event) ? event.atMs + flappingMs : null;
+}
+
+export function isRecentLoss(event: RegistryEvent, nowMs: number): boolean {
+  return event.atMs > nowMs - expiredMs && !isFarAhead(event, nowMs) && isLoss(event);
 }
 
 /**
@@ -83,7 +82,7 @@ export function* findingFailuresOf(
     if (slice.isOver()) yield;
     // The loop continues past an old event, because its time may be wrong and earlier events may still be recent.
     if (event.atMs <= nowMs - expiredMs || isFarAhead(event, nowMs)) continue;
-    if (event.type === 'expired') expired.push(event);
+    if (isLoss(event)) expired.push(event);
     if (['registered', 'deregistered', 'expired'].includes(event.type)) startsAndStops.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;
     const { id } = event.instance.registration;
@@ -96,16 +95,21 @@ export function* findingFailuresOf(
   // Flapping can end only while an instance is up. Otherwise the service has not recovered.
   const upAtMs = listed?.counts.up ? nowMs : null;
   const flapping = new Set<string>();
-  for (const [id, stops] of stopsOf) {
+  const flappingIn = new Set<Environment | undefined>();
+  const add = ({ id, metadata }: Instance['registration']) => {
+    flapping.add(id);
+    flappingIn.add(metadata.environment);
+  };
+  for (const stops of stopsOf.values()) {
     if (slice.isOver()) yield;
-    if (isFlapping(stops, upAtMs)) flapping.add(id);
+    if (stops[0] && isFlapping(stops, upAtMs)) add(stops[0].instance.registration);
   }
   for (const { instance } of isFlapping(successionIn(shortLived), upAtMs) ? shortLived : []) {
     if (slice.isOver()) yield;
-    flapping.add(instance.registration.id);
+    add(instance.registration);
   }
   const past = { expired, startsAndStops: startsAndStops.reverse() };
-  return { expired: yield* findingNotReplaced(past, listed), flapping };
+  return { expired: yield* findingNotReplaced(past, listed), flapping, flappingIn };
 }
 
 /**
@@ -115,7 +119,7 @@ export function* findingFailuresOf(
  */
 function isStop(event: RegistryEvent): boolean {
   const { type, instance, previous } = event;
-  if (previous?.status !== 'up') return false;
+  if (previous?.status !== 'up' || isTerminating(instance)) return false;
   // A short-lived member is no crash, because a member deregisters only when an operator stops or drains it.
   if (type === 'deregistered') return instance.registration.name !== membersService && isShortLife(event);
   const isSameVersion = instance.registration.version === previous.registration.version;
@@ -168,7 +172,7 @@ function successionIn(shortLived: readonly RegistryEvent[]): readonly RegistryEv
 
 /** Events of a service in the last hour. */
 interface PastEvents {
-  /** The expiries, with the latest first. */
+  /** The crashes and expiries, with the latest first. */
   readonly expired: readonly RegistryEvent[];
   /** Registrations, deregistrations and expiries. Oldest first. */
   readonly startsAndStops: readonly RegistryEvent[];
@@ -186,7 +190,7 @@ function* findingNotReplaced(past: PastEvents, listed: ListedService | undefined
   const unsorted = yield* findingTimesOfFailure(past, listed);
   const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs);
   const latest = failures[0]?.event;
-  const failsAtStart = latest !== undefined && !hasSentHeartbeat(latest.instance);
+  const failsAtStart = latest?.type === 'expired' && !hasSentHeartbeat(latest.instance);
   const added = yield* findingAdded(past);
   const places = new Map<string, { readonly replacing: RegistryEvent[]; candidates: number; replaced: number }>();
   const inPlaceOf = (event: RegistryEvent) => {
@@ -232,7 +236,7 @@ function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly Registry
   for (const event of startsAndStops) {
     if (slice.isOver()) yield;
     const { id } = event.instance.registration;
-    if (event.type === 'expired') {
+    if (isLoss(event)) {
       expiredIds.add(id);
       continue;
     }
@@ -298,7 +302,8 @@ function* findingTimesOfFailure(
     if (slice.isOver(longStep)) yield;
     const { instance } = event;
     const isRestarted = namesOf(instance).some((key) => (latestStartMs.get(key) ?? 0) > instance.lastHeartbeatMs);
-    failures.push({ event, failedMs: isRestarted && !instance.checks ? instance.lastHeartbeatMs : ranUntilMs(event) });
+    const expiredAtMs = isRestarted && !instance.checks ? instance.lastHeartbeatMs : ranUntilMs(event);
+    failures.push({ event, failedMs: event.type === 'expired' ? expiredAtMs : event.atMs });
   }
   return failures;
 }

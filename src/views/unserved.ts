@@ -2,7 +2,6 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { leaderLookupOf } from '../model/advice/unserved.ts';
 import { endpointsOf } from '../model/endpoints.ts';
 import type { Instance } from '../model/machine.ts';
-import { membersService } from '../model/members-service.ts';
 import type { Unserved } from '../model/overview.ts';
 import {
   choiceOf,
@@ -13,7 +12,6 @@ import {
   trafficInterfaces,
 } from '../model/traffic.ts';
 import { xdsEndpointOf } from '../model/xds/endpoint.ts';
-import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 
 const always = () => true;
@@ -31,41 +29,38 @@ const canList: Readonly<Record<TrafficInterface, (instance: Instance) => boolean
   mcp: always,
 };
 
-/**
- * Finds the services of which some interface, or the lookup of a leader, has no instance to return. It skips the services
- * whose instances are all unhealthy, because the overview lists those as `down`.
- */
-export function* findingUnserved(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, Unserved>> {
-  const found = new Map<string, Unserved>();
-  for (const service of catalog.allServices()) {
-    if (slice.isOver()) yield;
-    if (service.name === membersService || service.status === 'unhealthy') continue;
-    const unserved = yield* examining(service);
-    const leaderless = service.hasCandidates ? yield* examiningCandidates(service) : null;
-    // The states of all instances include those of the candidates.
-    const states = (unserved ?? leaderless)?.states;
-    if (!states) continue;
-    const interfaces = [...(unserved?.interfaces ?? []), ...(leaderless?.interfaces ?? [])];
-    found.set(service.name, { interfaces, states });
-  }
-  return found;
+type IsIncluded = (instance: Instance) => boolean;
+
+/** Finds the interfaces, and the lookups of a leader, that return none of the included instances of a service. */
+export function* findingUnserved(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
+  const unserved = yield* examining(service, isIncluded);
+  const leaderless = service.hasCandidates ? yield* examiningCandidates(service, isIncluded) : null;
+  // The states of all instances include those of the candidates.
+  const states = (unserved ?? leaderless)?.states;
+  return states ? { interfaces: [...(unserved?.interfaces ?? []), ...(leaderless?.interfaces ?? [])], states } : null;
 }
 
-function* examining(service: ListedService): Sliced<Unserved | null> {
+/** Returns whether this instance alone gives every interface something to return. @param size that of its service */
+export function isReturnedEverywhere(instance: Instance, size: number): boolean {
+  const { drain, health } = conditionOf(instance);
+  return !drain && (health === 'up' || health === 'presumed') && (size === 1 || hasPort(instance));
+}
+
+function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
   const states = new Set<TrafficState>();
   let lacking = trafficInterfaces;
   const applicable = new Set<TrafficInterface>();
   for (const { instance } of service.entries()) {
+    if (slice.isOver()) yield;
+    if (!isIncluded(instance)) continue;
+    if (isReturnedEverywhere(instance, service.size)) return null;
     const condition = conditionOf(instance);
     const state = condition.drain ?? condition.health;
-    // Nearly every service returns here, at its first instance.
-    if ((state === 'up' || state === 'presumed') && (service.size === 1 || hasPort(instance))) return null;
     const listing = lacking.filter((each) => canList[each](instance));
     for (const each of listing) applicable.add(each);
     states.add(state);
     lacking = lacking.filter((each) => choiceOf(condition, each) === never || !listing.includes(each));
     if (lacking.length === 0) return null;
-    if (slice.isOver()) yield;
   }
   const interfaces = lacking.filter((each) => applicable.has(each));
   return interfaces.length > 0 && states.size > 0 ? { interfaces, states: [...states].sort() } : null;
@@ -75,11 +70,11 @@ function* examining(service: ListedService): Sliced<Unserved | null> {
  * Finds the environments in which no candidate leads or can be elected. A handover and the pause after a restore are not
  * reported, because they end by themselves.
  */
-function* examiningCandidates(service: ListedService): Sliced<Unserved | null> {
+function* examiningCandidates(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
   const obstacles = new Map<string, Set<TrafficState>>();
   const served = new Set<string>();
   for (const { instance } of service.entries()) {
-    if (instance.registration.candidate) {
+    if (instance.registration.candidate && isIncluded(instance)) {
       const lookup = leaderLookupOf(instance.registration.metadata.environment);
       const { drain, health } = conditionOf(instance);
       if (instance.leaderToken !== undefined || (instance.status === 'up' && !drain)) served.add(lookup);

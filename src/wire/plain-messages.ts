@@ -116,8 +116,9 @@ function fieldConverter(field: protobuf.Field): Converter & { readonly name: str
   return { name, toMessage, toPlain, absent: isOptional ? undefined : empty() };
 }
 
-/** Protobuf cannot tell an empty list from a missing one. As in REST, an instance omits its optional lists while they are empty. */
+/** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
 function isOmittedWhenEmpty({ name, parent }: protobuf.Field): boolean {
+  if (parent?.name === 'Verdict') return true;
   const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;
 }

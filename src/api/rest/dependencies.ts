@@ -1,19 +1,21 @@
 import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { findingRelated } from '../../model/dependencies.ts';
+import { findingRelated, type RelatedService } from '../../model/dependencies.ts';
 import { single } from '../../model/queries/queries.ts';
 import { parseName } from '../../model/validation/validation.ts';
+import { serves, type Verdict, verdictIn, verdictsOf } from '../../model/verdict.ts';
 import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { getDependencies, getDependencyGraph, getDependents } from './contract/read-operations.ts';
-import { notRegistered, show } from './reads.ts';
+import { notRegistered, show, statesOf } from './reads.ts';
 
 /** The routes for the whole dependency graph, and for the dependencies and dependents of one service. */
 export const dependencyRoutes: readonly Route[] = [
   route(getDependencyGraph, async (request, reply) => {
     refuseOtherParameters(request, getDependencyGraph.query);
     const result = await request.call.run(operations.dependencies, undefined, freshnessOf(request));
-    return show(request, reply, result, ['graph'], result.value);
+    const { services, missing } = result.value;
+    return show(request, reply, result, ['graph', ...statesOf(services), ...statesOf(missing)], result.value);
   }),
   route(getDependencies, (request, reply) => relations(request, reply, 'dependencies')),
   route(getDependents, (request, reply) => relations(request, reply, 'dependents')),
@@ -32,7 +34,18 @@ async function relations(
   const found = await processScheduler.inSlices(finding, request.call);
   const own = result.value.services.find((service) => service.name === name);
   if (!own && found.length === 0) throw notRegistered(reply, result, `No instance of service '${name}' is registered.`);
-  const body = { name, status: own?.status ?? 'missing', transitive, [direction]: found };
-  const ready = direction === 'dependencies' ? { ready: found.every(({ status }) => status === 'up') } : {};
-  return show(request, reply, result, [direction, name, transitive], { ...body, ...ready });
+  const { verdict } = own ?? result.value.missing.find((service) => service.name === name) ?? {};
+  const body = { name, status: own?.status ?? 'missing', verdict, transitive, [direction]: found };
+  const ready = direction === 'dependencies' ? { ready: found.every((each) => isReadyFor(verdict, each)) } : {};
+  return show(request, reply, result, [direction, name, transitive, ...statesOf([body, ...found])], {
+    ...body,
+    ...ready,
+  });
+}
+
+/** A dependency of a service in production must serve there. Any environment is enough for other services. */
+function isReadyFor(dependent: Verdict | undefined, { status, verdict }: RelatedService): boolean {
+  if (!verdict) return status === 'up';
+  const isInProduction = dependent && verdictsOf(dependent).some(({ environment }) => environment === 'production');
+  return isInProduction ? serves(verdictIn(verdict, 'production')) : verdictsOf(verdict).some(serves);
 }

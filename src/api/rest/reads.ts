@@ -15,6 +15,7 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { placeOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
+import type { Verdict } from '../../model/verdict.ts';
 import type { ElementJson } from '../encoding.ts';
 import { checksumOfQuestion, entityTag, namesTag } from '../http/entity-tag.ts';
 import { jsonWith, parseFields } from '../http/fields.ts';
@@ -61,13 +62,13 @@ export const readRoutes: readonly Route[] = [
       reply.header('x-manifest-cursor', next);
       reply.header('link', `<${nextPage(request, { cursor: next })}>; rel="next"`);
     }
-    return show(request, reply, result, ['catalog', conditions(query)], services);
+    return show(request, reply, result, ['catalog', conditions(query), ...statesOf(services)], services);
   }),
   route(getOverview, async (request, reply) => {
     refuseOtherParameters(request, getOverview.query);
     const result = await request.call.run(operations.overview, undefined, freshnessOf(request));
     // The problems are part of the ETag, because a problem can end with time, without a new revision.
-    const problems = result.value.problems.map(({ service, kind }) => [service, kind]);
+    const problems = result.value.problems.map(({ service, kind, verdict }) => [service, kind, verdict]);
     return show(request, reply, result, ['overview', problems], result.value);
   }),
   route(getHistory, async (request, reply) => {
@@ -183,6 +184,11 @@ export function show<T extends object>(
   reply.header('etag', tag).header('cache-control', 'no-cache');
   if (namesTag(request.headers['if-none-match'], tag)) return void reply.status(304).send();
   return sendJson(request, reply, body, json);
+}
+
+/** Returns the verdicts that belong in an ETag. One that needs attention can change with time, without a new revision. */
+export function statesOf(services: readonly { readonly verdict?: Verdict | undefined }[]): readonly unknown[] {
+  return services.flatMap(({ verdict }, position) => (verdict?.needs_attention ? [position, verdict] : []));
 }
 
 /** @param json encodes the body, or its elements if the body is a list */

@@ -1,3 +1,5 @@
+import type { Verdict } from '../verdict.ts';
+
 /** Asks why a service is down, or was down. */
 export interface WhyQuery {
   readonly service: string;
@@ -66,6 +68,8 @@ export interface Explanation {
   readonly service: string;
   /** The answer in a few sentences. It also says so if there was no outage, or if the history has no cause. */
   readonly summary: string;
+  /** The present verdict on the service. It is absent if the query asks about an earlier time. */
+  readonly verdict?: Verdict | undefined;
   /** When the outage began; absent if there was none, or if it began before the history. */
   readonly began_at?: string | undefined;
   /** When the outage ended; absent while it lasts. */

@@ -35,6 +35,7 @@ import { makingGraph } from '../../views/graph.ts';
 import { makingOverview } from '../../views/overview-maker.ts';
 import { searching } from '../../views/search.ts';
 import { TaskIndex } from '../../views/task-index.ts';
+import { addingVerdicts, type Records } from '../../views/verdict/index.ts';
 import { explain } from '../../views/why/index.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
@@ -57,6 +58,9 @@ import { Watching } from './watching.ts';
 
 /** Long polls get a new overview at most this often, however much changes. */
 const overviewAgeMs = 1_000;
+
+/** The graph is built again at this age, because a verdict can change with time, without a new revision. */
+const graphAgeMs = 10_000;
 
 /** Serves reads and watches from this member's state, as soon as that state is as up to date as the client requires. */
 export class LocalReads {
@@ -84,13 +88,14 @@ export class LocalReads {
     const graphs = new GraphMaker();
     this.#graphs = new SharedRead(
       currentState,
-      (state) => makingGraph(state.catalog, state.position, graphs),
+      (state) => makingGraph(this.#records(), state.position, graphs),
       this.#scheduler,
       clock,
+      graphAgeMs,
     );
     this.#overviews = new SharedRead(
       currentState,
-      (state) => makingOverview(state.catalog, state.position, watches.history.recent),
+      (state) => makingOverview(state.catalog, state.position, watches.history.recent, this.#records()),
       this.#scheduler,
       clock,
       overviewAgeMs,
@@ -204,6 +209,11 @@ export class LocalReads {
     return memoryOfRecords(records, this.#quotas.used);
   }
 
+  #records(): Records {
+    const { catalog, copies, position } = this.#context.state;
+    return { catalog, copies, history: this.#history.recent, nowMs: position.wallMs };
+  }
+
   #memoryOfSearch(): number {
     return bytesPerSearchedService * this.#context.state.catalog.services;
   }
@@ -221,8 +231,13 @@ export class LocalReads {
     const [catalog = this.#context.state.catalog] = regions.catalogs;
     const summaries = catalog.summaries(filter, limit, parseCursor(cursor)?.name);
     const staleness_ms = this.#readiness.stalenessMs(options);
-    const { services, total, hasMore } = await this.#scheduler.inSlices(summaries, requester);
+    const { services: found, total, hasMore } = await this.#scheduler.inSlices(summaries, requester);
     const answer = { ...this.position(), staleness_ms };
+    // A verdict needs the history of a service, which only its own region has.
+    const services =
+      catalog === this.#context.state.catalog
+        ? await this.#scheduler.inSlices(addingVerdicts(this.#records(), found, filter.environment), requester)
+        : found;
     await options.reserve?.(bytesPerSummary * services.length);
     const last = services.at(-1);
     const next = hasMore && last ? cursorAfter({ name: last.name, id: '' }) : null;

@@ -4,6 +4,7 @@ import { causes, type Explanation, type Fact } from '../../../model/causes/expla
 import { serviceName } from '../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 import { leaders } from './leadership-schema.ts';
+import { verdict } from './verdict-schema.ts';
 
 const fact = fieldsOf<Fact>()({
   kind: z
@@ -38,5 +39,6 @@ export const causeSchemas = {
     facts: z.array(fact).describe('The recorded facts, oldest first.'),
     affected: z.array(serviceName).describe('Services that depend on this service and failed during its outage.'),
     leaders,
+    verdict,
   }).describe('Why a service is down, or was down.'),
 } as const;

@@ -42,6 +42,7 @@ import { count, type Fields, fieldsOf, timestamp } from './fields.ts';
 import { lockSchemas } from './lock-schemas.ts';
 import { sourceSchemas } from './source-schemas.ts';
 import { tokenSchemas } from './token-schemas.ts';
+import { unserved, verdict } from './verdict-schema.ts';
 
 const status = z.enum(['up', 'unhealthy', 'unknown']).describe('Health of the instance.');
 const revision = count.describe('Revision of the last change, heartbeats excluded.');
@@ -178,21 +179,21 @@ const related = fieldsOf<RelatedService>()({
   instances: count,
   instances_up: count,
   instances_unhealthy: count,
+  verdict,
   direct: z.boolean().describe('Whether the dependency is direct.'),
 }).describe('A dependency or dependent.');
 
 const problem = fieldsOf<Problem>()({
   service: name,
+  verdict,
   kind: z
     .enum(['missing', 'down', 'unhealthy', 'expired', 'flapping', 'unserved'])
     .describe(
-      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances were removed for missing heartbeats or a failing check, and were not replaced. flapping: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times, or 3 instances, one after another, stopped within a minute of their registration. Flapping ends after a quiet period of twice the time between the latest three such events, and of at least a minute. unserved: the service has no other problem, but DNS, the Consul API or MCP returns none of its instances, or none of its candidates can lead.',
+      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and were not replaced. flapping: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times, or 3 instances, one after another, stopped within a minute of their registration. Flapping ends after a quiet period of twice the time between the latest three such events, and of at least a minute. unserved: the service has no other problem, but DNS, the Consul API or MCP returns none of its instances, or none of its candidates can lead.',
     ),
   instances: count,
   instances_up: count,
-  instances_expired: count.describe(
-    'Instances that were removed in the last hour for missing heartbeats or a failing check, and were not replaced.',
-  ),
+  instances_expired: count.describe('Instances that crashed or expired in the last hour, and were not replaced.'),
   environments: z
     .array(
       z.object({ environment: z.enum(environments), instances: count, instances_up: count, instances_expired: count }),
@@ -202,15 +203,7 @@ const problem = fieldsOf<Problem>()({
     ),
   affected: z.array(instanceId).describe('Ids of the instances with the problem. At most 10.'),
   affected_total: count,
-  unserved: z
-    .object({
-      interfaces: z
-        .array(z.string())
-        .describe(
-          'The interfaces that return no instance of the service: dns, xds, consul or mcp. A name such as leader.production means that no candidate of that environment can lead, and leader means the same for the candidates without an environment. A later release can add names.',
-        ),
-      states: z.array(z.string()).describe('The states that the instances are in, such as draining or unchecked.'),
-    })
+  unserved: unserved
     .optional()
     .describe(
       'Present if the service has instances that are not unhealthy, and some interface still has none to return.',
@@ -236,7 +229,7 @@ const problem = fieldsOf<Problem>()({
 
 const target = targetBody.describe('An instance and its lease.');
 
-const relation = { name, status: health, transitive: z.boolean() };
+const relation = { name, status: health, verdict, transitive: z.boolean() };
 
 const errorCode = z.enum(Object.keys(errorTable) as [ErrorCode, ...ErrorCode[]]);
 
@@ -345,6 +338,7 @@ export const schemas = {
         .describe(
           'Time of its last change, heartbeats excluded. null if the member started from a snapshot and the change is older.',
         ),
+      verdict,
     }).describe('One service.'),
   ),
   CurrentInstance: current,
@@ -451,12 +445,13 @@ export const schemas = {
           instances_up: count,
           instances_unhealthy: count,
           dependencies,
+          verdict,
         })
         .describe('One service.'),
     ),
     edges: z.array(z.object({ from: serviceName, to: serviceName })),
     missing: z
-      .array(z.object({ name, required_by: z.array(serviceName) }))
+      .array(z.object({ name, required_by: z.array(serviceName), verdict }))
       .describe('Dependencies without an instance. At most 10000.'),
     cycles: z
       .array(dependencies)
@@ -470,7 +465,7 @@ export const schemas = {
   Dependencies: z.object({
     ...relation,
     dependencies: z.array(related),
-    ready: z.boolean().describe('Whether all dependencies are up.'),
+    ready: z.boolean().describe('Whether all dependencies serve, here or in a peer region.'),
   }),
   Dependents: z.object({ ...relation, dependents: z.array(related) }),
   Overview: fieldsOf<Overview>()({

@@ -1,0 +1,46 @@
+/** Finds the environments in which other services need a service. */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Environment } from '../../model/records.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { ListedService } from '../../registry/catalog/listed-service.ts';
+
+/** `undefined` stands for the instances without an environment. */
+export type Environments = Set<Environment | undefined>;
+
+export const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
+
+/** Returns the environments of the listed instances that depend on a service. */
+export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
+  const needs: Environments = new Set();
+  const known = catalog.dependents.of(name);
+  for (const dependent of known?.map((each) => catalog.service(each)) ?? catalog.allServices()) {
+    if (slice.isOver()) yield;
+    if (!dependent || dependent.name === name) continue;
+    const environments = environmentsOf(dependent);
+    if (environments.every((each) => needs.has(each))) continue;
+    if (known && environments.length === 1) needs.add(environments[0]);
+    else if (known || dependent.node().dependencies.includes(name)) yield* addingNeedsOf(dependent, name, needs);
+  }
+  return needs;
+}
+
+/** Each instance is read, because only those in staging may have the dependency, for example for a new feature. */
+function* addingNeedsOf(dependent: ListedService, name: string, needs: Environments): Sliced<void> {
+  for (const { instance } of dependent.entries()) {
+    const { environment, dependencies = [] } = instance.registration.metadata;
+    if (!needs.has(environment) && dependencies.includes(name)) needs.add(environment);
+    if (slice.isOver(1 + dependencies.length)) yield;
+  }
+}
+
+function environmentsOf(service: ListedService): readonly (Environment | undefined)[] {
+  const named = productionFirst.filter((each) => service.sizeIn(each) > 0);
+  const withoutOne = service.size - named.reduce((sum, each) => sum + service.sizeIn(each), 0);
+  return withoutOne > 0 ? [...named, undefined] : named;
+}
+
+/** Returns whether all instances are in staging or development. */
+export function isOutsideProduction(service: ListedService): boolean {
+  return service.sizeIn('staging') + service.sizeIn('development') === service.size;
+}
