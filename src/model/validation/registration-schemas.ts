@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { isShortReason, maxReasonCharacters } from '../causes/reasons.ts';
 import { checkBodies } from '../checks/check-schemas.ts';
 import type { ErrorCode } from '../errors.ts';
-import { checkInterface } from '../interfaces.ts';
 import { maxWeight } from '../maintenance.ts';
 import type { InstanceUpdate, RegistrationBody } from '../records.ts';
 import { fixedFields, readOnlyRecordFields } from '../stored/fields.ts';
+import { checkInterface } from './interfaces.ts';
 
 /** Fields that only responses contain. Requests may include them, so that a client can send back a record unchanged. */
 const readOnlyFields = [...readOnlyRecordFields, 'heartbeat_interval', 'heartbeat_timeout', 'warnings'];

@@ -1,5 +1,5 @@
 import semver from 'semver';
-import { checkInterface } from '../interfaces.ts';
+import { checkInterface } from './interfaces.ts';
 import { isInstanceId, isName, isTag } from './registration-schemas.ts';
 
 /** Longer values get no suggestion. */

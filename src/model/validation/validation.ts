@@ -4,7 +4,6 @@ import { asSparse, objectOf } from '../../base/sparse-objects.ts';
 import { completeChecks, storedParts } from '../checks/check-schemas.ts';
 import { isProbed } from '../checks/checks.ts';
 import { type ErrorCode, RegistryError } from '../errors.ts';
-import { checkInterface } from '../interfaces.ts';
 import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
 import type {
   Deregistration,
@@ -27,6 +26,7 @@ import {
   updatableFields,
 } from '../stored/fields.ts';
 import { withText, written } from '../stored/logged-registration.ts';
+import { checkInterface } from './interfaces.ts';
 import { checkJson, shortened } from './json-values.ts';
 import {
   deregistrationBody,

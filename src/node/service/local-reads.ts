@@ -211,7 +211,7 @@ export class LocalReads {
 
   #records(): Records {
     const { catalog, copies, position } = this.#context.state;
-    return { catalog, copies, history: this.#history.recent, nowMs: position.wallMs };
+    return { catalog, copies, refusals: this.refusals, history: this.#history.recent, nowMs: position.wallMs };
   }
 
   #memoryOfSearch(): number {

@@ -6,14 +6,15 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { type EnvironmentVerdict, type Failure, type Verdict, verdictIn, verdictStates } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
-import { findingFailuresOf, type RecentFailures } from '../service-past.ts';
+import { findingFailuresOf, type RecentFailures, unhealthySince } from '../service-past.ts';
 import { failingCheckOf } from '../why/losses.ts';
 import { type FailingServices, findingFailures } from './failing-services.ts';
 import { type Environments, findingNeeds, isOutsideProduction, productionFirst } from './needs.ts';
@@ -24,8 +25,7 @@ import { emptyTally, environmentOf, type Tallies, tallying } from './tally.ts';
 /** What a member knows beside its catalog and its history. */
 export interface Surroundings {
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
-  /** Returns the address from which heartbeats for an instance were refused after its last accepted one. */
-  readonly refusedFrom?: ((instance: Instance) => string | undefined) | undefined;
+  readonly refusals?: Refusals | undefined;
 }
 
 /** Everything that a verdict rests on. */
@@ -96,7 +96,7 @@ export class Verdicts {
     const listed = catalog.service(service);
     const tallies = listed ? yield* tallying(listed) : noTallies;
     const needs = yield* this.#findingNeeds(service, listed, tallies);
-    const starting = listed?.counts.unhealthy ? yield* findingStarting(service, history, nowMs) : noIds;
+    const starting = listed?.counts.unhealthy ? yield* findingStarting(listed, history, nowMs) : noIds;
     const present: Environments = new Set(failures.flappingIn);
     for (const [environment, { isNamed }] of tallies) present.add(isNamed ? environment : undefined);
     for (const { instance } of failures.expired) present.add(instance.registration.metadata.environment);
@@ -197,7 +197,7 @@ export class Verdicts {
     if (lowest === null && loss?.type === 'deregistered') return { kind: 'crash', instance: id, reason: loss.reason };
     if (source !== undefined) return { kind: 'source', instance: id };
     if (failingCheckOf(instance)) return { kind: 'check', instance: id };
-    const refused_from = this.#records.refusedFrom?.(instance);
+    const refused_from = this.#records.refusals?.of(instance, unhealthySince(instance))?.address;
     return { kind: 'heartbeats', instance: id, ...(refused_from !== undefined && { refused_from }) };
   }
 }

@@ -3,6 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import type { Instance } from '../../model/machine.ts';
+import type { ListedService } from '../../registry/catalog/listed-service.ts';
 
 /** An instance that is still not ready after this time has failed. Kubernetes gives a rollout the same time. */
 export const startingMs = 600_000;
@@ -12,16 +13,24 @@ export function isTerminating({ registration: { reported } }: Instance): boolean
   return reported?.draining === true && !reported.maintenance;
 }
 
-/** Finds the ids of the instances that registered a short time ago, and have never been up. */
-export function* findingStarting(service: string, history: LocalEvents, nowMs: number): Sliced<ReadonlySet<string>> {
+/**
+ * Finds the ids of the instances that registered a short time ago, and have never been up. A failed check of Manifest's
+ * own is a recorded failure, so it is excused only in a rollout, while the service has several versions.
+ */
+export function* findingStarting(
+  service: ListedService,
+  history: LocalEvents,
+  nowMs: number,
+): Sliced<ReadonlySet<string>> {
   const starting = new Set<string>();
+  const isRollout = service.summary().versions.length > 1;
   const wereUp = new Set<string>();
-  for (const { instance, previous, atMs } of history.ofService(service)) {
+  for (const { instance, previous, atMs } of history.ofService(service.name)) {
     if (slice.isOver()) yield;
     if (atMs <= nowMs - startingMs) break;
-    const { id } = instance.registration;
+    const { id, source } = instance.registration;
     if (instance.status === 'up' || previous?.status === 'up') wereUp.add(id);
-    else if (previous === null && !wereUp.has(id)) starting.add(id);
+    else if (previous === null && !wereUp.has(id) && (source !== undefined || isRollout)) starting.add(id);
   }
   return starting;
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { checkInterface } from '../../src/model/interfaces.ts';
+import { checkInterface } from '../../../src/model/validation/interfaces.ts';
 
 test('accepts the same REST addresses as the URL parser', () => {
   const hosts = [
