@@ -1,4 +1,5 @@
 import type { InstanceRecord } from '../model/records.ts';
+import { isForeignTag } from '../model/selector/selector.ts';
 import { choiceOf, conditionOfRecord, never } from '../model/traffic.ts';
 import { bytesPerSlice } from './encoding.ts';
 import { recordsJson } from './record-json.ts';
@@ -55,7 +56,7 @@ function scrapeLabels({ metadata }: InstanceRecord, url: URL): Record<string, st
   };
 }
 
-function labelsOf({ name, id, version, status, metadata, datacenter }: InstanceRecord): Record<string, string> {
+function labelsOf({ name, id, version, status, metadata, datacenter, leader }: InstanceRecord): Record<string, string> {
   const labels: Record<string, string> = {
     __meta_manifest_service: name,
     __meta_manifest_instance_id: id,
@@ -63,11 +64,13 @@ function labelsOf({ name, id, version, status, metadata, datacenter }: InstanceR
     __meta_manifest_status: status,
   };
   if (datacenter !== undefined) labels.__meta_manifest_datacenter = datacenter;
+  if (leader) labels.__meta_manifest_leader = 'true';
   for (const key of ownLabels) {
     const value = metadata[key];
     if (value !== undefined) labels[`__meta_manifest_${key}`] = value;
   }
-  if (metadata.tags && metadata.tags.length > 0) labels.__meta_manifest_tags = joined(metadata.tags);
+  const tags = metadata.tags?.filter((tag) => !isForeignTag(tag, metadata)) ?? [];
+  if (tags.length > 0) labels.__meta_manifest_tags = joined(tags);
   for (const key of Object.keys(metadata).sort()) {
     const label = `__meta_manifest_metadata_${key.replace(/[^a-zA-Z0-9_]/g, '_')}`;
     const text = textOf(metadata[key]);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { environments } from '../model/validation/registration-schemas.ts';
 import * as schema from './option-schemas.ts';
 import type { OptionSpec } from './option-spec.ts';
 
@@ -74,6 +75,17 @@ export const discoveryOptions = [
     fallback: 'dc1',
     placeholder: 'NAME',
     description: "name of this cluster in Consul's API and in DNS",
+  },
+  {
+    name: 'default-environment',
+    key: 'defaultEnvironment',
+    inheritance: 'inherited',
+    section,
+    schema: schema.optionalOneOf(environments),
+    fallback: '',
+    placeholder: 'NAME',
+    description:
+      "environment that a name without one means in DNS, xDS and Consul's API: development, staging or production. Such a name still finds the instances that have no environment. Default: all environments",
   },
   {
     name: 'consul-ids',

@@ -1,4 +1,5 @@
 import type { MemberRole } from '../model/member-role.ts';
+import type { Environment } from '../model/records.ts';
 import type { AnonymousRight } from '../model/tokens.ts';
 
 /** The validated options of one member. Durations and sizes carry their unit in the name. */
@@ -39,6 +40,7 @@ export interface MemberOptions {
   readonly checkOnly: string;
   readonly trustedProxies: string;
   readonly datacenter: string;
+  readonly defaultEnvironment: Environment | undefined;
   readonly consulIds: 'agent' | 'cluster';
   /** `security.ts` combines `secure`, `anonymous`, `tls` and `tlsCert`. An empty string means that the option is not set. */
   readonly secure: boolean;

@@ -204,6 +204,7 @@ function assemble(
     checkOnly: values['check-only'],
     trustedProxies: values['trusted-proxies'],
     datacenter: values.datacenter,
+    defaultEnvironment: values['default-environment'] || undefined,
     consulIds: values['consul-ids'],
     authTokens: tokensInFile ?? values['auth-token'],
     clusterSecrets: secretsInFile ?? values['cluster-secret'],

@@ -2,7 +2,7 @@ import type { Eventually } from '../base/eventually.ts';
 import type { Sliced } from '../base/slices.ts';
 import type { CheckResult, CheckStatus } from './checks/checks.ts';
 import type { Instance } from './machine.ts';
-import type { RegistrationBody } from './records.ts';
+import type { Environment, RegistrationBody } from './records.ts';
 import type { InstanceKey, ServedOptions } from './service.ts';
 import type { SourceRecord } from './sources/sources.ts';
 import type { Follower, Following } from './xds/following.ts';
@@ -77,8 +77,11 @@ export interface ListingView<T> {
   readonly key: string;
   /** Whether the view selects the leader of the service, if the service has candidates. */
   readonly isForLeader?: boolean;
-  /** @param foundingRevision converts the revision of an instance into an index (`consul/indexes.ts`) */
-  make(instances: readonly Instance[], foundingRevision: number): Sliced<T>;
+  /**
+   * @param foundingRevision converts the revision of an instance into an index (`consul/indexes.ts`)
+   * @param defaultEnvironment the member's option of that name, if the scope is one service
+   */
+  make(instances: readonly Instance[], foundingRevision: number, defaultEnvironment?: Environment): Sliced<T>;
   bytesOf(made: T): number;
 }
 

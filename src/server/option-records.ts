@@ -38,6 +38,7 @@ export function optionDigestsOf(options: MemberOptions): readonly number[] {
     'check-allow': options.checkAllow,
     'consul-ids': options.consulIds,
     datacenter: options.datacenter,
+    'default-environment': options.defaultEnvironment ?? '',
     // Members on one machine need different ports, so only the presence of DNS is compared.
     'dns-port': options.dnsPort !== null,
     'dns-allow': networksIn(options.dnsAllow).toSorted(),

@@ -30,6 +30,7 @@ const changed: Record<InheritedName, string> = {
   'dns-port': '8653',
   'dns-allow': '10.0.0.0/8',
   datacenter: 'east',
+  'default-environment': 'production',
   'consul-ids': 'cluster',
   'tick-ms': '20',
   'raft-heartbeat-ms': '200',

@@ -5,6 +5,8 @@ import { indexOfRevision } from '../../model/consul/indexes.ts';
 import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
+import type { Elections } from '../../model/selector/selector.ts';
+import { withTrueLabels } from '../../model/selector/shown-labels.ts';
 import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
 
 /** Builds the objects of Consul's responses. Manifest stores no nodes, so each instance brings its own (`nodeOf`). */
@@ -19,10 +21,19 @@ export interface Entry {
   readonly index: number;
 }
 
-/** Returns `null` for an instance that Consul's clients do not see. Members are hidden, because Traefik would route to them. */
-export function entryOf(instance: Instance, ownDatacenter: string, foundingRevision: number): Entry | null {
+/**
+ * Returns `null` for an instance that Consul's clients do not see. Members are hidden, because Traefik would route to them.
+ * @param elections is `null` if the entry must have the tags and the `Meta` as they were registered
+ */
+export function entryOf(
+  instance: Instance,
+  ownDatacenter: string,
+  foundingRevision: number,
+  elections: Elections | null,
+): Entry | null {
   const { datacenter = ownDatacenter } = instance.registration;
-  const service = instance.registration.name === membersService ? null : shownService(instance);
+  const registered = instance.registration.name === membersService ? null : shownService(instance);
+  const service = registered && elections ? withTrueLabels(registered, instance, elections) : registered;
   return service && { instance, service, datacenter, index: indexOfRevision(instance.revision, foundingRevision) };
 }
 

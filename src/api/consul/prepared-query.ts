@@ -10,22 +10,49 @@ import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
+import { electionsAmong, isReserved, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { entryOf, toHealthEntry, toServiceChecks } from './entries.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
 import { restOfPath, valuesOf } from './requests.ts';
-import { type Built, findingNearest, isSelected } from './views.ts';
+import { type Built, findingNearest, hasNames } from './views.ts';
+
+interface Query {
+  /** The name of the service in Consul's API. */
+  readonly name: string;
+  readonly labels: readonly string[];
+  /** Whether the labels are a part of the service's name, so that an instance need not have them. */
+  readonly isLiteral?: boolean;
+}
+
+/** The name of a service can contain dots, so only an environment and `leader` count as labels in front of it. */
+function parseQuery(text: string): Query {
+  const parts = text.split('.');
+  const start = parts.findIndex((part, at) => !isReserved(part.toLowerCase()) || at === parts.length - 1);
+  return { name: parts.slice(start).join('.'), labels: parts.slice(0, start) };
+}
 
 /** Returns the body of the response to `GET query/SERVICE/execute`. */
 export async function executeQuery(request: RestRequest, reply: RestReply, options: CompatOptions): Promise<Buffer> {
-  const name = restOfPath(request, 'query name');
+  const text = restOfPath(request, 'query name');
   const limit = limitOf(request);
   // Many clients send their own datacenter with every request, so only the name of a peer region turns the failover off.
   const asked = askedDatacenter(request, options);
   const named = asked !== undefined && isPeerRegion(asked) ? asked : undefined;
-  const scope = scopeOfService(name, named ?? nearestDatacenter);
-  const { body, regions } = await readListing(request, reply, options, scope, nodesView(name, options.datacenter));
+  const read = async (query: Query) => {
+    const view = nodesView(query, options.datacenter);
+    const scope = scopeOfService(query.name, named ?? (view.isForLeader ? undefined : nearestDatacenter));
+    return { name: query.name, ...(await readListing(request, reply, options, scope, view)) };
+  };
+  const query = parseQuery(text);
+  let found = await read(query);
+  if (found.body.length === 0 && query.name !== text) {
+    // A service of Consul can have a name such as `staging.api`. Its instances must not be in another environment either.
+    const literal = await read({ ...query, name: text, isLiteral: true });
+    if (literal.body.length > 0) found = literal;
+  }
+  const { name, body, regions } = found;
   const Datacenter = named ?? regions[0] ?? options.datacenter;
   const Failovers = named ? 0 : Math.max(0, datacentersOf(options).indexOf(Datacenter));
   // Many clients use only the first instance.
@@ -43,20 +70,26 @@ function limitOf(request: RestRequest): number | undefined {
 }
 
 /** The body has the JSON text of each instance, so that each response can begin with another one. */
-function nodesView(name: string, datacenter: string): ListingView<Built<readonly string[]>> {
+function nodesView(query: Query, datacenter: string): ListingView<Built<readonly string[]>> {
+  const { name, labels, isLiteral } = query;
+  const ofLabels = selectorOfTags(labels);
+  const selector = isLiteral ? { ...selectorOfTags([]), environments: ofLabels.environments } : ofLabels;
   return {
-    key: `query ${datacenter} ${name}`,
-    *make(instances, foundingRevision) {
+    key: `query ${datacenter} ${JSON.stringify(query)}`,
+    isForLeader: selector.isForLeader,
+    *make(instances, foundingRevision, defaultEnvironment) {
+      const elections = electionsAmong(instances);
+      const matches = matcherOf(selector, { elections, defaultEnvironment });
       const fits = (instance: Instance) => {
-        const entry = entryOf(instance, datacenter, foundingRevision);
-        if (!entry || !isSelected(entry, { name })) return null;
+        const entry = matches(instance) ? entryOf(instance, datacenter, foundingRevision, null) : null;
+        if (!entry || !hasNames(entry, { name })) return null;
         return toServiceChecks(entry).some(({ Status }) => Status === 'critical') ? null : entry;
       };
       const nearest = yield* findingNearest(instances, fits);
       const body: string[] = [];
       for (const instance of nearest) {
         if (slice.isOver(longStep)) yield;
-        const entry = entryOf(instance, datacenter, foundingRevision);
+        const entry = entryOf(instance, datacenter, foundingRevision, elections);
         if (entry) body.push(JSON.stringify(toHealthEntry(entry)));
       }
       return { body, regions: [nearest[0]?.registration.datacenter ?? []].flat() };

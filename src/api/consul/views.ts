@@ -2,7 +2,9 @@ import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
+import type { Environment } from '../../model/records.ts';
 import { nearestInstances } from '../../model/regions/nearest.ts';
+import { electionsAmong, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
 import { concatenating } from '../encoding.ts';
 import { toServiceHealth } from './agent-health.ts';
 import {
@@ -46,6 +48,8 @@ export interface Selection {
 export interface Form<T = unknown> {
   readonly name: string;
   readonly shape: Shape;
+  /** An agent returns the tags and the `Meta` as they were registered, because programs compare them with their own. */
+  readonly isOfAgent?: true;
   /** @param isNewNode is true for the first instance of its node, so that a response lists each node once */
   elementsOf(entry: Entry, selection: Selection, isNewNode: boolean): readonly T[];
   /** If this is present, the response is an object with these keys, and not an array. */
@@ -160,18 +164,21 @@ export const forms = {
   }),
   agentHealth: form({
     name: 'agent health',
+    isOfAgent: true,
     shape: {},
     // Unlike the catalog, an agent compares names with regard to letter case.
     elementsOf: (entry, { name = entry.service.name }) => (name === entry.service.name ? [toServiceHealth(entry)] : []),
   }),
   agentServices: form({
     name: 'agent services',
+    isOfAgent: true,
     shape: service,
     elementsOf: (entry) => [{ ...toService(entry), Datacenter: entry.datacenter }],
     keyOf: ({ ID }) => ID,
   }),
   agentChecks: form({
     name: 'agent checks',
+    isOfAgent: true,
     shape: check,
     elementsOf: toServiceChecks,
     keyOf: ({ CheckID }) => CheckID,
@@ -188,7 +195,8 @@ export interface Built<T> {
 export function viewOf<T>(form: Form<T>, selection: Selection): ListingView<Built<Buffer>> {
   return {
     key: `${form.name} ${JSON.stringify(selection)}`,
-    make: (instances, foundingRevision) => encoding(form, selection, instances, foundingRevision),
+    isForLeader: !!selection.tags?.length && selectorOfTags(selection.tags).isForLeader,
+    make: (...read) => encoding(form, selection, ...read),
     bytesOf: ({ body }) => body.length,
   };
 }
@@ -198,21 +206,28 @@ function* encoding<T>(
   selection: Selection,
   instances: readonly Instance[],
   foundingRevision: number,
+  defaultEnvironment?: Environment,
 ): Sliced<Built<Buffer>> {
   const filter = selection.filter ? parseFilter(selection.filter, form.shape) : () => true;
   const summary = form.summarize?.();
   const nodes = new Set<string>();
   const parts: Buffer[] = [];
   const regions = new Set<string>();
+  const elections = electionsAmong(instances);
+  const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, defaultEnvironment });
+  const entryIfMatching = (instance: Instance) =>
+    matches(instance)
+      ? entryOf(instance, selection.datacenter, foundingRevision, form.isOfAgent ? null : elections)
+      : null;
   const fits = (instance: Instance) => {
-    const entry = entryOf(instance, selection.datacenter, foundingRevision);
-    return entry && isSelected(entry, selection) && form.elementsOf(entry, selection, true).some(filter) ? entry : null;
+    const entry = entryIfMatching(instance);
+    return entry && hasNames(entry, selection) && form.elementsOf(entry, selection, true).some(filter) ? entry : null;
   };
   const chosen = selection.isNearest ? yield* findingNearest(instances, fits) : instances;
   for (const instance of selection.hasNodeMeta ? [] : chosen) {
     if (slice.isOver(longStep)) yield;
-    const entry = atOwnNode(entryOf(instance, selection.datacenter, foundingRevision), selection.ownNode);
-    if (!entry || !isSelected(entry, selection)) continue;
+    const entry = atOwnNode(entryIfMatching(instance), selection.ownNode);
+    if (!entry || !hasNames(entry, selection)) continue;
     const isNewNode = nodes.size < nodes.add(nodeKeyOf(entry)).size;
     summary?.see?.(entry);
     for (const element of form.elementsOf(entry, selection, isNewNode).filter(filter)) {
@@ -265,9 +280,8 @@ export function* findingNearest(
   return nearest.flat();
 }
 
-/** Consul compares names and tags without regard to letter case. */
-export function isSelected({ service }: Entry, { name, node, tags = [] }: Partial<Selection>): boolean {
+/** Consul compares the names of services and nodes without regard to letter case. */
+export function hasNames({ service }: Entry, { name, node }: Partial<Selection>): boolean {
   if (node !== undefined && nodeOf(service).name.toLowerCase() !== node.toLowerCase()) return false;
-  const has = (tag: string) => service.tags.some((own) => own.toLowerCase() === tag.toLowerCase());
-  return (name === undefined || service.name.toLowerCase() === name.toLowerCase()) && tags.every(has);
+  return name === undefined || service.name.toLowerCase() === name.toLowerCase();
 }

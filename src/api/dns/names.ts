@@ -1,6 +1,7 @@
 import { isIPv4 } from 'node:net';
 import { allDatacenters, localDatacenter, nearestDatacenter } from '../../model/regions/datacenters.ts';
 import { listedDatacenter } from '../../model/regions/listed-regions.ts';
+import { isReserved } from '../../model/selector/selector.ts';
 
 /** What a name asks for (docs/dns.md#names). */
 export type Name = ServiceName | (OtherName & InDatacenter);
@@ -19,7 +20,7 @@ interface InDatacenter {
 export interface ServiceName extends InDatacenter {
   readonly kind: 'service';
   readonly service: string;
-  /** Tags and versions, with dots between them. */
+  /** The labels that select instances, with dots between them. */
   readonly conditions?: string | undefined;
   readonly interface?: string | undefined;
   readonly id?: string | undefined;
@@ -68,17 +69,29 @@ function parseInner(inner: readonly string[]): Name {
   const [kind, last, before] = [inner.at(-1), inner.at(-2), inner.slice(0, -2)];
   if (kind === undefined) return empty;
   // Consul also accepts the names of RFC 2782 without the label "service".
-  if (kind.startsWith('_')) return inner.length <= 2 ? serviceIn(kind, inner.slice(0, -1)) : unknown;
+  if (kind.startsWith('_'))
+    return inner.length <= 2 || hasOnlyUnderscores(inner) ? serviceIn(kind, inner.slice(0, -1)) : unknown;
   if (!kinds.has(kind)) return unknown;
   if (last === undefined) return empty;
   if (kind === 'service') return serviceIn(last, before);
   if (kind === 'query') return { ...serviceIn(last, before), datacenter: nearestDatacenter };
   if (kind === 'node') return nodeIn([...before, last]);
-  // An id can be longer than a label, so it can be split at any place.
-  if (kind === 'instance') return before.length === 0 ? empty : { kind: 'service', service: last, id: before.join('') };
+  if (kind === 'instance') return before.length === 0 ? empty : instanceIn(last, before);
   if (before.length > 0 || !/^([\da-f]{8}|[\da-f]{32})$/.test(last)) return unknown;
   const address = last.length === 8 ? Buffer.from(last, 'hex').join('.') : last.replace(/(.{4})(?=.)/g, '$1:');
   return { kind: 'address', address };
+}
+
+/** An id can be longer than a label, so it can be split at any place. Only an environment and `leader` can precede it. */
+function instanceIn(service: string, before: readonly string[]): Name {
+  const start = before.findIndex((label, at) => !isReserved(label) || at === before.length - 1);
+  const conditions = before.slice(0, start).join('.') || undefined;
+  return { kind: 'service', service, conditions, id: before.slice(start).join('') };
+}
+
+/** Returns whether the labels have the form `_NAME._LABEL._LABEL`. With `_tcp` among them, the first is an interface. */
+function hasOnlyUnderscores(labels: readonly string[]): boolean {
+  return labels.every((label) => label.startsWith('_') && label !== '_tcp');
 }
 
 /** In Consul's API, the name of a node is its address, so `10.0.0.7.node.consul` resolves to 10.0.0.7. */
@@ -98,6 +111,10 @@ function serviceIn(last: string, before: readonly string[]): Name {
     return first.startsWith('_') ? { kind: 'service', service: first.slice(1), conditions } : unknown;
   }
   if (first === '_tcp') return empty;
+  if (last.startsWith('_') && hasOnlyUnderscores([...before, last])) {
+    const [service = '', ...labels] = [...before, last].map((label) => label.slice(1));
+    return { kind: 'service', service, conditions: labels.join('.') };
+  }
   const type = second === '_tcp' && first?.startsWith('_') ? first.slice(1) : undefined;
   const conditions = before.slice(type === undefined ? 0 : 2).join('.') || undefined;
   return { kind: 'service', service: last, conditions, interface: type };

@@ -3,7 +3,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import { maxWeight } from '../../model/maintenance.ts';
-import { hasLeaderLabel } from '../name-labels.ts';
+import { hasLeaderLabel } from '../../model/selector/selector.ts';
 import { parseHost, type ServiceName } from './names.ts';
 import { encodeNameless, type NamelessAnswer } from './packets.ts';
 import { findingTargets, hostOf, type Target } from './targets.ts';
@@ -34,8 +34,8 @@ export function answersView(name: ServiceName, type: string, domain: Domain): Li
   return {
     key: `dns ${type} ${domain.datacenter}.${domain.zone} ${JSON.stringify(name)}`,
     isForLeader: hasLeaderLabel(name.conditions),
-    *make(instances) {
-      const targets = yield* findingTargets(instances, name, domain.datacenter);
+    *make(instances, _, defaultEnvironment) {
+      const targets = yield* findingTargets(instances, name, domain.datacenter, defaultEnvironment);
       if (!targets) return null;
       return yield* type === 'SRV' ? makingServices(targets, domain) : makingAddresses(targets, type, domain);
     },

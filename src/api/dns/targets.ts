@@ -6,11 +6,18 @@ import { nodeOf, type ShownService, shownService } from '../../model/consul/show
 import { type Endpoint, endpointsOf } from '../../model/endpoints.ts';
 import type { Instance } from '../../model/machine.ts';
 import { defaultWeight, maxWeight } from '../../model/maintenance.ts';
+import type { Environment } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import { nearestInstances } from '../../model/regions/nearest.ts';
+import {
+  electionsAmong,
+  hasLeaderLabel,
+  type Matcher,
+  matcherOf,
+  selectorOfName,
+} from '../../model/selector/selector.ts';
 import { choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
-import { hasLeaderLabel, meetsConditions, selectionOf } from '../name-labels.ts';
 import { hostInRegion, parseHost, type ServiceName } from './names.ts';
 
 /** Where a name sends its clients. */
@@ -27,29 +34,39 @@ const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
  */
 export function* findingTargets(
   all: readonly Instance[],
-  asked: ServiceName,
+  name: ServiceName,
   datacenter: string,
+  defaultEnvironment?: Environment,
 ): Sliced<readonly Target[] | null> {
-  const instances = asked.datacenter === nearestDatacenter ? yield* findingNearest(all, asked) : all;
-  const { conditions, isForLeaders } = selectionOf(asked.conditions, instances);
-  const name = { ...asked, conditions };
+  const elections = electionsAmong(all);
+  const matcherFor = ({ conditions }: ServiceName) =>
+    matcherOf(selectorOfName(conditions), { elections, defaultEnvironment });
+  const isSelected = matcherFor(name);
+  // With a default environment, a name can be empty although it has instances after the label of another environment.
+  const isSelectedAnywhere = matcherOf(selectorOfName(name.conditions), { elections });
+  const instances = name.datacenter === nearestDatacenter ? yield* findingNearest(all, name, isSelected) : all;
   const found = new Map<string, Target>();
   let best = never;
   let hasLongerName = false;
   for (const instance of instances) {
     if (slice.isOver(longStep)) yield;
-    if (isForLeaders && instance.leaderToken === undefined) continue;
     const choice = choiceOf(conditionOf(instance), 'dns');
     const shown = choice === never || choice > best ? null : shownService(instance);
     if (!shown) continue;
-    const endpoint = endpointFor(instance, shown, name);
-    hasLongerName ||= !endpoint && endsNameOf(instance, shown, name);
+    const endpoint = isSelected(instance) && endpointFor(instance, shown, name);
+    hasLongerName ||=
+      !endpoint &&
+      (endsNameOf(instance, shown, name) ||
+        (!!defaultEnvironment && isSelectedAnywhere(instance) && !!endpointFor(instance, shown, name)));
     const given = endpoint && hostFor(instance, endpoint);
     if (!endpoint || !given) continue;
     const alias = isIP(given) === 0 ? parseHost(given, datacenter) : null;
     // An alias to a name of the instance itself would be a loop. Consul returns the address of the node then.
     const isOwnName =
-      alias?.kind === 'service' && isInRegionOf(alias, instance) && !!endpointFor(instance, shown, alias);
+      alias?.kind === 'service' &&
+      isInRegionOf(alias, instance) &&
+      matcherFor(alias)(instance) &&
+      !!endpointFor(instance, shown, alias);
     const host = (isOwnName && machineOf(instance)) || given;
     if (choice < best) found.clear();
     best = choice;
@@ -62,12 +79,17 @@ export function* findingTargets(
  * Returns the instances of the nearest region that has a target for the name. The type of the query plays no part:
  * otherwise, a client that asks for both IP versions would get the IPv6 addresses of a far region.
  */
-function* findingNearest(instances: readonly Instance[], name: ServiceName): Sliced<readonly Instance[]> {
+function* findingNearest(
+  instances: readonly Instance[],
+  name: ServiceName,
+  isSelected: Matcher,
+): Sliced<readonly Instance[]> {
   if (hasLeaderLabel(name.conditions)) return instances.filter(({ registration }) => !registration.datacenter);
   const fitting: Instance[] = [];
   for (const instance of instances) {
     if (slice.isOver(longStep)) yield;
-    const shown = choiceOf(conditionOf(instance), 'dns') === never ? null : shownService(instance);
+    const shown =
+      choiceOf(conditionOf(instance), 'dns') === never || !isSelected(instance) ? null : shownService(instance);
     const endpoint = shown && endpointFor(instance, shown, name);
     if (endpoint && hostFor(instance, endpoint)) fitting.push(instance);
   }
@@ -118,12 +140,11 @@ function weightOf(instance: Instance): number {
 function endpointFor(
   { registration }: Instance,
   shown: ShownService,
-  { service, conditions, interface: type, id }: ServiceName,
+  { service, interface: type, id }: ServiceName,
 ): Endpoint | undefined {
   // For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name.
   if (shown.name.toLowerCase() !== service) return undefined;
   if (id !== undefined && registration.id.toLowerCase() !== id) return undefined;
-  if (!meetsConditions(registration, shown.tags, conditions)) return undefined;
   if (type === undefined) return { host: shown.address, port: shown.port };
   const endpoints = endpointsOf(registration.interfaces);
   const ofType = (wanted: string) => endpoints.find((each) => each.type.toLowerCase() === wanted);
@@ -133,6 +154,6 @@ function endpointFor(
 /** Whether a name of the instance ends with this name: `2.web.service` for the tag `v1.2`, or the tail of a split id. */
 function endsNameOf({ registration }: Instance, shown: ShownService, name: ServiceName): boolean {
   if (shown.name.toLowerCase() !== name.service || name.interface !== undefined) return false;
-  if (name.id !== undefined) return registration.id.toLowerCase().endsWith(name.id);
+  if (name.id !== undefined) return name.conditions === undefined && registration.id.toLowerCase().endsWith(name.id);
   return name.conditions !== undefined && shown.tags.some((tag) => tag.toLowerCase().endsWith(`.${name.conditions}`));
 }

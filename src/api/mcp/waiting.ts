@@ -2,6 +2,7 @@ import semver from 'semver';
 import type { InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, nearestDatacenter, placeOf } from '../../model/regions/datacenters.ts';
 import { nearestRecords } from '../../model/regions/nearest.ts';
+import { isInEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { isPreRelease } from '../../model/tasks/rank.ts';
 import { chosenRecords, isTakenAsUp } from '../../model/traffic.ts';
@@ -22,8 +23,7 @@ export async function waitFor(reader: Reader, name: string, wanted: Wanted, time
   const datacenter = isChosenRegion ? chosen.datacenter : wanted.datacenter;
   const found = await reader.run(operations.instances, { name, filter: datacenter ? { datacenter } : {} });
   const { value: all } = found;
-  const { environment } = wanted;
-  const present = all.filter(({ metadata }) => environment === undefined || metadata.environment === environment);
+  const present = all.filter(({ metadata }) => isInEnvironment(metadata, wanted.environment));
   const counts = { ...versionsOf(present), ...copyAgeOf(found) };
   if (chosen) return { service: name, ready: true, ...instanceOf(chosen), ...counts };
   const waiting = { service: name, ready: false, ...counts, ...(await otherRegions(reader, name, wanted)) };

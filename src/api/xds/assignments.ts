@@ -4,12 +4,12 @@ import { inOneGo } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { foundingTimeMs, revisionOfIndex } from '../../model/consul/indexes.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
+import { hasLeaderLabel } from '../../model/selector/selector.ts';
 import type { Following } from '../../model/xds/following.ts';
 import type { ApiMetrics } from '../metrics/api-metrics.ts';
-import { hasLeaderLabel } from '../name-labels.ts';
 import { type Candidate, findingCandidates, grouping } from './groups.ts';
 import type { XdsMessages } from './messages.ts';
-import { parseXdsName, type XdsName } from './names.ts';
+import { matcherOfName, parseXdsName, type XdsName } from './names.ts';
 import { markOf, parseVersion, versionText } from './versions.ts';
 
 /** After the founding of a cluster, services have this long to register again before clients lose their old endpoints. */
@@ -245,8 +245,8 @@ export class Assignments {
 function viewOf(text: string, name: XdsName, { region, messages, metrics }: AssignmentOptions): ListingView<Encoded> {
   return {
     key: `xds ${text} ${region}`,
-    *make(instances, foundingRevision) {
-      const candidates = yield* findingCandidates(instances, name);
+    *make(instances, foundingRevision, defaultEnvironment) {
+      const candidates = yield* findingCandidates(instances, matcherOfName(name, instances, defaultEnvironment));
       const groups = yield* grouping(candidates, region);
       metrics?.xds.encoded();
       return encoded(yield* messages.encodingAssignment(text, groups), candidates, foundingRevision);

@@ -3,9 +3,9 @@ import { type Endpoint, endpointText } from '../../model/endpoints.ts';
 import type { Instance } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { preferenceOf } from '../../model/regions/nearest.ts';
+import type { Matcher } from '../../model/selector/selector.ts';
 import { type Choice, choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
 import { xdsEndpointOf } from '../../model/xds/endpoint.ts';
-import { selectorOf, type XdsName } from './names.ts';
 
 /** An address that may get calls. */
 export interface Candidate extends Endpoint {
@@ -38,8 +38,7 @@ export interface Group {
 const mostTotalWeight = 2 ** 31;
 
 /** Finds the instances that match a name and get traffic, which the table in `model/traffic.ts` decides. */
-export function* findingCandidates(instances: readonly Instance[], name: XdsName): Sliced<Candidate[]> {
-  const isSelected = selectorOf(name, instances);
+export function* findingCandidates(instances: readonly Instance[], isSelected: Matcher): Sliced<Candidate[]> {
   const candidates: Candidate[] = [];
   for (const instance of instances) {
     if (slice.isOver()) yield;

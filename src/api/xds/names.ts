@@ -1,10 +1,16 @@
 import { nativeName } from '../../model/consul/mapping.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { Registration } from '../../model/records.ts';
+import type { Environment, Registration } from '../../model/records.ts';
 import { allDatacenters } from '../../model/regions/datacenters.ts';
 import { isPeerRegion, listedDatacenter } from '../../model/regions/listed-regions.ts';
+import {
+  electionsAmong,
+  hasLeaderLabel,
+  type Matcher,
+  matcherOf,
+  selectorOfName,
+} from '../../model/selector/selector.ts';
 import { isXdsLabel } from '../../model/xds/label.ts';
-import { hasLeaderLabel, meetsConditions, selectionOf } from '../name-labels.ts';
 
 /** What a client asks for when it dials `xds:///LABELS.SERVICE`. */
 export interface XdsName {
@@ -39,17 +45,17 @@ export function parseXdsName(text: string, own: string): XdsName | null {
   return { label, service: nativeName(label), conditions, datacenter: staysLocal ? undefined : asked };
 }
 
-/** Returns a test for the instances that a name selects. Unlike in DNS, a label can also be an environment. */
-export function selectorOf(name: XdsName, instances: readonly Instance[]): (instance: Instance) => boolean {
-  const { conditions, isForLeaders } = selectionOf(name.conditions, instances);
-  return ({ registration, leaderToken }) => {
-    const { compat, metadata } = registration;
-    if (isForLeaders && leaderToken === undefined) return false;
-    if (labelOf(registration) !== name.label) return false;
-    if (conditions === undefined) return true;
-    const tags = compat?.consul.tags ?? metadata.tags ?? [];
-    return meetsConditions(registration, metadata.environment ? [...tags, metadata.environment] : tags, conditions);
-  };
+/** Returns a test for the instances that a name selects. */
+export function matcherOfName(
+  name: XdsName,
+  instances: readonly Instance[],
+  defaultEnvironment?: Environment,
+): Matcher {
+  const matches = matcherOf(selectorOfName(name.conditions), {
+    elections: electionsAmong(instances),
+    defaultEnvironment,
+  });
+  return (instance) => labelOf(instance.registration) === name.label && matches(instance);
 }
 
 /**

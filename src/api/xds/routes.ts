@@ -1,9 +1,10 @@
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
-import { type CallPolicy, withInstance } from '../../model/xds/call-policy.ts';
+import { type CallPolicy, commonPolicy, policyIn } from '../../model/xds/call-policy.ts';
+import { xdsEndpointOf } from '../../model/xds/endpoint.ts';
 import type { AssignmentOptions } from './assignments.ts';
-import { parseXdsName, selectorOf, type XdsName } from './names.ts';
+import { matcherOfName, parseXdsName, type XdsName } from './names.ts';
 import { markOf } from './versions.ts';
 
 export interface RouteOptions
@@ -127,14 +128,18 @@ export class Routes {
 function viewOf(text: string, name: XdsName): ListingView<CallPolicy> {
   return {
     key: `xds-route ${text}`,
-    *make(instances) {
-      const isSelected = selectorOf(name, instances);
-      let policy: CallPolicy = {};
+    *make(instances, _, defaultEnvironment) {
+      const isSelected = matcherOfName(name, instances, defaultEnvironment);
+      let policy: CallPolicy | undefined;
       for (const instance of instances) {
         if (slice.isOver()) yield;
-        if (isSelected(instance)) policy = withInstance(policy, instance.registration.metadata);
+        const { interfaces, metadata } = instance.registration;
+        if (!isSelected(instance) || !xdsEndpointOf(interfaces)) continue;
+        policy = policy ? commonPolicy(policy, policyIn(metadata)) : policyIn(metadata);
+        // No further instance can bring a setting back.
+        if (policy.retries === undefined && policy.timeoutMs === undefined) break;
       }
-      return policy;
+      return policy ?? {};
     },
     bytesOf: () => bytesPerPolicy,
   };

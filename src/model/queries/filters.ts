@@ -4,6 +4,7 @@ import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../machine.ts';
 import type { InstanceRecord, Metadata, QueryableStatus, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
+import { carriesTag, isInEnvironment } from '../selector/selector.ts';
 import type { InstanceFilter, MetadataValue } from '../service.ts';
 
 /** Tests whether an instance meets every condition of the filter. */
@@ -38,12 +39,12 @@ export function matchesRegistration(
   if (filter.source !== undefined && filter.source !== registration.source) return false;
   if (!isInDatacenter(registration, filter)) return false;
   if (filter.name !== undefined && !name.startsWith(filter.name)) return false;
-  if (filter.environment !== undefined && filter.environment !== metadata.environment) return false;
+  if (!isInEnvironment(metadata, filter.environment)) return false;
   if (filter.interface !== undefined && !Object.hasOwn(interfaces, filter.interface)) return false;
   if (filter.dependency !== undefined && !metadata.dependencies?.includes(filter.dependency)) return false;
   if (filter.version !== undefined && !isWithin(registration.version, filter.version, filter)) return false;
   if (filter.metadata !== undefined && !hasAll(metadata, filter.metadata)) return false;
-  return filter.tags?.every((tag) => metadata.tags?.includes(tag) === true) ?? true;
+  return filter.tags?.every((tag) => carriesTag(metadata, tag)) ?? true;
 }
 
 /** The cache of results for one version range has at most this many versions. */
@@ -139,6 +140,7 @@ export function isWithin(version: string, asked: string, filter?: InstanceFilter
 function hasAll(metadata: Metadata, asked: Readonly<Record<string, MetadataValue>>): boolean {
   return Object.entries(asked).every(([key, given]) => {
     const value = String(given);
+    if (key === 'tags') return carriesTag(metadata, value);
     if (!Object.hasOwn(metadata, key)) return false;
     const own = metadata[key];
     return Array.isArray(own) ? own.some((item) => isSaid(item, value)) : isSaid(own, value);

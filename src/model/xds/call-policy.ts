@@ -3,7 +3,7 @@
  * service config when it dials `xds:///`, and takes these settings from the route.
  */
 
-/** A setting is absent if no instance states it. */
+/** An absent setting has its default: no retries, or no timeout. */
 export interface CallPolicy {
   /** How often a client repeats a call that has failed with `UNAVAILABLE`. */
   readonly retries?: number;
@@ -37,14 +37,24 @@ function statedIn(metadata: Metadata, { key, least, most }: Setting): number | u
   return typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most ? value : undefined;
 }
 
-/** Adds what one more instance states to a policy. */
-export function withInstance(policy: CallPolicy, metadata: Metadata): CallPolicy {
-  let result = policy;
+/** Returns the policy that one instance states. */
+export function policyIn(metadata: Metadata): CallPolicy {
+  const policy: Partial<Record<keyof CallPolicy, number>> = {};
   for (const field of fields) {
     const value = statedIn(metadata, settings[field]);
-    if (value !== undefined) result = { ...result, [field]: settings[field].cautious(policy[field] ?? value, value) };
+    if (value) policy[field] = value;
   }
-  return result;
+  return policy;
+}
+
+/** Returns the policy that suits both. The defaults are the most cautious values, so a setting needs both to state it. */
+export function commonPolicy(one: CallPolicy, other: CallPolicy): CallPolicy {
+  const policy: Partial<Record<keyof CallPolicy, number>> = {};
+  for (const field of fields) {
+    const [first, second] = [one[field], other[field]];
+    if (first !== undefined && second !== undefined) policy[field] = settings[field].cautious(first, second);
+  }
+  return policy;
 }
 
 /** Returns why xDS ignores this key of the metadata, or `null` if the value is valid or the key is no setting. */

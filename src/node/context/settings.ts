@@ -1,6 +1,7 @@
 import type { HistoryLimits } from '../../history/history.ts';
 import type { TtlPolicy } from '../../model/lease-times.ts';
 import type { MemberRole } from '../../model/member-role.ts';
+import type { Environment } from '../../model/records.ts';
 import type { NodeId } from '../../raft/types.ts';
 
 export interface WatchLimits extends HistoryLimits {
@@ -75,6 +76,8 @@ export interface MemberSettings {
 
   readonly ttlPolicy: TtlPolicy;
   readonly validateDependencies: boolean;
+  /** The environment that a name without one means in DNS, xDS and Consul's API. */
+  readonly defaultEnvironment?: Environment | undefined;
 
   /** The timeout of a call that does not set its own. */
   readonly requestTimeoutMs: number;

@@ -36,6 +36,7 @@ export const sharedOptions = [
   ...servingOptions,
   'check-only',
   'max-keys',
+  'default-environment',
 ] as const;
 
 /** Hashes the value of each shared option. Members exchange the hashes, because some values are secret. */

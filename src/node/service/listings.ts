@@ -173,7 +173,8 @@ export class Listings {
    */
   *#making<T>(scope: ListingScope, view: ListingView<T>): Sliced<T> {
     const { catalog, position } = this.#context.state;
-    const make = (instances: readonly Instance[]) => view.make(instances, position.foundingRevision);
+    const environment = scope.of === 'service' ? this.#context.settings.defaultEnvironment : undefined;
+    const make = (instances: readonly Instance[]) => view.make(instances, position.foundingRevision, environment);
     if (scope.of === 'agent') {
       const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
       return yield* make(leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []));

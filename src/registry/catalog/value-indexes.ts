@@ -1,6 +1,7 @@
 import { ShardedMap } from '../../base/sharded-map.ts';
 import { isWithin } from '../../model/queries/filters.ts';
 import type { Registration } from '../../model/records.ts';
+import { namesEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import type { Postings } from './postings.ts';
 
@@ -80,6 +81,8 @@ export class ValueIndexes {
 
   /** Returns how many instances meet the filter's only condition; `null` if the indexes cannot tell. */
   countOf(filter: InstanceFilter): number | null {
+    // The list of such a tag also has the instances of other environments, which do not match.
+    if (filter.tags?.some(namesEnvironment)) return null;
     // Several tags or metadata keys need an intersection, which the sizes of their lists do not give.
     const isOne = (filter.tags?.length ?? 1) === 1 && Object.keys(filter.metadata ?? { key: '' }).length === 1;
     const [condition] = isOne ? this.#conditionsOf(filter) : [];

@@ -14,7 +14,10 @@ export const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
  * Starts a real member with plaintext APIs and a gateway.
  * @param workloads stands in for the issuers of JWTs: each key is a token, with the rights of its workload
  */
-export async function startMemberApis(workloads: Readonly<Record<string, Partial<Identity>>> = {}) {
+export async function startMemberApis(
+  workloads: Readonly<Record<string, Partial<Identity>>> = {},
+  anonymous: ApiOptions['anonymous'] = 'none',
+) {
   const secured = await startSecured();
   const { registry, cluster, locks, sources } = secured.member;
   const logger = pino({ level: 'silent' });
@@ -36,7 +39,7 @@ export async function startMemberApis(workloads: Readonly<Record<string, Partial
     tokens: registry.tokens,
     issuers: { identify },
     authToken: 'all-services',
-    anonymous: 'none',
+    anonymous,
     passTokenOn: false,
     logger,
   };

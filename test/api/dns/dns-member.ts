@@ -19,7 +19,8 @@ import { call } from '../../process/rest.ts';
 
 const host = '127.0.0.1';
 const logger = pino({ level: 'silent' });
-const options = readOptions({ flags: { 'tick-ms': '100' }, environment: {} });
+const baseFlags = { 'tick-ms': '100' };
+const options = readOptions({ flags: baseFlags, environment: {} });
 
 function apisOf(member: Member) {
   const { registry, cluster } = member;
@@ -27,10 +28,18 @@ function apisOf(member: Member) {
 }
 
 /** One member in this process. Its probes connect to nothing. By default they have no result, so probed instances stay `unknown`. */
-export async function startMember(probe: Probes['probe'] = async () => null, files = new MemoryFiles()) {
+export async function startMember(
+  probe: Probes['probe'] = async () => null,
+  files = new MemoryFiles(),
+  flags: Record<string, string> = {},
+) {
   const clock = new MovableClock();
   const member = await Member.start(
-    { ...settingsOf(options), restAddress: '', grpcAddress: '' },
+    {
+      ...settingsOf(readOptions({ flags: { ...baseFlags, ...flags }, environment: {} })),
+      restAddress: '',
+      grpcAddress: '',
+    },
     {
       clock,
       random: systemRandom,

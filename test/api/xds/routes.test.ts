@@ -31,17 +31,36 @@ const route = (retries: number | null, timeout: readonly [seconds: number, nanos
 test('a route has the fewest retries and the longest timeout that the instances of its name state', async () => {
   const { xds, add } = await newRegistry();
   await add(1, { grpc_retries: 3, grpc_timeout_ms: 2_500 });
+  await add(7, { grpc_retries: 4, grpc_timeout_ms: 500 }, '1.1.0');
   await add(2, { grpc_retries: '2', grpc_timeout_ms: '1000' }, '2.0.0');
-  await add(3, {}, '3.0.0');
+  await add(3, { grpc_retries: 4, grpc_timeout_ms: 1 }, '3.0.0');
+  await add(6, {}, '3.0.0');
   await add(4, { grpc_retries: 0 }, '4.0.0');
   await add(5, { grpc_retries: 1 }, '4.0.0');
-  const names = ['billing', 'v2.billing', 'v3.billing', 'v4.billing', 'not a name'];
+  const names = ['billing', 'v1.billing', 'v2.billing', 'v3.billing', 'v4.billing', 'not a name'];
   expect((await xds.open().ask('listener', names).next()).routes).toMatchObject({
-    billing: route(null, [2, 500_000_000]),
+    billing: route(null, null),
+    'v1.billing': route(3, [2, 500_000_000]),
     'v2.billing': route(2, [1, 0]),
     'v3.billing': route(null, null),
     'v4.billing': route(null, null),
     'not a name': route(null, null),
+  });
+});
+
+test('an instance without a gRPC endpoint, or outside the name, neither imposes nor removes a setting', async () => {
+  const { xds, add, register } = await newRegistry();
+  await add(1, { environment: 'production', grpc_retries: 2 });
+  await register('billing', 'rest', '10.0.0.1:80', { metadata: { environment: 'staging', grpc_timeout_ms: 1 } });
+  const routesOf = async (...names: string[]) => (await xds.open().ask('listener', names).next()).routes;
+  expect(await routesOf('billing', 'staging.billing')).toMatchObject({
+    billing: route(2, null),
+    'staging.billing': route(null, null),
+  });
+  await add(2, { environment: 'staging', tags: ['production'], grpc_timeout_ms: 1 });
+  expect(await routesOf('billing', 'production.billing')).toMatchObject({
+    billing: route(null, null),
+    'production.billing': route(2, null),
   });
 });
 
@@ -54,7 +73,7 @@ test('all listeners are sent again when a policy changes, and only then', async 
   stream.ask('assignment', ['billing']);
   expect((await nextListeners(stream)).routes).toMatchObject({ billing: route(1, null), other: route(null, null) });
   expect(await stream.nextPorts()).toEqual({ billing: [[1]] });
-  await add(2, {});
+  await add(2, { grpc_retries: 1, grpc_timeout_ms: 500 });
   expect(await stream.nextPorts()).toEqual({ billing: [[1, 2]] });
   await add(1, { grpc_timeout_ms: 1_000 });
   expect((await nextListeners(stream)).routes).toMatchObject({ billing: route(null, [1, 0]) });
@@ -73,16 +92,19 @@ test('a client that keeps its endpoints after a loss of data also keeps its rout
   expect((await stream.next()).routes).toMatchObject({ billing: route(1, null) });
 });
 
-test.each([5, -1, 1.5, '', '2s', true, [1], {}])('the value %j gets a warning, and is ignored', async (value) => {
-  const { xds, add } = await newRegistry();
-  const metadata = { grpc_retries: value };
-  const warnings = [{ field: 'metadata.grpc_retries', message: expect.stringContaining('from 0 to 4') }];
-  expect(warningsFor({ interfaces: {}, metadata }, '')).toEqual(warnings);
-  expect(warningsForUpdate({ name: 'billing', id: 'at-1', metadata }, '')).toEqual(warnings);
-  await add(1, metadata);
-  await add(2, { grpc_retries: 2 });
-  expect((await xds.open().ask('listener', ['billing']).next()).routes).toMatchObject({ billing: route(2, null) });
-});
+test.each([5, -1, 1.5, '', '2s', true, [1], {}])(
+  'the value %j gets a warning, and counts as missing',
+  async (value) => {
+    const { xds, add } = await newRegistry();
+    const metadata = { grpc_retries: value };
+    const warnings = [{ field: 'metadata.grpc_retries', message: expect.stringContaining('from 0 to 4') }];
+    expect(warningsFor({ interfaces: {}, metadata }, '')).toEqual(warnings);
+    expect(warningsForUpdate({ name: 'billing', id: 'at-1', metadata }, '')).toEqual(warnings);
+    await add(1, metadata);
+    await add(2, { grpc_retries: 2 });
+    expect((await xds.open().ask('listener', ['billing']).next()).routes).toMatchObject({ billing: route(null, null) });
+  },
+);
 
 test.each([
   ['listener', []],

@@ -153,16 +153,18 @@ for (const { title, tools, build, buildStock } of clients) {
   });
 
   check(`${title} takes its retries and its timeout from the service, when they change`, withBuild, async () => {
-    const { add, register, drain, callsEndIn } = await startSetting(await build());
+    const { a, b, add, register, drain, callsEndIn } = await startSetting(await build());
     const flaky = await add('flaky', 'flaky');
     for (const id of ['a', 'b']) await drain(id);
     await callsEndIn(expect.stringContaining('first attempt'));
-    await register(flaky, { grpc_retries: 1 });
+    // A setting applies only when all instances state it. A drained instance stays drained when it registers again.
+    for (const each of [a, b, flaky]) await register(each, { grpc_retries: 1 });
     await callsEndIn('flaky');
 
     // With the program's own deadline of 30 s, ten calls would not end in time.
     await add('stuck', 'stuck', { grpc_timeout_ms: 200 });
     await drain('flaky');
+    for (const each of [a, b, flaky]) await register(each, { grpc_timeout_ms: 200 });
     await callsEndIn(timedOut);
   });
 

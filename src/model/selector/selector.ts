@@ -1,0 +1,136 @@
+/**
+ * Decides which instances a name or a query means (docs/environments.md). The interfaces only translate their requests into
+ * a selector. `test/api/selector/` sends the same selectors through all of them.
+ *
+ * Anybody who registers an instance chooses its tags, but a token limits its environment. So a tag must never stand in for
+ * the environment of an instance that has one.
+ */
+
+import type { Instance } from '../machine.ts';
+import type { Environment, Metadata, Registration } from '../records.ts';
+import { environments } from '../validation/registration-schemas.ts';
+
+export const leaderLabel = 'leader';
+
+export interface Selector {
+  /** The environments that the labels name. An instance that has an environment must be in each of them. */
+  readonly environments: readonly string[];
+  readonly isForLeader: boolean;
+  /** An instance must have all labels of one of these lists. There are several lists, because a tag can contain dots. */
+  readonly readings: readonly (readonly string[])[];
+  /** Whether a label such as `v2` also selects by version. */
+  readonly hasVersions: boolean;
+}
+
+const environmentNames: ReadonlySet<string> = new Set(environments);
+
+/** @param label in lower case */
+export function namesEnvironment(label: string): boolean {
+  return environmentNames.has(label);
+}
+
+/** Returns whether a label in lower case has a meaning of its own, besides being a tag. */
+export function isReserved(label: string): boolean {
+  return label === leaderLabel || namesEnvironment(label);
+}
+
+/** A leader belongs to one region. So a name with this label never fails over, even if the label is only a tag. */
+export function hasLeaderLabel(conditions: string | undefined): boolean {
+  return conditions?.split('.').includes(leaderLabel) ?? false;
+}
+
+/** @param conditions the labels in front of a service's name in DNS or xDS, in lower case and with dots between them */
+export function selectorOfName(conditions: string | undefined): Selector {
+  const labels = conditions?.split('.') ?? [];
+  const [reserved, others] = [labels.filter(isReserved), labels.filter((label) => !isReserved(label))];
+  const readings = [labels];
+  if (others.length > 1) readings.push([...reserved, others.join('.')]);
+  if (reserved.length > 0 && labels.length > 1) readings.push([labels.join('.')]);
+  return { ...reservedIn(labels), readings, hasVersions: true };
+}
+
+/** @param given the values of `?tag=` in Consul's API, which ignores letter case */
+export function selectorOfTags(given: readonly string[]): Selector {
+  const tags = given.map((tag) => tag.toLowerCase());
+  return { ...reservedIn(tags.flatMap((tag) => tag.split('.'))), readings: [tags], hasVersions: false };
+}
+
+function reservedIn(labels: readonly string[]): Pick<Selector, 'environments' | 'isForLeader'> {
+  return { environments: labels.filter(namesEnvironment), isForLeader: labels.includes(leaderLabel) };
+}
+
+/** Returns whether an instance meets the filter `environment` of Manifest's own APIs, for which no tag counts. */
+export function isInEnvironment({ environment }: Metadata, wanted: string | undefined): boolean {
+  return wanted === undefined || wanted === environment;
+}
+
+/** Returns whether a tag in lower case names another environment than that of its instance. Such a tag never counts. */
+export function isForeignTag(tag: string, { environment }: Metadata): boolean {
+  return environment !== undefined && tag !== environment && namesEnvironment(tag);
+}
+
+/** Returns whether an instance meets the filter `tag` of Manifest's own APIs. */
+export function carriesTag(metadata: Metadata, tag: string): boolean {
+  return metadata.tags?.includes(tag) === true && !isForeignTag(tag, metadata);
+}
+
+/** Returns whether an election decides if an instance has the label `leader`. Otherwise the label is an ordinary tag. */
+export type Elections = (instance: Instance) => boolean;
+
+/**
+ * Candidates in production, or without an environment, count for their whole service. Other candidates count only in their
+ * own environment, so that a candidate in staging cannot void the tag `leader` in production.
+ */
+export function electionsAmong(instances: readonly Instance[]): Elections {
+  let byService: Map<string, Set<Environment | undefined>> | undefined;
+  return ({ registration: { name, metadata } }) => {
+    // Most lookups never ask, so the instances are searched only now.
+    byService ??= environmentsWithCandidates(instances);
+    const found = byService.get(name);
+    return found !== undefined && (found.has('production') || found.has(metadata.environment));
+  };
+}
+
+function environmentsWithCandidates(instances: readonly Instance[]): Map<string, Set<Environment>> {
+  const byService = new Map<string, Set<Environment>>();
+  for (const { registration } of instances) {
+    if (!registration.candidate) continue;
+    const { name, metadata } = registration;
+    byService.set(name, (byService.get(name) ?? new Set<Environment>()).add(metadata.environment ?? 'production'));
+  }
+  return byService;
+}
+
+/** What a selector means also depends on the other instances of the service, and on the member's options. */
+export interface Surroundings {
+  readonly elections: Elections;
+  /** If a selector names no environment, it omits the instances of all environments except this one. */
+  readonly defaultEnvironment?: Environment | undefined;
+}
+
+export type Matcher = (instance: Instance) => boolean;
+
+/** Returns the test for the instances that a selector means. The caller checks the name of the service and the health. */
+export function matcherOf(selector: Selector, { elections, defaultEnvironment }: Surroundings): Matcher {
+  const { isForLeader, readings, hasVersions } = selector;
+  const wanted = selector.environments.length > 0 || !defaultEnvironment ? selector.environments : [defaultEnvironment];
+  if (wanted.length === 0 && readings[0]?.length === 0) return () => true;
+  return (instance) => {
+    const { environment } = instance.registration.metadata;
+    if (environment !== undefined) for (const each of wanted) if (each !== environment) return false;
+    if (isForLeader && instance.leaderToken === undefined && elections(instance)) return false;
+    return readings.some((labels) =>
+      labels.every((label) => hasLabel(instance, label) || (hasVersions && hasVersion(instance.registration, label))),
+    );
+  };
+}
+
+function hasLabel({ registration: { compat, metadata }, leaderToken }: Instance, label: string): boolean {
+  if (label === metadata.environment || (label === leaderLabel && leaderToken !== undefined)) return true;
+  return (compat?.consul.tags ?? metadata.tags)?.some((tag) => tag.toLowerCase() === label) ?? false;
+}
+
+/** `v2` and `v2-1` are the versions 2.x and 2.1.x. For Consul's clients they are tags, whatever the version is. */
+function hasVersion({ compat, version }: Registration, label: string): boolean {
+  return !compat && label[0] === 'v' && `v${version.toLowerCase().replace(/[.+]/g, '-')}-`.startsWith(`${label}-`);
+}

@@ -1,0 +1,30 @@
+/**
+ * Programs such as Traefik and Prometheus read all instances of a service from Consul's API, and choose among them by their
+ * tags or their `Meta`. So those fields must lead to the same instances as a selector does.
+ */
+
+import type { ShownService } from '../consul/shown-service.ts';
+import type { Instance } from '../machine.ts';
+import { type Elections, isForeignTag, leaderLabel } from './selector.ts';
+
+/** Adds the environment and the leadership of an instance, and removes the claims to them that are not true. */
+export function withTrueLabels(service: ShownService, instance: Instance, elections: Elections): ShownService {
+  const { metadata } = instance.registration;
+  const { environment } = metadata;
+  const isLeader = instance.leaderToken !== undefined;
+  const isUntrue = (label: string) =>
+    label === leaderLabel ? !isLeader && elections(instance) : isForeignTag(label, metadata);
+  // Prometheus joins the tags with commas, so a tag with a comma looks like several tags there.
+  const tags = service.tags.filter((tag) => {
+    const lower = tag.toLowerCase();
+    return !(lower.includes(',') ? lower.split(',').some(isUntrue) : isUntrue(lower));
+  });
+  if (environment !== undefined && !tags.includes(environment)) tags.push(environment);
+  if (isLeader && !tags.includes(leaderLabel)) tags.push(leaderLabel);
+
+  let { meta } = service;
+  // A source or an update can set the environment without changing the `Meta` that was registered.
+  if (environment !== undefined && meta.environment !== environment) meta = { ...meta, environment };
+  if (isLeader || (meta.leader !== undefined && elections(instance))) meta = { ...meta, leader: String(isLeader) };
+  return { ...service, tags, meta };
+}
