@@ -6,6 +6,14 @@ const simulator = { simulatorSeeds: 3, world: 'regions' } as const;
 export const regionMutations: readonly Mutation[] = [
   {
     problem: null,
+    title: 'A tag stands in for the environment, so production fails over to staging and not to its peer region',
+    file: 'src/model/selector/selector.ts',
+    search: 'if (each !== environment) return false;',
+    replacement: 'if (each !== environment) break;',
+    caughtBy: [{ test: 'test/api/selector/staging-token.test.ts', named: 'production fails over to the peer region' }],
+  },
+  {
+    problem: null,
     title: 'A default watch shows the copies from other regions',
     file: 'src/model/queries/filters.ts',
     search: 'if (!isInDatacenter(registration, filter)) return false;',
