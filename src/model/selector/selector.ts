@@ -6,8 +6,10 @@
  * the environment of an instance that has one.
  */
 
+import { electionOf } from '../locks/election-groups.ts';
 import type { Instance } from '../machine.ts';
 import type { Environment, Metadata, Registration } from '../records.ts';
+import type { InstanceFilter } from '../service.ts';
 import { environments } from '../validation/registration-schemas.ts';
 
 export const leaderLabel = 'leader';
@@ -64,6 +66,11 @@ export function isInEnvironment({ environment }: Metadata, wanted: string | unde
   return wanted === undefined || wanted === environment;
 }
 
+/** Returns whether a filter asks for the leader of production, which can be an instance without an environment. */
+export function isForLeaderOfProduction(filter: Pick<InstanceFilter, 'leader' | 'environment'>): boolean {
+  return filter.leader === true && filter.environment === electionOf(undefined);
+}
+
 /** Returns whether a tag in lower case names another environment than that of its instance. Such a tag never counts. */
 export function isForeignTag(tag: string, { environment }: Metadata): boolean {
   return environment !== undefined && tag !== environment && namesEnvironment(tag);
@@ -96,7 +103,7 @@ function environmentsWithCandidates(instances: readonly Instance[]): Map<string,
   for (const { registration } of instances) {
     if (!registration.candidate) continue;
     const { name, metadata } = registration;
-    byService.set(name, (byService.get(name) ?? new Set<Environment>()).add(metadata.environment ?? 'production'));
+    byService.set(name, (byService.get(name) ?? new Set<Environment>()).add(electionOf(metadata.environment)));
   }
   return byService;
 }
@@ -119,8 +126,13 @@ export function matcherOf(selector: Selector, { elections, defaultEnvironment }:
     const { environment } = instance.registration.metadata;
     if (environment !== undefined) for (const each of wanted) if (each !== environment) return false;
     if (isForLeader && instance.leaderToken === undefined && elections(instance)) return false;
+    // The leader of the candidates in production can be an instance without an environment.
+    const led = isForLeader && instance.leaderToken !== undefined ? electionOf(environment) : undefined;
     return readings.some((labels) =>
-      labels.every((label) => hasLabel(instance, label) || (hasVersions && hasVersion(instance.registration, label))),
+      labels.every(
+        (label) =>
+          label === led || hasLabel(instance, label) || (hasVersions && hasVersion(instance.registration, label)),
+      ),
     );
   };
 }
