@@ -101,7 +101,8 @@ class OwnEnvironment(unittest.TestCase):
 
     def test_a_leader_without_an_environment_leads_production_but_not_staging(self) -> None:
         writer, address = self.connect(), {"REST": "http://10.0.0.1:80"}
-        for id, metadata in {"a": {}, "p": {"environment": "production"}, "s": {"environment": "staging"}}.items():
+        for id, environment in {"a": "", "p": "production", "s": "staging"}.items():
+            metadata = {"environment": environment} if environment else {}
             writer.register("web", "1.0.0", address, metadata, instance_id=id, candidate=True)
         writer.set_maintenance("web", "s", draining=True)
         self.assertEqual(ids_of(self.connect(environment="production").get_instances("web", leader=True)), ["a"])
