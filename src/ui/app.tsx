@@ -1,11 +1,12 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { defaultDatacenter } from '../model/regions/datacenters.ts';
 import { gate } from './access/session.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters, replacedReaders } from './live/use-view.ts';
 import './kept-focus.ts';
 import { Loading } from './parts/frame/loading.tsx';
 import { LostBar } from './parts/frame/lost-bar.tsx';
-import { pageTitles, TopBar } from './parts/frame/top-bar.tsx';
+import { ownRegion, pageTitles, TopBar } from './parts/frame/top-bar.tsx';
 import { withoutBidiControls } from './plain-direction.ts';
 import { registryUrl } from './registry-url.ts';
 import { type Route, route, unknownParameters, visits } from './route.ts';
@@ -129,8 +130,9 @@ function Registry() {
   const isFirst = useRef(true);
   useEffect(() => {
     const title = pageTitles.get(page);
-    document.title = withoutBidiControls([subject, title, 'Manifest'].filter(Boolean).join(' – '));
-  }, [page, subject]);
+    const region = ownRegion.value !== defaultDatacenter && ownRegion.value;
+    document.title = withoutBidiControls([subject, title, region, 'Manifest'].filter(Boolean).join(' – '));
+  }, [page, subject, ownRegion.value]);
   // Move the focus to the content if a navigation has removed the focused link or closed the search. This is a layout
   // effect, because a deferred effect could take the focus from a field in which the user has begun to type.
   useLayoutEffect(() => {

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { RawXdsStream } from '../api/xds/xds-client.ts';
 import { destroySession } from '../http2/destroy-session.ts';
 import { freePorts } from '../process/cluster.ts';
+import { call } from '../process/rest.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startMemberWith, startWith } from './registry.ts';
 
@@ -71,10 +72,50 @@ describeInBrowser('what the web UI knows about a service', () => {
       'eu',
       'shop_1: kernel update',
     ]);
+    await page.locator('.change .what', { hasText: /[0-9a-f] maintenance began \(kernel update\)$/ }).waitFor();
     await expectAccessible(page);
     await page.goto(`${member.url}/ui/#/services/mail`);
     await page.locator('.dns-name', { hasText: 'mail.service.manifest' }).waitFor();
     expect(await page.locator('.consul').count()).toBe(0);
     expect(page.errors).toEqual([]);
+  });
+
+  it('includes the DNS name of a service that is synced from Consul, which keeps its original name', async () => {
+    const [port] = await freePorts(1);
+    await using member = await startMemberWith([], { 'dns-port': `${port}` });
+    const opening = { kind: 'consul', holder: 'sync-1', holder_id: 'a'.repeat(16), takeover_after: 300 };
+    const { lease_id } = Object((await call(member.url, 'PUT', '/v1/sources/old', opening)).body);
+    const weights = { passing: 1, warning: 1 };
+    const consul = { id: 'rates', name: 'Rates_API', address: '10.0.0.1', port: 80, tags: [], meta: {}, weights };
+    const put = [{ name: 'rates-api', id: 'old-1', version: '1.0.0', interfaces: { TCP: '10.0.0.1:80' }, consul }];
+    await call(member.url, 'POST', '/v1/sources/old/changes', { lease_id, put, in_sync: true });
+    await using page = await openUi(member.url, { path: '/services/rates-api' });
+    await page.locator('.dns-name', { hasText: 'Rates_API.service.manifest' }).waitFor();
+    await page.getByRole('heading', { name: 'Synced from Consul' }).waitFor();
+  });
+
+  it('includes what the registry presumes after a restart, and has all times in one zone', async () => {
+    await using registry = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(registry.url, { path: '/services/mail' });
+    // Playwright cannot change the responses to a shared worker.
+    await page.addInitScript('delete globalThis.SharedWorker');
+    await registry.update({ name: 'mail', id: 'mail-1', version: '1.1.0' });
+    const change = (path: RegExp, changed: (text: string) => string) =>
+      page.route(path, async (route) => {
+        const response = await route.fetch();
+        await route.fulfill({ response, body: changed(await response.text()) });
+      });
+    await change(/\/v1\/services\/mail\/instances/, (text) =>
+      text.replace('"status":"up"', '"status":"unknown","presumed":"up"'),
+    );
+    const at = new Date().toISOString();
+    const summary = `It ended at ${at.replace(/\.\d+/, '')}.`;
+    await change(/\/why/, (text) => JSON.stringify({ ...JSON.parse(text), began_at: at, summary }));
+    await page.reload();
+    await page.locator('.service-instances').getByRole('cell', { name: 'presumed up' }).waitFor();
+    await page
+      .locator('.why')
+      .getByText(/^It ended at \d\d:\d\d:\d\d\.$/)
+      .waitFor();
   });
 });

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { related } from '../../src/model/dependencies.ts';
 import { outputOf, projectDirectory, runPython } from '../process/python.ts';
@@ -23,6 +24,25 @@ const late = {
   interfaces: { REST: 'http://10.0.0.9:9000', MCP: 'http://10.0.0.9:9000/mcp' },
   ttl: { ...longLease, heartbeat_interval: 1, unhealthy_after: 2 },
 };
+
+/** Requires that the table of instances shows each text whole: inside its cell, and inside the table's section. */
+async function expectReadable(page: Page, texts: readonly string[]): Promise<void> {
+  const readable = () =>
+    page.locator('.service-instances').evaluate((section) =>
+      [...section.querySelectorAll<HTMLElement>('td:not([colspan])')]
+        .filter(
+          (cell) =>
+            cell.offsetWidth > 0 && cell.getBoundingClientRect().right <= section.getBoundingClientRect().right + 1,
+        )
+        .filter((cell) =>
+          [cell, ...cell.querySelectorAll('*')].every((each) => each.scrollWidth <= each.clientWidth + 1),
+        )
+        .map(({ textContent }) => textContent),
+    );
+  await expect
+    .poll(readable, { ...patience, message: `at ${page.viewportSize()?.width} px` })
+    .toEqual(expect.arrayContaining([...texts]));
+}
 
 describeInBrowser('the page of a service', () => {
   it('names the service if the address of the page has an invalid name', async () => {
@@ -227,7 +247,7 @@ describeInBrowser('the page of a service', () => {
     expect(divided).toEqual([]);
   });
 
-  it('shortens long IDs in the middle, so that each instance has one line on windows of all widths', async () => {
+  it('shows long IDs and addresses whole, on windows of all widths', async () => {
     const ids = ['p9zzt', 'x2k4q'].map((end) => `payment-gateway-production-eu-central-7d9f8c6b5d-${end}`);
     await using registry = await startWith(
       ids.map((id) => ({
@@ -243,27 +263,52 @@ describeInBrowser('the page of a service', () => {
     await page.locator('dd', { hasText: 'payments.svc' }).waitFor();
     for (const width of [1440, 1280, 1024, 800, 390]) {
       await page.setViewportSize({ width, height: 800 });
-      const shown = await page.locator('.service-instances').evaluate((section) => {
-        const right = (element: Element | null) => Math.round(element?.getBoundingClientRect().right ?? 0);
-        const buttons = [...section.querySelectorAll<HTMLElement>('tbody button[aria-expanded]')];
-        return {
-          copied: buttons.map((button) => {
-            getSelection()?.selectAllChildren(button);
-            return String(getSelection());
-          }),
-          titles: buttons.map((button) => button.querySelector('[title]')?.getAttribute('title')),
-          lines: buttons.map(({ offsetHeight }) => offsetHeight / 20),
-          cut: buttons.filter(({ scrollWidth, clientWidth }) => scrollWidth > clientWidth + 1).length,
-          // The record below an instance must not make the columns narrower.
-          spare: right(section) - right(section.querySelector('tbody tr:last-child td:last-child')),
-        };
-      });
-      expect({ width, ...shown }).toEqual({ width, copied: ids, titles: ids, lines: [1, 1], cut: 0, spare: 0 });
+      await expectReadable(
+        page,
+        ids.flatMap((id) => [id, `${id}.payments.svc.cluster.local:8080`]),
+      );
     }
     await page.goto(`${registry.url}/ui/#/timeline`);
     const [name = ''] = ids;
     await registry.deregister({ name: 'payment-gateway', id: name });
     await page.getByRole('link', { name, exact: true }).waitFor();
+  });
+
+  it('shows every ID and address of a service with two environments, leaders and weights', async () => {
+    const ids = [
+      'billing-1',
+      'billing-production-eu-central-7d9f8c6b5d-p9zzt',
+      'billing-staging-1',
+      'billing-staging-2',
+    ];
+    const addresses = [
+      '127.0.10.11:9000',
+      'billing-2.payments.svc.cluster.local:8080',
+      '[2001:db8::17]:9000',
+      '10.0.0.4:80',
+    ];
+    await using registry = await startWith(
+      ids.map((id, i) => ({
+        name: 'billing',
+        id,
+        version: i < 2 ? '2.13.0' : '2.14.0-rc.1',
+        interfaces: { REST: `http://${addresses[i]}` },
+        metadata: { environment: i < 2 ? 'production' : 'staging' },
+        candidate: true,
+        ttl: longLease,
+      })),
+    );
+    await fetch(`${registry.url}/v1/services/billing/billing-1/maintenance`, {
+      method: 'PATCH',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ weight: 25 }),
+    });
+    await using page = await openUi(registry.url, { path: '/services/billing' });
+    for (const width of [1920, 1280, 1024, 390, 320]) {
+      await page.setViewportSize({ width, height: 800 });
+      await expectReadable(page, [...ids, ...addresses, '25']);
+    }
+    await expectAccessible(page);
   });
 
   it('shows the end of each ID, which tells instances apart, on windows of all widths', async () => {

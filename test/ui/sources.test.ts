@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { call } from '../process/rest.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
-import { startMemberWith } from './registry.ts';
+import { instancesOf, startMemberWith } from './registry.ts';
 
 describeInBrowser('sources in the web UI', () => {
   it('mark an instance, offer no deregistration, and show their size, age and holder', async () => {
@@ -25,7 +25,7 @@ describeInBrowser('sources in the web UI', () => {
   });
 
   it('show the copies of a peer region without actions, and the region with its lag and omissions', async () => {
-    await using registry = await startMemberWith([]);
+    await using registry = await startMemberWith(instancesOf('mail', 1), { datacenter: 'eu' });
     const opening = {
       kind: 'manifest',
       remote: true,
@@ -46,6 +46,14 @@ describeInBrowser('sources in the web UI', () => {
     await copies.getByRole('link', { name: 'Regions' }).click();
     await page.getByRole('row', { name: /^us 100 current sync-1 1 of 3 \d/ }).waitFor();
     await page.getByText('<b>full</b>').waitFor();
+    await page.getByRole('banner').getByText('eu', { exact: true }).waitFor();
+    expect(await page.title()).toBe('Cluster – eu – Manifest');
+    await page.getByRole('link', { name: 'Services', exact: true }).click();
+    const listed = () => page.locator('table.services td b').allTextContents();
+    await page.getByRole('searchbox', { name: 'Region' }).fill('us');
+    await expect.poll(listed, { timeout: 20_000 }).toEqual(['web']);
+    await page.getByRole('searchbox', { name: 'Region' }).fill('eu');
+    await expect.poll(listed, { timeout: 20_000 }).toContain('mail');
     expect(page.errors).toEqual([]);
   });
 });

@@ -7,6 +7,9 @@
 import type { Registration } from '../records.ts';
 import type { InstanceFilter } from '../service.ts';
 
+/** A cluster has this name unless its option `datacenter` is set. */
+export const defaultDatacenter = 'dc1';
+
 /** These values of the filter `datacenter` name no single other region, so no remote source may have such a name. */
 export const localDatacenter = 'local';
 export const allDatacenters = '*';

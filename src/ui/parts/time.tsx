@@ -97,6 +97,13 @@ export function clockTime(time: string): string {
   return (isLongAgo(time) ? dayFormat : timeFormat).format(new Date(time));
 }
 
+const utcTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
+
+/** Rewrites the UTC times in a sentence of the registry, which would seem to contradict the local times beside them. */
+export function withLocalTimes(text: string): string {
+  return text.replace(utcTime, (time) => (Number.isNaN(Date.parse(time)) ? time : clockTime(time)));
+}
+
 const countFormat = new Intl.NumberFormat('en');
 
 export function count(value: number): string {

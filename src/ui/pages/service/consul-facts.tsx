@@ -1,6 +1,7 @@
 import type { InstanceRecord } from '../../../model/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useResponse } from '../../access/use-response.ts';
+import { useSources } from '../../parts/sources.ts';
 import { count } from '../../parts/time.tsx';
 import './sections.css';
 
@@ -36,9 +37,13 @@ async function readEntries(name: string): Promise<readonly ConsulEntry[]> {
   return (await Promise.all([...names].slice(0, maxNames).map(read))).flat();
 }
 
-/** Returns the instances of a service that were registered through Consul's API, as that API shows them. */
+/** Returns the instances of a service that were registered through Consul's API or synced from Consul, as that API shows them. */
 export function useConsulEntries(name: string, instances: readonly InstanceRecord[] | null): readonly ConsulEntry[] {
-  const fromConsul = instances?.filter(({ id, permanent }) => permanent && hashAtEnd.test(id)) ?? [];
+  // A sync from another Manifest can pass on instances from Consul too, so only Kubernetes is ruled out.
+  const sources = new Set(useSources().flatMap(({ name, kind }) => (kind === 'kubernetes' ? [] : name)));
+  const mayBeFromConsul = ({ id, permanent, source }: InstanceRecord): boolean =>
+    source === undefined ? permanent === true && hashAtEnd.test(id) : sources.has(source);
+  const fromConsul = instances?.filter(mayBeFromConsul) ?? [];
   const revision = fromConsul.reduce((latest, each) => Math.max(latest, each.revision), 0);
   const key = fromConsul.length > 0 ? `${name} ${fromConsul.length} ${revision}` : null;
   const entries = useResponse(key, () => readEntries(name)) ?? [];
@@ -47,7 +52,13 @@ export function useConsulEntries(name: string, instances: readonly InstanceRecor
   return entries.filter(({ Service }) => hasNativeName(Service.Service, name) && !nativeIds.has(Service.ID));
 }
 
-export function ConsulFacts({ entries }: { readonly entries: readonly ConsulEntry[] }) {
+interface ConsulFactsProps {
+  readonly entries: readonly ConsulEntry[];
+  /** This is true if sources own all instances of the service. */
+  readonly isSynced: boolean;
+}
+
+export function ConsulFacts({ entries, isSynced }: ConsulFactsProps) {
   if (entries.length === 0) return null;
   const maintenance = entries.flatMap(({ Service, Checks }) =>
     Checks.filter(({ Type }) => Type === 'maintenance').map(({ Notes }) => `${Service.ID}: ${Notes}`),
@@ -55,7 +66,7 @@ export function ConsulFacts({ entries }: { readonly entries: readonly ConsulEntr
   return (
     <section class="consul">
       <div class="heading">
-        <h2>Registered through Consul's API</h2>
+        <h2>{isSynced ? 'Synced from Consul' : "Registered through Consul's API"}</h2>
       </div>
       <dl>
         <Values title="Name" values={entries.map(({ Service }) => Service.Service)} />

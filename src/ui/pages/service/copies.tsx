@@ -4,7 +4,6 @@ import { allDatacenters } from '../../../model/regions/datacenters.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
-import { InstanceId } from '../../parts/instance-id.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { byDistance, stateClasses, useSources } from '../../parts/sources.ts';
@@ -60,7 +59,7 @@ function Region({ region, copies }: { readonly region: SourceRecord; readonly co
         {shown.map(({ id, status, draining, version, interfaces }) => (
           <li key={id}>
             <span class="copied-id">
-              <Icon name={status} /> <InstanceId id={id} /> {draining && <span class="soft">draining</span>}
+              <Icon name={status} /> <span>{id}</span> {draining && <span class="soft">draining</span>}
             </span>
             <bdi class="mono soft">{addressOf(interfaces)}</bdi>
             <span>{version}</span>

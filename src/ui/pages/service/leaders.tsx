@@ -2,7 +2,7 @@ import { useRef } from 'preact/hooks';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
-import { clockTime } from '../../parts/time.tsx';
+import { withLocalTimes } from '../../parts/time.tsx';
 import './sections.css';
 
 interface LeadersProps {
@@ -20,10 +20,10 @@ export function Leaders({ name, isHeld }: LeadersProps) {
   if (!leaders) return null;
   return (
     <ul class="leaders" aria-label="Leaders of this service">
-      {leaders.map(({ environment = '', instance, since, text }) => (
+      {leaders.map(({ environment = '', instance, text }) => (
         <li key={environment} class={instance ? '' : 'warn'}>
           <Icon name={instance ? 'leader' : 'unhealthy'} isNamed={false} />
-          <bdi>{since ? text.replace(since.replace(/\.\d+Z$/, 'Z'), clockTime(since)) : text}</bdi>
+          <bdi>{withLocalTimes(text)}</bdi>
         </li>
       ))}
     </ul>

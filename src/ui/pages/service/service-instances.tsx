@@ -15,6 +15,7 @@ import { FieldName } from '../../parts/field-name.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId, isLongId } from '../../parts/instance-id.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
+import { presumptionTexts } from '../../parts/lists/change-words.ts';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
@@ -23,12 +24,15 @@ import { ActionButtons } from './actions/action-buttons.tsx';
 import type { Action } from './actions/actions.ts';
 import { Role } from './leaders.tsx';
 import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
+import { useStacking } from './stacking.ts';
 
 const shownFirst = 12;
 const shownMore = 200;
 
 /** About this many digits fit side by side on the scale above the lease bars. */
 const scaleDigits = 16;
+
+const presumptionTitle = 'The registry has restarted, and has not observed this instance since then.';
 
 /**
  * Sorts the instances that may need attention first. That includes a drained instance, which somebody may have
@@ -59,6 +63,7 @@ export function Instances(props: InstancesProps) {
   const { service, instances, versionCounts, nextRemovalAt, failing, open, onAction } = props;
   const [limit, setLimit] = useState(shownFirst);
   const table = useRef<HTMLTableElement>(null);
+  useStacking(table);
   // After "Show more", focus the first new row. The button may be gone, and the user wants to read that row next.
   useLayoutEffect(() => {
     if (limit > shownFirst) table.current?.querySelectorAll<HTMLElement>('[aria-expanded]')[limit - shownMore]?.focus();
@@ -74,7 +79,7 @@ export function Instances(props: InstancesProps) {
   const hidden = rows.length - shown.length;
   const [{ ttl } = {}] = instances;
   const draining = instances.filter((each) => each.draining).length;
-  // With several versions, a narrow table keeps the version column and hides the address, to show which version fails.
+  // With several versions, even a narrow table keeps the version column, to show which version fails.
   const hasVersions = Object.keys(versionCounts).length > 1;
   const hasRegions = instances.some(({ metadata }) => metadata.region !== undefined);
   const hasEnvironments = new Set(instances.map(({ metadata }) => metadata.environment)).size > 1;
@@ -117,7 +122,7 @@ export function Instances(props: InstancesProps) {
             {hasEnvironments && <th>Environment</th>}
             <th class="wide region">Region</th>
             <th class="version">Version</th>
-            {hasWeights && <th class="number wide">Weight</th>}
+            {hasWeights && <th class="number">Weight</th>}
             <th class="number wide registered">Registered</th>
             <th class="wide remaining">{common ? <Scale ttl={common} /> : titleOfUpkeep(instances)}</th>
             <th class="number">{instances.every(needsHeartbeats) ? 'Heartbeat' : 'Health'}</th>
@@ -183,7 +188,7 @@ interface RowProps extends LeaseProps {
 
 function Row(props: RowProps) {
   const { service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, hasRole, isOpen, isRemoved } = props;
-  const { id, status, draining, version, interfaces, metadata, registered_at } = instance;
+  const { id, status, presumed, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
   const lease = { instance: withoutProbes(instance), nextRemovalAt };
@@ -193,35 +198,34 @@ function Row(props: RowProps) {
   const removal = isRunningOut && hasLeader.value && <Removal {...lease} />;
   return (
     <tr class={isRemoved ? 'removed' : ''}>
-      <td>
+      <td class="instance">
         {!(draining && status === 'up') && <Icon name={status} />}
         {draining && <Icon name="draining" />}
-        {/* The label has the whole id, because screen readers would read a space in the shortened id. */}
         <button type="button" aria-label={isRemoved ? `${id}, removed` : id} aria-expanded={isOpen} onClick={toggle}>
-          <b>
-            <InstanceId id={id} isInColumn />
-          </b>
+          <b>{id}</b>
         </button>
       </td>
-      <td class="mono address" title={address}>
-        {address}
-      </td>
+      <td class="mono address">{address}</td>
       {hasRole && <td>{!isRemoved && <Role instance={instance} />}</td>}
       {hasEnvironment && <td>{metadata.environment}</td>}
       <td class="wide region">{metadata.region}</td>
       <td class="version">
         <InstanceId id={version} isInColumn />
       </td>
-      {hasWeight && <td class="number wide">{count(instance.weight ?? defaultWeight)}</td>}
+      {hasWeight && <td class="number weight">{count(instance.weight ?? defaultWeight)}</td>}
       <td class="number wide soft registered">
         <Since time={registered_at} suffix=" ago" />
       </td>
       <td class="wide remaining">
         {removal || (endsWithLease(instance) ? <Lease {...lease} /> : <Upkeep instance={instance} />)}
       </td>
-      <td class="number">
+      <td class="number health">
         {isFailing && status === 'up' ? (
           <span class="warn">keeps failing</span>
+        ) : presumed ? (
+          <span class={presumed === 'up' ? 'soft' : 'warn'} title={presumptionTitle}>
+            {presumptionTexts[presumed]}
+          </span>
         ) : needsHeartbeats(instance) ? (
           <Heartbeat instance={lease.instance} />
         ) : (
@@ -366,6 +370,7 @@ function Details({ instance, columns, children }: WideRowProps & { readonly chil
     ['registered_at', registered_at],
     ['revision', String(revision)],
     ...(instance.leader_token === undefined ? [] : [['leader_token', String(instance.leader_token)] as const]),
+    ...(instance.presumed ? [['presumed', instance.presumed] as const] : []),
     ...(draining ? [['draining', 'true'] as const] : []),
     ...(weight === undefined ? [] : [['weight', String(weight)] as const]),
   ] as const;

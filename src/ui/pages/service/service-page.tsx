@@ -143,7 +143,7 @@ function Service({ name, query }: ServiceProps) {
             <DnsName name={name} instances={instances} consul={consul} />
             <XdsAddress name={name} instances={instances} consul={consul} />
           </Commands>
-          <ConsulFacts entries={consul} />
+          <ConsulFacts entries={consul} isSynced={instances.every(({ source }) => source)} />
           <Dependencies name={name} isKnown graph={graph} />
           <Watchers name={name} />
         </div>

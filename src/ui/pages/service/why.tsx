@@ -2,7 +2,7 @@ import { useRef } from 'preact/hooks';
 import type { HistoryPage } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
 import { useView } from '../../live/use-view.ts';
-import { clockTime, count, exactTime, secondsSince } from '../../parts/time.tsx';
+import { clockTime, count, exactTime, secondsSince, withLocalTimes } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import './sections.css';
 
@@ -37,7 +37,7 @@ export function Why({ name, problem, history, isHeld }: WhyProps) {
   return (
     <section class={`why links ${ended_at ? '' : 'lasting'}`}>
       <h2>{ended_at ? 'Last outage' : 'Why'}</h2>
-      <p>{summary}</p>
+      <p>{withLocalTimes(summary)}</p>
       <ol>
         {facts.map(({ at, actor, text }, i) => (
           <li key={i}>
@@ -45,7 +45,7 @@ export function Why({ name, problem, history, isHeld }: WhyProps) {
               {clockTime(at)}
             </time>
             <span>
-              <bdi>{text}</bdi>
+              <bdi>{withLocalTimes(text)}</bdi>
               {actor && !text.includes(actor) && <span class="soft"> By {actor}.</span>}
             </span>
           </li>

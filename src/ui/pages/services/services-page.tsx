@@ -11,6 +11,7 @@ import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
 import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
+import { useSources } from '../../parts/sources.ts';
 import { count, counted } from '../../parts/time.tsx';
 import { Choice, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
 import { linkTo, type Route, replaceRoute, unknownParameters } from '../../route.ts';
@@ -47,11 +48,12 @@ const filters = ['name', 'status', 'tag', 'interface', 'environment', 'owner', '
 const needsAttention = 'attention';
 
 function queryFor(
-  { name, status, tag, interface: type, environment, owner, version, region }: Query,
+  { name, status, tag, interface: type, environment, owner, version, region, datacenter }: Query,
   problems: readonly Problem[],
 ): CatalogQuery {
   return {
     limit,
+    datacenter,
     name,
     tags: tag?.split(','),
     interface: type,
@@ -62,6 +64,16 @@ function queryFor(
       ? { services: problems.length > maxNamed ? undefined : problems.map(({ service }) => service) }
       : { status: status as QueryableStatus | undefined }),
   };
+}
+
+/**
+ * The filter Region takes the name of this cluster or of a peer region, which the API calls `datacenter`. Any other
+ * text is compared with `metadata.region`.
+ */
+function withDatacenter(query: Query, datacenters: readonly (string | undefined)[]): Query {
+  const { region, datacenter: _ignored, ...others } = query;
+  if (!region) return others;
+  return { ...others, [datacenters.includes(region) ? 'datacenter' : 'region']: region };
 }
 
 /** Returns the API request that gives the same services as this page, for the user to copy. */
@@ -77,6 +89,7 @@ function requestFor(query: Query, problems: readonly Problem[], total: number): 
       for (const tag of value?.split(',') ?? []) parameters.append('tag', tag);
     } else if (value) parameters.set(filter, value);
   }
+  if (query.datacenter) parameters.set('datacenter', query.datacenter);
   if (total > defaultLimit) parameters.set('limit', String(limit));
   return `/v1/catalog${parameters.size > 0 ? `?${parameters}` : ''}`;
 }
@@ -92,12 +105,17 @@ export default ServicesPage;
 
 function AllServices({ query }: { readonly query: Query }) {
   const { value: overview } = useView('overview', []);
-  const problems = useMemo(() => overview?.problems ?? [], [overview]);
+  const own = useView('status', []).value?.datacenter;
+  const peers = useSources().flatMap(({ name, remote }) => (remote ? name : []));
+  const asked = withDatacenter(query, [own, ...peers]);
+  const isPeer = asked.datacenter !== undefined && asked.datacenter !== own;
+  // The problems are those of this region, so they say nothing about the copies from a peer region.
+  const problems = useMemo(() => (isPeer ? [] : (overview?.problems ?? [])), [overview, isPeer]);
   const { value: all } = useView('catalog', [{ limit }]);
-  const { value: found, isCurrent, error } = useView('catalog', [queryFor(query, problems)]);
+  const { value: found, isCurrent, error } = useView('catalog', [queryFor(asked, problems)]);
   const shownQuery = useRef(query);
   if (isCurrent) shownQuery.current = query;
-  const problemOf = useMemo(() => new Map(overview?.problems.map((problem) => [problem.service, problem])), [overview]);
+  const problemOf = useMemo(() => new Map(problems.map((problem) => [problem.service, problem])), [problems]);
   const isOnlyProblems = shownQuery.current.status === needsAttention;
   const services = useMemo(
     () => (isOnlyProblems ? found?.services.filter(({ name }) => problemOf.has(name)) : found?.services) ?? [],
@@ -114,7 +132,7 @@ function AllServices({ query }: { readonly query: Query }) {
   const isGone = (problem: Problem) => isCandidate(problem) && hasNoInstances(problem, query.environment);
   const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query, listed]);
   if (!overview || !all) return <Loading />;
-  if (all.total === 0 && overview.problems_total === 0) {
+  if (all.total === 0 && overview.problems_total === 0 && peers.length === 0) {
     return (
       <h1>
         No services are registered. <a href={linkTo('')}>Register the first one</a>
@@ -134,7 +152,7 @@ function AllServices({ query }: { readonly query: Query }) {
   // Count the services without instances that the filters cannot test, for example because their owners are unknown.
   // Without a notice, a team that filters by owner would miss its services that are completely down.
   const mayMatch = !query.status || query.status === needsAttention ? unlisted.length - gone.length : 0;
-  const request = requestFor(query, problems, found?.total ?? 0);
+  const request = requestFor(asked, problems, found?.total ?? 0);
   return (
     <>
       <Headline overview={overview} />
@@ -146,7 +164,9 @@ function AllServices({ query }: { readonly query: Query }) {
               ? '…'
               : query.status === needsAttention
                 ? counted(services.length + gone.length, 'service')
-                : `${count(found.total + gone.length)} of ${count(numberOfServices(overview))}`}
+                : isPeer
+                  ? counted(found.total, 'service')
+                  : `${count(found.total + gone.length)} of ${count(numberOfServices(overview))}`}
           </span>
         )}
       </Tools>
@@ -158,7 +178,8 @@ function AllServices({ query }: { readonly query: Query }) {
       {query.environment && !error && problems.some(({ instances_expired }) => instances_expired > 0) && (
         <p class="soft">Removed instances are counted in all environments.</p>
       )}
-      {(query.version || query.region) && !error && (
+      {isPeer && !error && <p class="soft">These are the copies of the services in the peer region {query.region}.</p>}
+      {(query.version || asked.region) && !error && (
         <p class="soft">
           Only registered instances match a version or region. Each row counts all instances of its service.
         </p>
@@ -181,13 +202,13 @@ function AllServices({ query }: { readonly query: Query }) {
       {!found && !error && <Loading />}
       {used.length > 0 && found && isCurrent && services.length + gone.length === 0 && (
         <p class="links none">
-          {query.status === needsAttention && problems.length === 0
+          {query.status === needsAttention && !isPeer && problems.length === 0
             ? 'No service needs attention.'
             : 'No matching services.'}{' '}
           <a href={linkTo('services', null, { sort: query.sort })}>Show all</a>
         </p>
       )}
-      {query.status === needsAttention && problems.length < overview.problems_total && (
+      {query.status === needsAttention && !isPeer && problems.length < overview.problems_total && (
         <p class="soft none">
           Only {count(problems.length)} of the {count(overview.problems_total)} problems are listed.
         </p>

@@ -1,3 +1,5 @@
+import { signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
 import type { ClusterStatus } from '../../../model/service.ts';
 import { Account } from '../../access/account.tsx';
 import { session } from '../../access/session.ts';
@@ -55,6 +57,25 @@ function Connection() {
   );
 }
 
+/** The name of this cluster among the regions. It is `undefined` until a member has reported it. */
+export const ownRegion = signal<string | undefined>(undefined);
+
+/** Links to the overview, and names the region, so that nobody changes an instance in the wrong region's tab. */
+function Brand() {
+  const region = useView('status', []).value?.datacenter;
+  useEffect(() => {
+    ownRegion.value = region;
+  }, [region]);
+  return (
+    <a class="brand" href={linkTo('')} aria-label={region ? `Manifest ${region}` : 'Manifest'}>
+      <svg width="18" height="16" fill="none" stroke="currentColor" stroke-width="2" aria-hidden="true">
+        <path d="M2 0v16M6.5 0v16M11 0v16M15.5 0v16M0 12.5 18 3.5" />
+      </svg>
+      <span>Manifest</span> {region && <b title={`Region ${region}`}>{region}</b>}
+    </a>
+  );
+}
+
 export function TopBar({ page }: { readonly page: string }) {
   const isAdmin = session.value?.identity?.admin;
   const links = [...pageTitles].filter(([name]) => !adminPages.includes(name) || isAdmin);
@@ -64,12 +85,7 @@ export function TopBar({ page }: { readonly page: string }) {
         <button type="button" class="skip" onClick={() => document.querySelector('main')?.focus()}>
           Skip to content
         </button>
-        <a class="brand" href={linkTo('')} aria-label="Manifest">
-          <svg width="18" height="16" fill="none" stroke="currentColor" stroke-width="2" aria-hidden="true">
-            <path d="M2 0v16M6.5 0v16M11 0v16M15.5 0v16M0 12.5 18 3.5" />
-          </svg>
-          <span>Manifest</span>
-        </a>
+        <Brand />
         <nav aria-label="Pages">
           {links.map(([name, title]) => (
             <a key={name} href={linkTo(name)} aria-current={name === page ? 'page' : undefined}>

@@ -6,6 +6,7 @@ import { CheckText, worstCheck } from '../checks.tsx';
 import { Icon, type IconName } from '../icon.tsx';
 import { InstanceId } from '../instance-id.tsx';
 import { clockTime, count, counted, exactTime } from '../time.tsx';
+import { phraseOf, presumptionTexts, withoutImpliedDrain } from './change-words.ts';
 import { compareNaturally } from './natural-order.ts';
 import './change-row.css';
 
@@ -122,7 +123,8 @@ function Cause({ change }: { readonly change: PastChange }) {
   }
   return (
     <>
-      <Differences of={visible} />
+      <Differences of={withoutImpliedDrain(visible)} />
+      <Presumed change={change} />
       {hasResult && check.status !== 'passing' && <>; {result}</>}
     </>
   );
@@ -149,26 +151,37 @@ function Reason({ change: { type, reason, record } }: { readonly change: PastCha
   );
 }
 
+/** Says how the registry treats an instance that a restart has made `unknown`. */
+function Presumed({ change: { record, instances } }: { readonly change: PastChange }) {
+  const { presumed, changed } = record;
+  if (!presumed || !changed?.includes('status')) return null;
+  // The record is that of the latest instance of a group, and the other instances may have had no warning.
+  return <>, {presumptionTexts[instances > 1 && presumed === 'warning' ? 'up' : presumed]}</>;
+}
+
 function Differences({ of }: { readonly of: readonly Difference[] }) {
-  return of.map(({ field, before, after }, i) => (
-    <span key={field}>
+  return of.map((difference, i) => (
+    <span key={difference.field}>
       {/* Semicolons separate the fields, because values such as lists of tags contain commas. */}
       {i > 0 && '; '}
-      {isNamed(field) && `${field.slice(field.indexOf('.') + 1)} `}
-      <span class="soft">
-        <bdi>{before || 'none'}</bdi> →
-      </span>{' '}
-      <bdi>{after || 'none'}</bdi>
+      {phraseOf(difference) ?? <Values {...difference} />}
     </span>
   ));
 }
 
-/**
- * Tests whether a value needs the name of its field before it. Other values, such as a version or a status, explain
- * themselves.
- */
-function isNamed(field: string): boolean {
-  return field.includes('.') || ['draining', 'weight', 'permanent', 'candidate', 'confirms_handover'].includes(field);
+/** The values of these fields explain themselves. Every other value follows the name of its field. */
+const unnamedFields = ['version', 'status'];
+
+function Values({ field, before, after }: Difference) {
+  return (
+    <>
+      {!unnamedFields.includes(field) && `${field.slice(field.indexOf('.') + 1)} `}
+      <span class="soft">
+        <bdi>{before || 'none'}</bdi> →
+      </span>{' '}
+      <bdi>{after || 'none'}</bdi>
+    </>
+  );
 }
 
 function iconOf(change: PastChange): IconName {
