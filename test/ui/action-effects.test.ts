@@ -34,7 +34,11 @@ it('does not count instances that drain, fail or run in another environment', ()
   ];
   expect(warningsOf('drain', instanceWith('a'), ...others)).toEqual([
     'No other instance in production is up and not draining.',
+    "Consul's API will find no healthy instance in production.",
   ]);
+  expect(effectsOf({ kind: 'drain', instance: instanceWith('a') }, others, 100)).toContainEqual({
+    text: 'billing will be draining in production, and will need attention.',
+  });
 });
 
 it("names the oldest candidate of the leader's environment as the next leader, or warns that there is none", () => {

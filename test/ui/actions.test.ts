@@ -69,7 +69,7 @@ describeInBrowser('the actions on an instance', () => {
     await expectAccessible(page);
     await dialog.getByLabel('Reason').fill('machine #7 is gone');
     await button(page, 'Deregister').click();
-    await headline(page, 'billing is not registered.').waitFor();
+    await headline(page, 'billing is ', 'It is not registered.').waitFor();
     await dialog.waitFor({ state: 'detached' });
     const { changes } = await registry.history({ services: ['billing'] });
     expect(changes[0]).toMatchObject({ type: 'deregistered', reason: 'machine #7 is gone' });
@@ -81,7 +81,7 @@ describeInBrowser('the actions on an instance', () => {
     await using page = await openUi(registry.url, { path });
     await button(page, 'Drain billing-1').click();
     await registry.deregister({ name: 'billing', id: 'billing-1' });
-    await headline(page, 'billing is not registered.').waitFor();
+    await headline(page, 'billing is ', 'It is not registered.').waitFor();
     await button(page, 'Drain').click();
     await page
       .getByRole('alert')

@@ -26,7 +26,7 @@ describeInBrowser('a service with no instance up', () => {
     await open('Overview', /^ledger is down\. .* of 5 services\. 3 services need attention\.$/);
     expect(await icons('.problems li').evaluateAll((all) => all.map((icon) => icon.ariaLabel))).toEqual([
       'down',
-      'unhealthy',
+      'partly down',
       'missing',
     ]);
     expect(await icons('.problems li').first().getAttribute('class')).toContain('bad');

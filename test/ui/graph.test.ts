@@ -265,7 +265,7 @@ describeInBrowser('the graph', () => {
     await other.advance(61_000);
     await using page = await openUi(other.url, { path: '/graph/web' });
     await page.locator('.startup').waitFor();
-    expect(await headline(page).textContent()).toContain('pdf and web are missing.');
+    expect(await headline(page).textContent()).toContain('pdf and web are down.');
     expect(await page.locator('.outage > p').textContent()).toContain('No other service needs web.');
     await page.locator('dt:text-is("Step 2") + dd [data-name=web]').waitFor();
   });

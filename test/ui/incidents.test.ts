@@ -17,13 +17,13 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...billing, ...database]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services' });
-    await page.getByRole('row', { name: 'degraded database 1 of 3' }).waitFor();
+    await page.getByRole('row', { name: 'partly down database 1 of 3' }).waitFor();
     await page.getByRole('link', { name: 'billing' }).click();
-    await page.locator('.related').getByRole('img', { name: 'degraded' }).waitFor();
+    await page.locator('.related').getByRole('img', { name: 'partly down' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).first().click();
     await page.locator('.startup').getByRole('link', { name: '1 of 3 up' }).waitFor();
     await page.getByRole('combobox', { name: 'Search' }).fill('database');
-    await page.getByRole('option', { name: 'degraded database 1 of 3 up' }).waitFor();
+    await page.getByRole('option', { name: 'partly down database 1 of 3 up' }).waitFor();
     expect(page.errors).toEqual([]);
   });
 
@@ -40,7 +40,7 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...billing, ...silent.map((each) => ({ ...each, ttl }))]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
-    await page.getByText('database no instances registered, 2 removed after a failure').waitFor();
+    await page.getByText('database down: no instances registered, 2 removed after a failure').waitFor();
   });
 
   it('says in the headline of a service that it is broken, as the overview does', async () => {
@@ -48,7 +48,7 @@ describeInBrowser('an incident on all pages', () => {
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
     await page.getByText('Breaks billing.').getByRole('link', { name: 'billing' }).click();
-    await headline(page, /^billing lacks a dependency\. .* Broken without database\.$/).waitFor();
+    await headline(page, /^billing is up\. .* Broken without database\.$/).waitFor();
     await registry.heartbeat({ name: 'database', id: 'database-1' });
     await headline(page, /^billing is up\. .* other services\.$/).waitFor();
   });
@@ -156,7 +156,7 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByRole('row', { name: /^unhealthy pay-1 .*production/ }).waitFor();
     await page.goBack();
     await registry.advance(600_000);
-    await page.getByRole('row', { name: /pay 0 removed/ }).waitFor();
+    await page.getByRole('row', { name: /pay 0 down/ }).waitFor();
     expect(await page.getByText('may match').count()).toBe(0);
   });
 

@@ -184,7 +184,7 @@ describeInBrowser('a page that stays open', () => {
       expect(headers.get('content-security-policy')).toContain("connect-src 'self' http: https:;");
       for (const i of [1, 2]) cluster.startMember(i);
       await cluster.ready();
-      await page.getByRole('heading', { name: 'nobody is not registered' }).waitFor();
+      await page.getByRole('heading', { name: 'nobody is not running' }).waitFor();
     } finally {
       await cluster.stop();
     }

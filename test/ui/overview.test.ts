@@ -43,12 +43,14 @@ describeInBrowser('the overview', () => {
     await headline(page, '2 services need attention.', '4 instances of 3 services.').waitFor();
     const problems = page.locator('.problems li');
     expect(await problems.allInnerTexts()).toEqual([
-      expect.stringMatching(/^billing 1 of 3 unhealthy\s+At risk: reports\. billing-3 is removed in 2 h\./),
-      expect.stringMatching(/^pdf no instances registered\s+Breaks reports\./),
+      expect.stringMatching(
+        /^billing partly down: 1 of 3 unhealthy\s+At risk: reports\. billing-3 is removed in 2 h\./,
+      ),
+      expect.stringMatching(/^pdf missing: no instances registered\s+Breaks reports\./),
     ]);
     expect(
       await page.locator('.strip a').evaluateAll((links) => links.map((link) => link.getAttribute('title'))),
-    ).toEqual(['billing: 2 of 3 up', 'pdf: missing', 'reports: 1 of 1 up']);
+    ).toEqual(['billing: partly down, 2 of 3 up', 'pdf: missing', 'reports: 1 of 1 up']);
     await expectAccessible(page);
 
     // Recovers without a reload.
@@ -76,9 +78,9 @@ describeInBrowser('the overview', () => {
     await page.getByText('Region eu-2 no instance up').waitFor();
     expect(await page.locator('.problems li').allInnerTexts()).toEqual([
       expect.stringMatching(/^Region eu-2 no instance up\s+Instances of 3 services unhealthy or removed\.\s+\d+ s/),
-      expect.stringMatching(/^billing 1 of 2 unhealthy/),
-      expect.stringMatching(/^shop 1 of 2 unhealthy/),
-      expect.stringMatching(/^web 1 of 2 unhealthy/),
+      expect.stringMatching(/^billing partly down: 1 of 2 unhealthy/),
+      expect.stringMatching(/^shop partly down: 1 of 2 unhealthy/),
+      expect.stringMatching(/^web partly down: 1 of 2 unhealthy/),
     ]);
     await registry.register({
       name: 'web',
@@ -158,12 +160,12 @@ describeInBrowser('the overview', () => {
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
     await page.getByText('1 instance removed after a failure, 1 up').waitFor();
-    expect(await page.locator('.strip a').getAttribute('title')).toBe('web: 1 of 2 up');
+    expect(await page.locator('.strip a').getAttribute('title')).toBe('web: partly down, 1 of 2 up');
     expect(await page.locator('.strip .missing').count()).toBe(1);
     await page.getByRole('link', { name: 'Services' }).click();
-    await page.locator('table.services').getByRole('img', { name: 'degraded' }).waitFor();
+    await page.locator('table.services').getByRole('img', { name: 'partly down' }).waitFor();
     await page.locator('table.services').getByRole('link', { name: 'web' }).click();
-    await headline(page, 'web has lost instances. 1 instance removed after a failure, 1 up.').waitFor();
+    await headline(page, 'web is partly down. 1 instance removed after a failure, 1 up.').waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
     await page.getByText('down: its only instance is unhealthy, 1 instance removed after a failure').waitFor();
@@ -244,14 +246,14 @@ describeInBrowser('the overview', () => {
     await client.register({ name: 'web', id: 'web-1', version: '1.0.0', interfaces, ttl });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await headline(page, '1 service needs attention.', '0 instances of 1 service.').waitFor();
-    expect(await page.locator('.strip a').getAttribute('title')).toBe('web: removed');
+    await headline(page, 'web is down.', '0 instances of 1 service.').waitFor();
+    expect(await page.locator('.strip a').getAttribute('title')).toBe('web: down');
     await page.getByRole('link', { name: '1 service needs attention' }).click();
     const row = page.locator('table.services tbody tr');
-    await row.getByText('removed').waitFor();
+    await row.getByText('down').waitFor();
     expect(await row.count()).toBe(1);
     await row.getByRole('link', { name: 'web' }).click();
-    await headline(page, /^web is not registered\. ?$/).waitFor();
+    await headline(page, /^web is down\. It is not registered\.$/).waitFor();
     expect(page.errors).toEqual([]);
   });
 
@@ -298,18 +300,18 @@ describeInBrowser('the overview', () => {
     }
     await using page = await openUi(registry.url);
     await headline(page, '1 service needs attention.', '3 instances of 2 services.').waitFor();
-    const problem = page.locator('.problems li', { hasText: 'billing 1 instance keeps failing, 2 up' });
+    const problem = page.locator('.problems li', { hasText: 'billing flapping: 1 instance keeps failing, 2 up' });
     await problem.getByText('At risk: web.').waitFor();
 
     await page.goto(`${registry.url}/ui/#/services?status=attention`);
-    await page.locator('table.services tbody').getByRole('img', { name: 'unhealthy' }).waitFor();
+    await page.locator('table.services tbody').getByRole('img', { name: 'flapping' }).waitFor();
     for (let i = 0; i < 3; i++) {
       await registry.advance(20_000);
       await registry.register({ name: 'web', id: `worker-${i}`, version: '1.0.0', interfaces });
       await registry.deregister({ name: 'web', id: `worker-${i}` });
     }
     await page.goto(`${registry.url}/ui/#/services/web`);
-    await headline(page, 'web keeps failing. New instances keep stopping, 1 up.').waitFor();
+    await headline(page, 'web is flapping. New instances keep stopping, 1 up.').waitFor();
 
     // After a restart of the cluster, clients can still call the instances that are left.
     const overview = await registry.overview();
@@ -332,7 +334,7 @@ describeInBrowser('the overview', () => {
       await registry.deregister({ name: 'jobs', id: `worker-${i}` });
     }
     await using page = await openUi(registry.url);
-    const problem = page.locator('.problems li', { hasText: 'jobs new instances keep stopping, 0 up' });
+    const problem = page.locator('.problems li', { hasText: 'jobs flapping: new instances keep stopping, 0 up' });
     await problem.getByText('Breaks web.').waitFor();
     expect(await problem.getByRole('link', { name: 'Show impact' }).getAttribute('href')).toMatch(/^#\/graph\/./);
   });
@@ -401,10 +403,10 @@ describeInBrowser('the overview', () => {
     await page.getByText('Breaks gateway.').waitFor();
     await page.getByText('Breaks accounts.').waitFor();
     await page.locator('.problems').getByRole('link', { name: 'vault', exact: true }).click();
-    await headline(page, 'vault is not registered. Needed by 1 service.').waitFor();
+    await headline(page, 'vault is down. It is not registered. Needed by 1 service.').waitFor();
     await page.locator('.related').getByRole('link', { name: 'accounts' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).last().click();
-    await headline(page, 'accounts and vault are missing.').waitFor();
+    await headline(page, 'vault and accounts are down.').waitFor();
     await page.getByText('Without vault: accounts breaks, and 1 other indirectly.').waitFor();
     // The order in which they have to start again.
     const steps = () => page.locator('.startup dd .name').allTextContents();

@@ -29,18 +29,18 @@ describeInBrowser('the action of a problem', () => {
     await using page = await openUi(registry.url);
     expect(await open(page, 'How to start', 'ledger')).toContain('wait ledger --environment production');
     expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
-      /^ledger down in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\. The list covers all environments\./,
+      /^ledger missing in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\. The list covers all environments\./,
     );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);
     await headline(page, 'Broken without ledger in production').waitFor();
     await page.goto(`${registry.url}/ui/#/services/ledger`);
-    await page.getByRole('heading', { name: 'down in production' }).waitFor();
+    await page.getByRole('heading', { name: 'missing in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/graph`);
-    await page.locator('.startup').getByRole('link', { name: '2 of 2 up, none in production' }).waitFor();
-    expect(await page.locator('h1').textContent()).toContain('ledger is down in production.');
+    await page.locator('.startup').getByRole('link', { name: 'missing in production, 2 of 2 up' }).waitFor();
+    expect(await page.locator('h1').textContent()).toContain('ledger is missing in production.');
     await page.goto(`${registry.url}/ui/#/services`);
-    const outage = page.getByRole('row', { name: 'ledger' }).getByText('none in production');
+    const outage = page.getByRole('row', { name: 'ledger' }).getByText('missing in production');
     await outage.waitFor();
     await page.getByRole('combobox', { name: 'Environment' }).selectOption('staging');
     await outage.waitFor({ state: 'detached' });

@@ -134,7 +134,7 @@ describeInBrowser('the page of a service', () => {
         await using page = await openUi(registry.url, { path: '/services/billing', theme, size });
         await headline(
           page,
-          'billing is partly up. 2 of 3 instances up. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
+          'billing is partly down. 2 of 3 instances up. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
         ).waitFor();
         const [summary] = await registry.catalog({ services: ['billing'] });
         expect(summary).toMatchObject({ versions: ['1.1.0', '1.0.0'], instances: 3, instances_up: 2, dependents: 1 });
@@ -488,11 +488,11 @@ describeInBrowser('the page of a service', () => {
     const { problems } = await registry.overview();
     expect(problems.findIndex(({ service }) => service === 'pdf')).toBeGreaterThanOrEqual(100);
     await using page = await openUi(registry.url, { path: '/services/pdf' });
-    await headline(page, 'pdf is not registered. Needed by 1 service.').waitFor();
+    await headline(page, 'pdf is missing. It is not registered. Needed by 1 service.').waitFor();
     await page.getByRole('link', { name: 'billing' }).waitFor();
     await expectAccessible(page);
     await page.goto(`${registry.url}/ui/#/services/nobody`);
-    await page.getByRole('heading', { name: 'nobody is not registered' }).waitFor();
+    await page.getByRole('heading', { name: 'nobody is not running' }).waitFor();
     await page.getByText(/^No changes in the last \d+/).waitFor();
     await registry.deregister({ name: 'web', id: 'web-1' });
     await page.goto(`${registry.url}/ui/#/services/web`);

@@ -258,7 +258,7 @@ describeInBrowser('the services page', () => {
     await using registry = await startWith([...fleet, ...late]);
     await registry.advance(3_000);
     await using page = await openUi(registry.url, { path: '/services' });
-    await page.getByRole('row', { name: 'billing' }).getByRole('img', { name: 'unhealthy' }).waitFor();
+    await page.getByRole('row', { name: 'billing' }).getByRole('img', { name: 'partly down' }).waitFor();
     await page.getByLabel('Status').selectOption('At least one up');
     await expectNames(page, 'billing', 'gateway', 'mail');
     await page.getByLabel('Status').selectOption('All unhealthy');

@@ -113,7 +113,7 @@ describeInBrowser('the web UI', () => {
     await page.reload();
     await page.getByRole('heading', { name: 'name can contain only' }).waitFor();
     await page.goto(`${registry.url}/ui/#/services/Billing`);
-    await page.getByRole('heading', { name: 'billing is not registered' }).waitFor();
+    await page.getByRole('heading', { name: 'billing is not running' }).waitFor();
     await page.goto(`${registry.url}/ui/#/timeline/abc`);
     await page.getByRole('heading', { name: 'A revision is a whole number.' }).waitFor();
     expect(page.errors.filter((error) => !error.startsWith('Failed to load resource'))).toEqual([]);

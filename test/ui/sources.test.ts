@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { call } from '../process/rest.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startMemberWith } from './registry.ts';
 
 describeInBrowser('sources in the web UI', () => {
@@ -40,7 +40,7 @@ describeInBrowser('sources in the web UI', () => {
     await using page = await openUi(registry.url, { path: '/services/web' });
     const copies = page.getByRole('region', { name: 'In other regions' });
     await copies.getByRole('heading', { name: /^us 1 of 1 up · the copy is .* old$/ }).waitFor();
-    await page.getByRole('heading', { name: 'web is not registered in this region.' }).waitFor();
+    await headline(page, 'web is up in the region us. It is not registered in this region.').waitFor();
     expect(await copies.getByRole('button').count()).toBe(0);
     await expectAccessible(page);
     await copies.getByRole('link', { name: 'Regions' }).click();

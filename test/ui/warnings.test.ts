@@ -74,9 +74,12 @@ describeInBrowser('a cluster whose members all respond', () => {
     await using registry = await startWith(instancesOf('billing', 3));
     await using page = await openUi(registry.url, { path: '/services/billing' });
     await reloadWith(page, /\/v1\/catalog/, (body) =>
-      body.replace('"instances_up":3', '"instances_up":0').replace('"instances_unknown":0', '"instances_unknown":3'),
+      body
+        .replace('"state":"up"', '"state":"unknown"')
+        .replace('"instances_up":3', '"instances_up":0')
+        .replace('"instances_unknown":0', '"instances_unknown":3'),
     );
-    expect(await headline(page, /^billing has not reported yet/).textContent()).toContain('3 of 3 instances unknown');
+    expect(await headline(page, /^billing is unknown/).textContent()).toContain('3 of 3 instances unknown');
     await page.getByRole('link', { name: 'Services', exact: true }).first().click();
     await page.getByRole('row', { name: /^unknown billing unknown / }).waitFor();
   });

@@ -4,21 +4,23 @@ import { GraphMaker } from '../../model/dependency-graph.ts';
 import type { Problem } from '../../model/overview.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import type { IconName } from '../parts/icon.tsx';
-import { iconOfService, isDownInProduction } from '../parts/service-icon.ts';
+import { isOutage, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
 
 export interface ShownService {
   readonly icon: IconName;
-  /** The state of the service as text, such as `3 of 4 up`. */
+  /** The state of the service as text, such as `partly down, 3 of 4 up`. */
   readonly state: string;
-  /** This is true if all instances of the service are unhealthy. */
+  /** This is true if the service has no instance in this region. */
+  readonly isAbsent: boolean;
+  /** This is true if the verdict is an outage. */
   readonly isDown: boolean;
   /** The step of the start-up order in which the service starts. The first step is 1. */
   readonly step: number;
 }
 
 /** A failed service, and the services that depend on it. */
-export type Broken = Pick<Problem, 'service' | 'dependents'>;
+export type Broken = Pick<Problem, 'service' | 'dependents' | 'verdict'>;
 
 /**
  * Lists the dependencies of a removed instance, each with the instance's service as its dependent. The graph shows
@@ -49,7 +51,16 @@ export function withMissing(graph: DependencyGraph, problems: readonly Broken[])
   }
   if (needs.size === 0) return graph;
   const counts = { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0 } as const;
-  const missing = [...needs].map(([name, dependencies]) => ({ name, ...counts, dependencies: [...dependencies] }));
+  const verdicts = new Map([
+    ...problems.flatMap(({ service, verdict }) => (verdict ? [[service, verdict] as const] : [])),
+    ...graph.missing.map(({ name, verdict }) => [name, verdict] as const),
+  ]);
+  const missing = [...needs].map(([name, dependencies]) => ({
+    name,
+    ...counts,
+    dependencies: [...dependencies],
+    verdict: verdicts.get(name),
+  }));
   const services = [...graph.services, ...missing].sort((one, other) => (one.name < other.name ? -1 : 1));
   return inOneGo(maker.making(services));
 }
@@ -65,15 +76,27 @@ export function servicesOf(
     services.map((service) => {
       const { name, instances, instances_up: up } = service;
       const problem = problemOf.get(name);
-      const icon = iconOfService(service, problem);
-      const all = instances + (problem?.instances_expired ?? 0);
-      const where = problem && isDownInProduction(problem) ? ', none in production' : '';
-      const upText = `${icon === 'down' ? 'down, ' : ''}${up} of ${all} up${where}${problem?.kind === 'flapping' ? ', keeps failing' : ''}`;
-      const state = icon === 'unknown' ? `${instances - up} of ${instances} unknown` : upText;
-      const isDown = service.status === 'unhealthy';
-      return [name, { icon, state: icon === 'missing' ? icon : state, isDown, step: steps.get(name) ?? 1 }];
+      const verdict = verdictOfService(service, problem);
+      const { icon, text } = shownVerdict(verdict);
+      const counts = instances > 0 && `${up} of ${instances + (problem?.instances_expired ?? 0)} up`;
+      const state = verdict.state === 'up' && counts ? counts : [text, counts].filter(Boolean).join(', ');
+      const isDown = problem !== undefined && isOutage(problem);
+      return [name, { icon, state, isAbsent: instances === 0, isDown, step: steps.get(name) ?? 1 }];
     }),
   );
+}
+
+/** Groups the services that have no instance in this region by the words of their verdict, such as `missing`. */
+export function absentByVerdict(services: ReadonlyMap<string, ShownService>): ReadonlyMap<string, readonly string[]> {
+  const groups = new Map<string, string[]>();
+  for (const [name, { isAbsent, isDown, state }] of services) {
+    // The headline itself names the outages.
+    if (!isAbsent || isDown) continue;
+    const names = groups.get(state) ?? [];
+    names.push(name);
+    groups.set(state, names);
+  }
+  return groups;
 }
 
 /** Describes what would break if the service `name` lost all its instances. */

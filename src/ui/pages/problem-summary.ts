@@ -1,20 +1,27 @@
 import { unservedText } from '../../model/advice/unserved.ts';
 import type { Problem } from '../../model/overview.ts';
-import { isDownInProduction } from '../parts/service-icon.ts';
+import { verdictText } from '../../model/verdict.ts';
+import { breaksCallers, isDownInProduction, verdictOfProblem } from '../parts/shown-verdict.ts';
 import { count, counted } from '../parts/time.tsx';
 
-/** Returns what is wrong with a service, as a phrase that follows the name of the service. */
+/** Returns the verdict on a service and its details, as a phrase that follows the name of the service. */
 export function summaryOf(problem: Problem): string {
+  const text = verdictText(verdictOfProblem(problem));
+  // The counts cover all environments, so they would contradict an outage of production alone.
+  return isDownInProduction(problem) && !problem.unserved ? text : `${text}: ${detailsOf(problem)}`;
+}
+
+/** Returns which instances of a service have the problem, and which interfaces have no instance to return. */
+export function detailsOf(problem: Problem): string {
   const { kind, unserved } = problem;
   if (!unserved) return failureOf(problem);
-  return kind === 'unserved' ? `has ${unservedText(unserved)}` : `${failureOf(problem)}; ${unservedText(unserved)}`;
+  return kind === 'unserved' ? `it has ${unservedText(unserved)}` : `${failureOf(problem)}; ${unservedText(unserved)}`;
 }
 
 function failureOf({ kind, instances, instances_up: up, instances_expired: expired, ...problem }: Problem): string {
   if (kind === 'missing') {
     return `no instances registered${expired > 0 ? `, ${count(expired)} removed after a failure` : ''}`;
   }
-  if (isDownInProduction({ kind, instances_up: up })) return 'down in production';
   const removed = `${counted(expired, 'instance')} removed after a failure`;
   if (kind === 'expired') return `${removed}, ${count(up)} up`;
   if (kind === 'flapping') {
@@ -24,18 +31,18 @@ function failureOf({ kind, instances, instances_up: up, instances_expired: expir
     return `${counted(failing, 'instance')} ${failing === 1 ? 'keeps' : 'keep'} failing, ${count(up)} up`;
   }
   const registered =
-    kind !== 'down'
-      ? `${count(problem.affected_total)} of ${count(instances)} ${kind}`
-      : instances === 1
-        ? 'down: its only instance is unhealthy'
-        : `down: none of ${count(instances)} up`;
+    kind === 'unhealthy'
+      ? `${count(problem.affected_total)} of ${count(instances)} unhealthy`
+      : kind !== 'down' || up > 0
+        ? `${count(up)} of ${count(instances)} up`
+        : instances === 1
+          ? 'its only instance is unhealthy'
+          : `none of ${count(instances)} up`;
   return expired > 0 ? `${registered}, ${removed}` : registered;
 }
 
-/**
- * Returns whether the service has no instance left to call. A count of 0 `up` is not enough: after a restart of the
- * cluster, all instances are `unknown`, but clients still call them.
- */
-export function breaksDependents({ kind, instances }: Problem): boolean {
-  return kind === 'down' || instances === 0;
+export function breaksDependents(problem: Problem): boolean {
+  const verdict = verdictOfProblem(problem);
+  // A service that stops after each start has no instance to call in between.
+  return breaksCallers(verdict) || (verdict.state === 'flapping' && problem.instances === 0);
 }

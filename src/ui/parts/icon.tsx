@@ -10,7 +10,9 @@ const warning = { path: 'M6 2 10.5 10H1.5z', colour: 'warn', isFilled: true } as
 /** Each state and each kind of change has a shape, so that users do not depend on colour alone. */
 const shapes = {
   up: { path: 'M6 3a3 3 0 1 0 .1 0z', colour: 'live', isFilled: true },
-  // The stop sign means that the service has instances, but none of them can be called.
+  // The arrow means that the service is up in a peer region.
+  remote: { path: 'M1.5 6H10M6.5 2.5 10 6l-3.5 3.5', colour: 'live' },
+  // The stop sign means that the instances of the service have failed.
   down: { path: 'M3.5 0h5L12 3.5v5L8.5 12h-5L0 8.5v-5zM2.5 5v2h7V5z', colour: 'bad', isFilled: true },
   unhealthy: warning,
   // A degraded service has lost some of its instances. It gets a warning, because the cross means that none is left.
@@ -31,14 +33,21 @@ const shapes = {
 
 export type IconName = keyof typeof shapes;
 
-/** @param props.isNamed false hides the icon from screen readers, for use beside a text that says the same */
-export function Icon({ name, isNamed = true }: { readonly name: IconName; readonly isNamed?: boolean }) {
+interface IconProps {
+  readonly name: IconName;
+  /** Screen readers read this text. The default is the name of the icon. */
+  readonly label?: string | undefined;
+  /** The value false hides the icon from screen readers, for use beside a text that says the same. */
+  readonly isNamed?: boolean;
+}
+
+export function Icon({ name, label = name, isNamed = true }: IconProps) {
   const { path, colour, ...shape }: Shape = shapes[name];
   return (
     <svg
       class={`icon ${colour} ${shape.isFilled ? 'filled' : ''}`}
       viewBox="0 0 12 12"
-      {...(isNamed ? { role: 'img', 'aria-label': name } : { 'aria-hidden': 'true' })}
+      {...(isNamed ? { role: 'img', 'aria-label': label } : { 'aria-hidden': 'true' })}
     >
       <path d={path} />
     </svg>

@@ -2,8 +2,8 @@ import { Fragment } from 'preact';
 import type { Problem } from '../../model/overview.ts';
 import { hasLeader } from '../live/freshness.ts';
 import { linkTo } from '../route.ts';
-import { isDownInProduction } from './service-icon.ts';
 import { classOfName } from './short-name.tsx';
+import { isOutage, worstOutages } from './shown-verdict.ts';
 import { count, counted } from './time.tsx';
 
 /** A headline has room for two names of services. More services are shown as a number. */
@@ -16,7 +16,7 @@ interface OutagesProps {
 }
 
 export function hasOutages(problems: readonly Problem[]): boolean {
-  return problems.some(({ kind }) => kind === 'down');
+  return problems.some(isOutage);
 }
 
 /** States how many services have a problem, with a link to their list. */
@@ -30,7 +30,7 @@ export function NeedAttention({ services }: { readonly services: number }) {
 
 /** States which services are down, if there are any. */
 export function Outages({ problems, linkOf = (name) => linkTo('services', name) }: OutagesProps) {
-  const down = problems.filter(({ kind }) => kind === 'down');
+  const { services: down, text } = worstOutages(problems);
   if (down.length === 0) return null;
   const isOne = down.length === 1;
   const verb = hasLeader.value ? (isOne ? 'is' : 'are') : isOne ? 'was' : 'were';
@@ -39,7 +39,7 @@ export function Outages({ problems, linkOf = (name) => linkTo('services', name) 
       {down.length > maxNames ? (
         <a href={linkTo('services', null, { status: 'attention' })}>{count(down.length)} services</a>
       ) : (
-        down.map(({ service }, i) => (
+        down.map((service, i) => (
           <Fragment key={service}>
             {i > 0 && ' and '}
             <a class={classOfName(service)} href={linkOf(service)}>
@@ -48,7 +48,7 @@ export function Outages({ problems, linkOf = (name) => linkTo('services', name) 
           </Fragment>
         ))
       )}
-      {` ${verb} down${down.every(isDownInProduction) ? ' in production' : ''}.`}
+      {` ${verb} ${text}.`}
     </span>
   );
 }

@@ -6,6 +6,7 @@ import { Diagram } from '../../graph/diagram.tsx';
 import { type Drawing, serviceHeight } from '../../graph/drawing.ts';
 import { ServiceLink } from '../../graph/service-link.tsx';
 import {
+  absentByVerdict,
   drawingOf,
   mostNeeded,
   type Outage,
@@ -14,7 +15,7 @@ import {
   servicesOf,
 } from '../../graph/shown-graph.ts';
 import { useLayout } from '../../graph/use-layout.ts';
-import { missingOf, useShownGraph } from '../../graph/use-shown-graph.ts';
+import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
@@ -98,13 +99,13 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
   }, [subject]);
   return (
     <>
-      <Headline graph={graph} problems={problems} />
+      <Headline graph={graph} problems={problems} shown={services} />
       <div class="outage">
         <p class="links" aria-live="polite" ref={text}>
           {outage ? (
             <OutageText
               outage={outage}
-              isMissing={services.get(outage.name)?.icon === 'missing'}
+              isMissing={services.get(outage.name)?.isAbsent ?? false}
               problem={problems.find(({ service }) => service === outage.name)}
             />
           ) : subject === null ? (
@@ -153,8 +154,11 @@ function isRelated(name: string, { name: selected, affected, needed }: Outage): 
   return name === selected || affected.has(name) || needed.has(name);
 }
 
-function Headline({ graph: { services, startup_order, cycles }, problems }: Pick<GraphProps, 'graph' | 'problems'>) {
-  const missing = missingOf({ services });
+interface HeadlineProps extends Pick<GraphProps, 'graph' | 'problems'> {
+  readonly shown: ReadonlyMap<string, ShownService>;
+}
+
+function Headline({ graph: { services, startup_order, cycles }, problems, shown }: HeadlineProps) {
   const [cycle = []] = cycles;
   const start = services.length === 1 ? 'starts' : 'start';
   const steps = `${counted(services.length, 'service')} ${start} in ${counted(startup_order.length, 'step')}.`;
@@ -168,13 +172,16 @@ function Headline({ graph: { services, startup_order, cycles }, problems }: Pick
       }
     >
       {hasOutages(problems) && steps}
-      {missing.length > 0 && (
-        <span class="bad">
-          {' '}
-          <Failed names={missing} />
-          {missing.length === 1 ? ' is' : ' are'} missing.
-        </span>
-      )}
+      {[...absentByVerdict(shown)].map(([text, names]) => {
+        const isRemote = shown.get(names[0] ?? '')?.icon === 'remote';
+        return (
+          <span key={text} class={isRemote ? '' : 'bad'}>
+            {' '}
+            {isRemote ? <Names names={names} /> : <Failed names={names} />}
+            {`${names.length === 1 ? ' is' : ' are'} ${text}.`}
+          </span>
+        );
+      })}
       {cycles.length > 0 && (
         <span class="warn">
           {' '}
@@ -418,7 +425,7 @@ interface StepProps extends Pick<StepsProps, 'services' | 'outage' | 'query'> {
 
 function Step({ title, names: unordered, services, outage, query }: StepProps) {
   const byName = useNaturalOrder(unordered, (name) => name);
-  const isDown = (name: string) => services.get(name)?.icon === 'down';
+  const isDown = (name: string) => services.get(name)?.isDown;
   const names = [...byName.filter(isDown), ...byName.filter((name) => !isDown(name))];
   const list = useRef<HTMLDivElement>(null);
   const isHidden = (name: string, i: number) =>

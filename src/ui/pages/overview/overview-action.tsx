@@ -4,7 +4,7 @@ import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { isDownInProduction } from '../../parts/service-icon.ts';
+import { isDownInProduction } from '../../parts/shown-verdict.ts';
 import { cliProgram, command } from '../cli-program.ts';
 
 interface Action {

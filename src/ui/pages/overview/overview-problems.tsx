@@ -2,18 +2,28 @@ import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
-import type { FailedRegion, Overview, Problem, ProblemKind } from '../../../model/overview.ts';
+import type { FailedRegion, Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
+import { failureText } from '../../../model/verdict.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';
 import { hasProblem } from '../../parts/cluster/cluster-attention.tsx';
 import { isElecting } from '../../parts/cluster/election.ts';
-import { Icon, type IconName } from '../../parts/icon.tsx';
+import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
-import { isDownInProduction } from '../../parts/service-icon.ts';
-import { clockOffsetMs, clockTime, count, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
+import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
+import {
+  clockOffsetMs,
+  clockTime,
+  count,
+  counted,
+  exactTime,
+  inSeconds,
+  Since,
+  secondsUntil,
+} from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import { breaksDependents, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
@@ -23,15 +33,6 @@ import { Unreported } from './overview-unreported.tsx';
 const maxShown = 12;
 const historyMs = 30 * 60_000;
 
-const problemIcons: Readonly<Record<ProblemKind, IconName>> = {
-  missing: 'missing',
-  down: 'down',
-  unhealthy: 'unhealthy',
-  expired: 'degraded',
-  flapping: 'unhealthy',
-  unserved: 'degraded',
-};
-
 interface ProblemsProps {
   readonly status: ClusterStatus;
   readonly overview: Overview;
@@ -39,7 +40,7 @@ interface ProblemsProps {
 
 /** Lists what needs attention, with the worst problem first. */
 export function Problems({ status, overview }: ProblemsProps) {
-  const { problems, problems_total: total, instances, instances_unknown: unknown } = overview;
+  const { problems, problems_total: total, instances_unknown: unknown } = overview;
   const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const hasClusterProblem = hasProblem(status) || silent.length > 0;
   const causes = [
@@ -87,7 +88,7 @@ export function Problems({ status, overview }: ProblemsProps) {
           {total === 0 && unknown === 0 && (
             <li>
               <Icon name="up" isNamed={false} />
-              <p>{allUp(instances, hasLeader.value && writeBlockers(status).length === 0)}</p>
+              <p>{allUp(overview, hasLeader.value && writeBlockers(status).length === 0)}</p>
             </li>
           )}
         </ul>
@@ -194,26 +195,36 @@ function Forgotten({ before }: { readonly before: string }) {
   );
 }
 
-function allUp(instances: number, isCurrent: boolean): string {
+function allUp({ instances, instances_up: up }: Overview, isCurrent: boolean): string {
   if (instances === 0) return 'No instances are registered.';
+  // An instance that starts or stops in a rollout is not up, although its service has no problem.
+  if (up < instances) return `${count(up)} of ${counted(instances, 'instance')} ${isCurrent ? 'are' : 'were'} up.`;
   if (instances === 1) return `The only instance ${isCurrent ? 'is' : 'was'} up.`;
   return `All ${count(instances)} instances ${isCurrent ? 'are' : 'were'} up.`;
 }
 
 function ProblemText({ problem }: { readonly problem: Problem }) {
-  const { service, kind, since } = problem;
+  const { service, since } = problem;
+  const verdict = verdictOfProblem(problem);
+  const { icon, text } = shownVerdict(verdict);
+  const { failure } = verdict;
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <Icon name={kind === 'expired' && problem.instances === 0 ? kind : problemIcons[kind]} />
+      <Icon name={icon} label={text} />
       <div>
         <p>
           <a href={linkTo('services', service)}>
             <b>{service}</b>
           </a>{' '}
-          <span class={kind === 'down' ? 'bad' : ''}>{summaryOf(problem)}</span>
+          <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
         <Environments problem={problem} />
+        {(failure?.kind === 'crash' || failure?.refused_from) && (
+          <p class="reason">
+            <bdi>{failureText(failure)}</bdi>
+          </p>
+        )}
         {service !== 'manifest' && <Reason problem={problem} />}
         <p class="soft links">
           {service === 'manifest' ? (

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
-import { isDownInProduction } from '../../parts/service-icon.ts';
+import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { linkTo } from '../../route.ts';
 
@@ -23,8 +23,6 @@ const maxGaps = 20;
 
 /** The strokes of a service are drawn in groups of this size. A line can wrap only between two groups. */
 const strokesInPart = 20;
-
-const noneInProduction = ', none in production';
 
 const statuses = ['up', 'unknown', 'unhealthy', 'missing'] as const;
 
@@ -100,18 +98,18 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
   const isEachInstance = overview.instances <= maxInstancesInStrip;
   const removedFrom = new Map(overview.problems.map(({ service, instances_expired }) => [service, instances_expired]));
   const down = new Set(overview.problems.filter(isDownInProduction).map(({ service }) => service));
-  const outages = new Set(overview.problems.filter(({ kind }) => kind === 'down').map(({ service }) => service));
+  const problemOf = new Map(overview.problems.map((problem) => [problem.service, problem]));
   const shown = services.map(({ name, instances_up: up, instances_unhealthy, instances_unknown, instances }) => {
     const missing = removedFrom.get(name) ?? 0;
-    const title = `${name}: ${up} of ${instances + missing} up${down.has(name) ? noneInProduction : ''}`;
-    const isDown = outages.has(name);
+    const problem = problemOf.get(name);
+    const title = problem ? titleOf(problem) : `${name}: ${up} of ${instances} up`;
+    const isDown = problem !== undefined && isOutage(problem);
     if (isEachInstance) {
       // A service that production needs but that has no instance there gets one gap, although nothing has expired.
       const gaps = Math.min(maxGaps, missing || Number(down.has(name) && instances_unhealthy === 0));
       return { name, title, isDown, up, unhealthy: instances_unhealthy, unknown: instances_unknown, missing: gaps };
     }
-    // A service still counts as unhealthy after its failed instances were removed, because it has too few instances.
-    const state = isDown || instances_unhealthy > 0 || removedFrom.has(name) ? 'unhealthy' : up > 0 ? 'up' : 'unknown';
+    const state = !problem ? 'up' : verdictOfProblem(problem).state === 'unknown' ? 'unknown' : 'unhealthy';
     return { name, title, isDown, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
   });
   const missing = problemsOf(overview.problems.filter(({ instances }) => instances === 0)).map((gone) => {
@@ -121,24 +119,25 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
   return [...shown, ...missing].sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
+function titleOf(problem: Problem): string {
+  const { service, instances, instances_up: up, instances_expired: expired } = problem;
+  const counts = instances > 0 ? `, ${up} of ${instances + expired} up` : '';
+  return `${service}: ${shownVerdict(verdictOfProblem(problem)).text}${counts}`;
+}
+
 function problemsOf(problems: readonly Problem[]): Shown[] {
-  return problems
-    .slice(0, maxProblemsInStrip)
-    .map(({ service: name, kind, instances_up, instances, instances_expired: expired }) => {
-      const isGone = instances === 0;
-      const state =
-        kind === 'missing' ? 'missing' : isGone ? 'removed' : `${instances_up} of ${instances + expired} up`;
-      const title = `${name}: ${state}${isDownInProduction({ kind, instances_up }) ? noneInProduction : ''}`;
-      return {
-        name,
-        title,
-        isDown: kind === 'down',
-        up: 0,
-        unhealthy: isGone ? 0 : 1,
-        unknown: 0,
-        missing: isGone ? 2 : 0,
-      };
-    });
+  return problems.slice(0, maxProblemsInStrip).map((problem) => {
+    const isGone = problem.instances === 0;
+    return {
+      name: problem.service,
+      title: titleOf(problem),
+      isDown: isOutage(problem),
+      up: 0,
+      unhealthy: isGone ? 0 : 1,
+      unknown: 0,
+      missing: isGone ? 2 : 0,
+    };
+  });
 }
 
 /** Aligns the name of the hovered service to the left of its strokes if there is no room on the right. */

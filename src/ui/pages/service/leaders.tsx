@@ -35,12 +35,3 @@ export function Role({ instance: { leader, candidate } }: { readonly instance: I
   if (leader) return <b class="live">leader</b>;
   return candidate ? <span class="soft">candidate</span> : null;
 }
-
-/** Returns text such as "has no leader in staging", or `null` if the candidates of each environment have a leader. */
-export function missingLeaderOf(instances: readonly InstanceRecord[]): string | null {
-  const led = new Set(instances.filter(({ leader }) => leader).map(({ metadata }) => metadata.environment));
-  const unled = instances.find(({ candidate, metadata }) => candidate && !led.has(metadata.environment));
-  if (!unled) return null;
-  const { environment } = unled.metadata;
-  return led.size === 0 ? 'has no leader' : environment ? `has no leader in ${environment}` : 'lacks a leader';
-}

@@ -19,7 +19,7 @@ import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
-import { iconOfService } from '../../parts/service-icon.ts';
+import { shownVerdict, verdictOfProblem, verdictOfService, verdictWith } from '../../parts/shown-verdict.ts';
 import { useSources } from '../../parts/sources.ts';
 import { count, counted, Since } from '../../parts/time.tsx';
 import { linkTo, type Route } from '../../route.ts';
@@ -111,7 +111,7 @@ function Service({ name, query }: ServiceProps) {
   }
   return (
     <>
-      <Headline summary={summary} instances={instances} problem={problem} problems={overview.problems} graph={graph} />
+      <Headline summary={summary} problem={problem} problems={overview.problems} graph={graph} />
       <Facts instances={instances} />
       {instances.some(({ candidate }) => candidate) && <Leaders name={name} isHeld={isPointed} />}
       {gone}
@@ -198,7 +198,14 @@ interface UnregisteredProps {
 
 function Unregistered({ name, problem, history }: UnregisteredProps) {
   const { value: graph } = useView('dependencies', []);
-  const registered = graph?.missing.find((service) => service.name === name)?.required_by.length ?? 0;
+  const { value: explanation } = useView('why', problem ? null : [{ service: name }]);
+  const missing = graph?.missing.find((service) => service.name === name);
+  // Only the explanation has a verdict on a service that has no problem, and that no other service needs.
+  const verdict = problem
+    ? verdictOfProblem(problem)
+    : (missing?.verdict ?? explanation?.verdict ?? verdictWith(missing ? 'missing' : 'stopped'));
+  const { text, colour } = shownVerdict(verdict);
+  const registered = missing?.required_by.length ?? 0;
   // Take the greater of two counts. The overview covers only the worst problems, but it also counts removed dependents.
   const dependents = Math.max(registered, problem?.dependents_total ?? 0);
   const [last] = history?.changes ?? [];
@@ -210,11 +217,11 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
         headline={
           <>
             <LostSince />
-            {name} <span class={problem || dependents > 0 ? 'bad' : 'soft'}>is not registered{here}</span>.
+            {name} <span class={colour}>is {text}</span>.
           </>
         }
       >
-        {dependents > 0 && `Needed by ${counted(dependents, 'service')}.`}
+        It is not registered{here}.{dependents > 0 && ` Needed by ${counted(dependents, 'service')}.`}
       </PageTitle>
       {/* The facts omit the region of the last instance, because the other instances may have been in other
           regions. */}
@@ -303,15 +310,7 @@ function Related({ title, services, children }: RelatedProps) {
       <ul ref={list}>
         {services.length === 0 && <li>none</li>}
         {services.slice(0, services.length - hidden).map((service) => (
-          <li key={service.name}>
-            <Icon name={iconOfService(service, problemOf(service.name))} />
-            <a
-              class={service.status === 'missing' || service.status === 'unhealthy' ? 'bad' : ''}
-              href={linkTo('services', service.name)}
-            >
-              {service.name}
-            </a>
-          </li>
+          <RelatedItem key={service.name} service={service} problem={problemOf(service.name)} />
         ))}
         {hidden > 0 && (
           <li>
@@ -323,6 +322,30 @@ function Related({ title, services, children }: RelatedProps) {
         {children}
       </ul>
     </div>
+  );
+}
+
+interface RelatedItemProps {
+  readonly service: RelatedService;
+  readonly problem: Problem | undefined;
+}
+
+function RelatedItem({ service, problem }: RelatedItemProps) {
+  const verdict = verdictOfService(service, problem);
+  const { icon, text, colour } = shownVerdict(verdict);
+  return (
+    <li>
+      <Icon name={icon} label={text} />
+      <a class={colour === 'bad' ? colour : ''} href={linkTo('services', service.name)}>
+        {service.name}
+      </a>
+      {/* No icon can name a region or an environment. Screen readers get these words from the icon's label. */}
+      {(verdict.region || (verdict.others && verdict.needs_attention)) && (
+        <span class="soft" aria-hidden="true">
+          {text}
+        </span>
+      )}
+    </li>
   );
 }
 

@@ -2,6 +2,7 @@ import { useRef } from 'preact/hooks';
 import type { HistoryPage } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
 import { useView } from '../../live/use-view.ts';
+import { isOutage } from '../../parts/shown-verdict.ts';
 import { clockTime, count, exactTime, secondsSince, withLocalTimes } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import './sections.css';
@@ -31,7 +32,7 @@ export function Why({ name, problem, history, isHeld }: WhyProps) {
   if (value?.service !== name) return null;
   const { summary, began_at, ended_at, facts, affected } = value;
   // An outage has no start if it began before the history.
-  const isDown = began_at || value.cause || problem?.kind === 'down';
+  const isDown = began_at || value.cause || (problem && isOutage(problem));
   const isShown = ended_at ? secondsSince(ended_at) < recentSeconds : isDown;
   if (!isShown) return null;
   return (

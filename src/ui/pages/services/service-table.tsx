@@ -2,12 +2,19 @@ import type { ComponentChildren, RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
-import { Icon, type IconName } from '../../parts/icon.tsx';
+import { verdictIn, verdictStates } from '../../../model/verdict.ts';
+import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { compareNaturally, useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { useVisibleRows } from '../../parts/lists/visible-rows.ts';
-import { iconOfService, isDownInProduction } from '../../parts/service-icon.ts';
+import {
+  isOutage,
+  type ShownVerdict,
+  shownVerdict,
+  verdictOfProblem,
+  verdictOfService,
+} from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { count, Since } from '../../parts/time.tsx';
 import { linkTo, type Route, replaceRoute } from '../../route.ts';
@@ -31,17 +38,20 @@ interface Column {
   readonly isDescendingFirst?: true;
   readonly show: (
     service: ServiceSummary,
-    row: { maxStrokes: number; icon: IconName; removed: number; hidesOutage: boolean },
+    row: { maxStrokes: number; removed: number } & ShownVerdict,
   ) => ComponentChildren;
 }
+
+/** The strokes of the instances show these verdicts well enough. Any other verdict replaces the strokes by its words. */
+const drawnVerdicts: readonly string[] = [verdictStates.up.word, verdictStates.degraded.word, verdictStates.down.word];
 
 const columns: Readonly<Record<string, Column>> = {
   name: {
     title: 'Service',
     key: ({ name }) => name,
-    show: (service, { icon }) => (
+    show: (service, { icon, text }) => (
       <>
-        <Icon name={icon} />
+        <Icon name={icon} label={text} />
         <a href={linkTo('services', service.name)} aria-label={service.name}>
           <b>
             <InstanceId id={service.name} />
@@ -56,7 +66,7 @@ const columns: Readonly<Record<string, Column>> = {
     // Services that are partly up sort by their share, which is below 1. Fully healthy services follow, by their number
     // of instances.
     key: ({ instances, instances_up: up }, removed) => (up === instances + removed ? up : up / (instances + removed)),
-    show: ({ instances, instances_up, instances_unhealthy, instances_unknown }, { removed, icon }) =>
+    show: ({ instances, instances_up, instances_unknown }, { removed, colour }) =>
       instances_up === instances + removed ? (
         count(instances)
       ) : instances_unknown === instances + removed ? (
@@ -64,7 +74,7 @@ const columns: Readonly<Record<string, Column>> = {
         // an outage.
         <span class="soft">unknown</span>
       ) : (
-        <span class={icon === 'down' ? 'bad' : instances_unhealthy + removed > 0 ? 'warn' : 'soft'}>
+        <span class={colour || 'soft'}>
           {count(instances_up)} of {count(instances + removed)}
         </span>
       ),
@@ -73,8 +83,13 @@ const columns: Readonly<Record<string, Column>> = {
     title: 'Instances',
     key: ({ instances }) => instances,
     isDescendingFirst: true,
-    show: (service, { maxStrokes, removed, hidesOutage, icon }) => {
-      if (hidesOutage) return <span class="bad">none in production</span>;
+    show: (service, { maxStrokes, removed, icon, text, colour }) => {
+      if (!drawnVerdicts.includes(text))
+        return (
+          <span class={colour} title={text}>
+            {text}
+          </span>
+        );
       const { instances, instances_up, instances_unhealthy, instances_unknown, instances_draining } = service;
       const unhealthy = Math.min(maxStrokes, instances_unhealthy);
       const missing = Math.min(maxStrokes - unhealthy, removed);
@@ -193,7 +208,7 @@ function nameOf(row: Row): string {
 
 /** Moves the services that are down or have no instances to the top, the worst first. */
 function withOutagesFirst(rows: readonly Row[], problems: TableProps['problems']): readonly Row[] {
-  const outages = [...problems.values()].filter(({ kind, instances }) => kind === 'down' || instances === 0);
+  const outages = [...problems.values()].filter((problem) => isOutage(problem) || problem.instances === 0);
   const ranks = new Map(outages.map(({ service }, rank) => [service, rank]));
   const rankOf = (row: Row) => ranks.get(nameOf(row)) ?? ranks.size;
   return rows.toSorted((one, other) => rankOf(one) - rankOf(other));
@@ -268,7 +283,7 @@ export function ServiceTable({ services, shown, gone, problems, query }: TablePr
           >
             {isFilled(nameOf(row)) &&
               ('service' in row ? (
-                <GoneCells problem={row} />
+                <GoneCells problem={row} environment={query.environment} />
               ) : (
                 <ServiceCells
                   service={row}
@@ -320,25 +335,19 @@ interface ServiceCellsProps {
 /** Renders the cells of a service. They are memoised, so an unchanged service is not rendered again. */
 function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
-  // If the list shows another environment, an outage in production does not affect the icon.
-  const isSpared =
-    problem !== undefined && isDownInProduction(problem) && (environment ?? 'production') !== 'production';
-  const icon = iconOfService(service, isSpared ? undefined : problem);
+  const { icon, text, colour } = shownVerdict(verdictIn(verdictOfService(service, problem), environment));
   const strokes = strokesOf(service, removed, maxStrokes);
-  // A count over all environments would hide an outage in production: it would look like the loss of one replica, or
-  // like no problem.
-  const hidesOutage = !environment && problem !== undefined && isDownInProduction(problem);
   return useMemo(
     () => (
       <>
         {Object.entries(columns).map(([name, { class: className, show }]) => (
           <td key={name} class={className}>
-            {show(service, { maxStrokes: strokes, icon, removed, hidesOutage })}
+            {show(service, { maxStrokes: strokes, removed, icon, text, colour })}
           </td>
         ))}
       </>
     ),
-    [service, strokes, icon, removed, hidesOutage],
+    [service, strokes, removed, icon, text, colour],
   );
 }
 
@@ -352,15 +361,13 @@ function Space({ heightPx }: { readonly heightPx: number }) {
 }
 
 /** Renders the cells of a service that has no instances, and that others depend on or whose instances expired. */
-function GoneCells({ problem }: { readonly problem: Problem }) {
-  const { service, kind, instances_expired, dependents_total, last_seen } = problem;
-  // A service that is down without expired instances is also missing: production needs it, but it has only run in
-  // staging.
-  const isMissing = kind === 'missing' || (kind === 'down' && instances_expired === 0);
+function GoneCells({ problem, environment }: { readonly problem: Problem; readonly environment: string | undefined }) {
+  const { service, dependents_total, last_seen } = problem;
+  const { icon, text, colour } = shownVerdict(verdictIn(verdictOfProblem(problem), environment));
   return (
     <>
       <td>
-        <Icon name={isMissing ? 'missing' : 'expired'} />
+        <Icon name={icon} label={text} />
         <a href={linkTo('services', service)} aria-label={service}>
           <b>
             <InstanceId id={service} />
@@ -368,7 +375,9 @@ function GoneCells({ problem }: { readonly problem: Problem }) {
         </a>
       </td>
       <td class="number bad">0</td>
-      <td class="bad">{isMissing ? 'missing' : 'removed'}</td>
+      <td class={colour} title={text}>
+        {text}
+      </td>
       <td class="version soft">{last_seen && `last ${last_seen.version}`}</td>
       <td class="wide" />
       <td class="wide" />

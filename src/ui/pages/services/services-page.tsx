@@ -224,16 +224,16 @@ function AllServices({ query }: { readonly query: Query }) {
 }
 
 function Headline({ overview }: { readonly overview: Overview }) {
-  const { instances, instances_up: up, problems, problems_total: total } = overview;
+  const { instances, instances_up: up, instances_unknown: unknown, problems, problems_total: total } = overview;
   const { value: status } = useView('status', []);
   const are = hasLeader.value ? 'are' : 'were';
   const statement = () => {
     if (hasOutages(problems)) return <Outages problems={problems} />;
     if (total > 0) return <NeedAttention services={total} />;
     if (hasAdvice(status)) return <ClusterAttention />;
-    return up === instances
-      ? `All services ${are} up.`
-      : `${count(up)} of ${counted(instances, 'instance')} ${are} up.`;
+    // Unknown instances have not reported since a restart of the cluster.
+    if (unknown > 0) return `${count(up)} of ${counted(instances, 'instance')} ${are} up.`;
+    return overview.failures_known_since ? 'No problem is known.' : `All services ${are} up.`;
   };
   return (
     <PageTitle

@@ -7,7 +7,7 @@ import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { useHeldOrder } from '../lists/held-order.ts';
-import { iconOfService } from '../service-icon.ts';
+import { shownVerdict, verdictOfProblem, verdictOfService } from '../shown-verdict.ts';
 import { count, counted, Since } from '../time.tsx';
 import { certainHit } from './fit.ts';
 import { type Hit, maxHits, useHits } from './hits.ts';
@@ -227,14 +227,20 @@ interface HitTextProps {
 
 function HitText({ hit, service, problem }: HitTextProps) {
   const { kind, title, match, services, past } = hit;
-  const icon = iconOf({ hit, service, problem });
+  const verdict = service ? verdictOfService(service, problem) : problem && verdictOfProblem(problem);
+  const shown = kind === 'service' && verdict ? shownVerdict(verdict) : undefined;
+  const icon = iconOf(hit, shown?.icon);
   const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
   // Name the service of an instance unless its id contains the name, because several services can use the same id.
   const lacksService = kind === 'instance' && !title.includes(hit.service ?? '');
   const isPartlyUp = !hit.isForTask && service && service.instances_up < all;
   return (
     <>
-      {icon ? <Icon name={icon} isNamed={!past} /> : <span class="soft kind">{kind !== 'service' && kind}</span>}
+      {icon ? (
+        <Icon name={icon} label={shown?.text} isNamed={!past} />
+      ) : (
+        <span class="soft kind">{kind !== 'service' && kind}</span>
+      )}
       <span class="title">{title}</span>
       <span class={`soft detail ${hit.isForTask ? 'task' : ''}`}>
         {lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
@@ -252,9 +258,8 @@ function HitText({ hit, service, problem }: HitTextProps) {
   );
 }
 
-function iconOf({ hit: { kind, status, past }, service, problem }: HitTextProps): IconName | undefined {
+function iconOf({ kind, status, past }: HitTextProps['hit'], ofVerdict: IconName | undefined): IconName | undefined {
   if (past?.type === 'expired' || past?.type === 'deregistered') return past.type;
   if (kind !== 'service') return status;
-  if (!status) return 'missing';
-  return service && iconOfService(service, problem);
+  return ofVerdict;
 }

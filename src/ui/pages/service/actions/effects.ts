@@ -4,6 +4,7 @@ import { electionOf } from '../../../../model/locks/election-groups.ts';
 import { defaultWeight } from '../../../../model/maintenance.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 import { chosenRecords, interfaceNames, isTakenAsUp, type TrafficInterface } from '../../../../model/traffic.ts';
+import { verdictStates } from '../../../../model/verdict.ts';
 import type { Action } from './actions.ts';
 
 /** One sentence about what an action will do. */
@@ -49,10 +50,25 @@ export function effectsOf(
   const after = kind === 'drain' ? [...others, { ...instance, draining: true }] : others;
   return [
     ...remainderOf(instance, others),
+    ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
     ...handoverOf(instance, others),
-    ...lostListings([...others, instance], after),
+    ...lostListings(instance, [...others, instance], after),
     { text: kind === 'drain' ? drainText(others) : deregistrationText(instance) },
   ];
+}
+
+/** Returns " in production" or the like, if the service also runs in another environment than that of the instance. */
+function whereOf(instance: InstanceRecord, all: readonly InstanceRecord[]): string {
+  const environment = environmentOf(instance);
+  return all.some((other) => environmentOf(other) !== environment) ? ` in ${environment}` : '';
+}
+
+/** Announces the verdict that the reports will show after the last serving instance of an environment is drained. */
+function verdictAfterDrain(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
+  const isReplaced = others.some((other) => isServing(other) && environmentOf(other) === environmentOf(instance));
+  if (isReplaced || !isServing(instance)) return [];
+  const state = `${verdictStates.draining.word}${whereOf(instance, others)}`;
+  return [{ text: `${instance.name} will be ${state}, and will need attention.` }];
 }
 
 function drainText(others: readonly InstanceRecord[]): string {
@@ -72,7 +88,7 @@ function deregistrationText(instance: InstanceRecord): string {
 function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
   if (others.length === 0) return [{ text: `This is the last instance of ${instance.name}.`, isWarning: true }];
   const environment = environmentOf(instance);
-  const where = others.some((other) => environmentOf(other) !== environment) ? ` in ${environment}` : '';
+  const where = whereOf(instance, others);
   const serving = others.filter((other) => isServing(other) && environmentOf(other) === environment);
   if (serving.length === 0) return [{ text: `No other instance${where} is up and not draining.`, isWarning: true }];
   const remain = serving.length === 1 ? '1 other instance stays' : `${serving.length} other instances stay`;
@@ -99,16 +115,23 @@ function handoverOf({ name, leader, metadata }: InstanceRecord, others: readonly
   return [{ text: `${role}, and ${next.id} will take over.` }];
 }
 
-/** Names the ways of finding the service that return an instance now, and will return none after the action. */
-function lostListings(before: readonly InstanceRecord[], after: readonly InstanceRecord[]): readonly Effect[] {
+/** Names the ways of finding the service that return an instance of this environment now, and will return none after the action. */
+function lostListings(
+  instance: InstanceRecord,
+  before: readonly InstanceRecord[],
+  after: readonly InstanceRecord[],
+): readonly Effect[] {
+  const isBeside = (other: InstanceRecord): boolean => environmentOf(other) === environmentOf(instance);
   const lost = (Object.entries(canList) as [TrafficInterface, (instance: InstanceRecord) => boolean][])
     .filter(([through, isListed]) => {
       const finds = (instances: readonly InstanceRecord[]) =>
-        chosenRecords(instances.filter(isListed), through).length > 0;
+        chosenRecords(instances.filter(isBeside).filter(isListed), through).length > 0;
       return finds(before) && !finds(after);
     })
     .map(([through]) => interfaceNames[through]);
-  return lost.length > 0 ? [{ text: `${list.format(lost)} will find no healthy instance.`, isWarning: true }] : [];
+  return lost.length > 0
+    ? [{ text: `${list.format(lost)} will find no healthy instance${whereOf(instance, before)}.`, isWarning: true }]
+    : [];
 }
 
 function shareOf(instance: InstanceRecord, others: readonly InstanceRecord[], weight: number): Effect {

@@ -1,0 +1,109 @@
+/**
+ * Every page shows the registry's verdict on a service through these functions. No page compares the statuses of
+ * instances to reach a verdict of its own. The functions are pure, so that tests can compare them with other reports.
+ */
+
+import type { ServiceHealth } from '../../model/dependencies.ts';
+import type { Problem, ProblemKind } from '../../model/overview.ts';
+import {
+  type EnvironmentVerdict,
+  serves,
+  type Verdict,
+  type VerdictState,
+  verdictIn,
+  verdictStates,
+  verdictsOf,
+  verdictText,
+} from '../../model/verdict.ts';
+import type { IconName } from './icon.tsx';
+
+export interface ShownVerdict {
+  /** The words that follow "billing is". */
+  readonly text: string;
+  readonly icon: IconName;
+  /** The class that colours the words. */
+  readonly colour: 'bad' | 'warn' | 'soft' | '';
+}
+
+const looks: Readonly<Record<VerdictState, Omit<ShownVerdict, 'text'>>> = {
+  down: { icon: 'down', colour: 'bad' },
+  missing: { icon: 'missing', colour: 'bad' },
+  unknown: { icon: 'unknown', colour: 'warn' },
+  draining: { icon: 'degraded', colour: 'warn' },
+  failed_over: { icon: 'degraded', colour: 'warn' },
+  degraded: { icon: 'degraded', colour: 'warn' },
+  flapping: { icon: 'degraded', colour: 'warn' },
+  unserved: { icon: 'degraded', colour: 'warn' },
+  up: { icon: 'up', colour: '' },
+  remote: { icon: 'remote', colour: '' },
+  stopped: { icon: 'deregistered', colour: 'soft' },
+};
+
+export function shownVerdict(verdict: Verdict): ShownVerdict {
+  // A member of a later release can report a state that this page does not know.
+  const look = looks[verdict.state] ?? looks[verdict.needs_attention ? 'degraded' : 'up'];
+  return { ...look, text: verdictText(verdict) };
+}
+
+/** The copies from a peer region have no verdict, and members of earlier releases send none. Their own words count then. */
+const statesOfEarlierWords: Readonly<Record<ProblemKind | ServiceHealth, VerdictState>> = {
+  up: 'up',
+  unknown: 'unknown',
+  missing: 'missing',
+  down: 'down',
+  unhealthy: 'degraded',
+  expired: 'degraded',
+  flapping: 'flapping',
+  unserved: 'unserved',
+};
+
+type Judged = { readonly status: ServiceHealth; readonly verdict?: Verdict | undefined };
+type JudgedProblem = Pick<Problem, 'kind' | 'instances' | 'verdict'>;
+
+export function verdictWith(state: VerdictState): Verdict {
+  return { state, needs_attention: verdictStates[state].needsAttention, serving: 0, failed: 0 };
+}
+
+export function verdictOfProblem({ verdict, kind, instances }: JudgedProblem): Verdict {
+  return verdict ?? verdictWith(kind === 'expired' && instances === 0 ? 'down' : statesOfEarlierWords[kind]);
+}
+
+/** Returns the verdict of a service in the catalog or in the graph. */
+export function verdictOfService({ verdict, status }: Judged, problem?: JudgedProblem): Verdict {
+  if (verdict) return verdict;
+  if (problem) return verdictOfProblem(problem);
+  return verdictWith(status === 'unhealthy' ? 'down' : statesOfEarlierWords[status]);
+}
+
+/** Returns whether callers fail. They still call `unknown` instances, for example after a restart of the cluster. */
+export function breaksCallers(verdict: EnvironmentVerdict): boolean {
+  return verdict.needs_attention && !serves(verdict) && verdict.state !== 'unknown';
+}
+
+/** Returns whether a dependency fails in an environment in which its dependent runs. */
+export function breaksDependent(dependency: Verdict, dependent: Verdict): boolean {
+  return verdictsOf(dependent).some(({ environment }) => {
+    const there = verdictIn(dependency, environment ?? 'production');
+    // A dependent without an environment calls the other environments if production does not have the dependency.
+    return breaksCallers(environment === undefined && there.state === 'stopped' ? dependency : there);
+  });
+}
+
+/** Returns whether a headline names a problem. A dependency without any instance may be a system outside the registry. */
+export function isOutage(problem: JudgedProblem): boolean {
+  const verdict = verdictOfProblem(problem);
+  return breaksCallers(verdict) && (verdict.state !== 'missing' || problem.instances > 0);
+}
+
+/** Returns whether a service is down only in production, while another environment serves. */
+export function isDownInProduction(problem: JudgedProblem): boolean {
+  const verdict = verdictOfProblem(problem);
+  return verdict.environment === 'production' && breaksCallers(verdict) && verdictsOf(verdict).some(serves);
+}
+
+/** Returns the services that a headline names, with their verdict: the worst outage, and the outages with its words. */
+export function worstOutages(problems: readonly Problem[]): { readonly services: string[]; readonly text: string } {
+  const outages = problems.filter(isOutage).map((each) => [each.service, verdictText(verdictOfProblem(each))] as const);
+  const text = outages[0]?.[1] ?? '';
+  return { services: outages.flatMap(([service, words]) => (words === text ? service : [])), text };
+}

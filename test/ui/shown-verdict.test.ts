@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import type { Problem } from '../../src/model/overview.ts';
+import type { Verdict, VerdictState } from '../../src/model/verdict.ts';
+import {
+  breaksDependent,
+  shownVerdict,
+  verdictOfService,
+  verdictWith,
+  worstOutages,
+} from '../../src/ui/parts/shown-verdict.ts';
+
+const downInProduction: Verdict = {
+  ...verdictWith('down'),
+  environment: 'production',
+  others: [{ ...verdictWith('up'), environment: 'staging' }],
+};
+
+test('shows the verdict of the registry, whatever the status of the service is', () => {
+  const verdict = verdictOfService({ status: 'up', verdict: downInProduction });
+  expect(shownVerdict(verdict)).toEqual({ text: 'down in production', icon: 'down', colour: 'bad' });
+});
+
+test.each([
+  ['up', undefined, 'up'],
+  ['unhealthy', undefined, 'down'],
+  ['up', { kind: 'expired', instances: 1 }, 'partly down'],
+  ['missing', { kind: 'expired', instances: 0 }, 'down'],
+] as const)('translates the status %s and the problem %j of an earlier release', (status, problem, text) => {
+  expect(shownVerdict(verdictOfService({ status }, problem)).text).toBe(text);
+});
+
+test('shows a state of a later release as a warning if it needs attention', () => {
+  const verdict = { ...verdictWith('down'), state: 'overloaded' as VerdictState };
+  expect(shownVerdict(verdict)).toEqual({ text: 'overloaded', icon: 'degraded', colour: 'warn' });
+});
+
+test.each([
+  ['production', true],
+  [undefined, true],
+  ['staging', false],
+] as const)('says whether an outage in production breaks a dependent in the environment %s', (environment, breaks) => {
+  expect(breaksDependent(downInProduction, { ...verdictWith('up'), environment })).toBe(breaks);
+});
+
+test('names only outages with the same verdict in a headline', () => {
+  const verdicts = {
+    db: verdictWith('down'),
+    search: downInProduction,
+    shop: verdictWith('down'),
+    pdf: verdictWith('missing'),
+  };
+  const problems = Object.entries(verdicts).map(
+    ([service, verdict]) => ({ service, verdict, instances: 0 }) as Problem,
+  );
+  expect(worstOutages(problems)).toEqual({ services: ['db', 'shop'], text: 'down' });
+  expect(worstOutages(problems.slice(3)).services).toEqual([]);
+});
