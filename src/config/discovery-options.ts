@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { defaultDatacenter } from '../model/regions/datacenters.ts';
 import { environments } from '../model/validation/registration-schemas.ts';
 import * as schema from './option-schemas.ts';
 import type { OptionSpec } from './option-spec.ts';
@@ -72,7 +73,7 @@ export const discoveryOptions = [
         /^[a-z0-9_-]{1,63}$/,
         'must hold 1 to 63 lowercase letters, digits, hyphens and underscores, such as "dc1"',
       ),
-    fallback: 'dc1',
+    fallback: defaultDatacenter,
     placeholder: 'NAME',
     description: "name of this cluster in Consul's API and in DNS",
   },
