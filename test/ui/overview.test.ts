@@ -168,7 +168,7 @@ describeInBrowser('the overview', () => {
     await headline(page, 'web is partly down. 1 instance removed after a failure, 1 up.').waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
-    await page.getByText('down: its only instance is unhealthy, 1 instance removed after a failure').waitFor();
+    await headline(page, 'web is down. Its only instance is unhealthy, 1 instance removed after a failure').waitFor();
   });
 
   it('still marks services of a large registry after their failed instances are removed', async () => {
