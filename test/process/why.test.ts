@@ -14,15 +14,14 @@ const longLease = { heartbeat_interval: 100, unhealthy_after: 300, remove_after:
 /** The cause of each incident by the name of its service, and words that the summary must have. */
 const incidents: Readonly<Record<string, readonly [Cause, string]>> = {
   crashing: ['crash', 'crashed with exit code 7'],
-  released: ['release', 'version 2.0.0 was registered'],
+  released: ['release', 'crashed with exit code 1. Version 2.0.0 was registered'],
   checked: ['check', '503'],
   web: ['dependency', '(web → api → db). db went down because instance a crashed with signal SIGKILL'],
   drained: ['drain', 'drained by night-shift (127.0.0.1) with the reason "new disk"'],
   silent: ['heartbeats', 'sent no heartbeat'],
-  bystander: ['registry', 'the registry restarted'],
 };
 
-test('names the cause of seven incidents, also after a later restart of all members', async () => {
+test('names the cause of six incidents, also after a later restart of all members', async () => {
   const cluster = await Cluster.start({ env: patientRequests });
   onTestFinished(() => cluster.stop());
   const failing = createServer((_request, response) => response.writeHead(503).end()).listen(0, '127.0.0.1');
@@ -93,9 +92,18 @@ test('names the cause of seven incidents, also after a later restart of all memb
       found.set(name, await explained(name));
     }),
   );
+  // One member refuses the heartbeats, and another member knows that.
+  await register('refused', { ttl: { heartbeat_interval: 1, unhealthy_after: 3, remove_after: 600 } });
+  const headers = { authorization: 'Bearer deleted' };
+  expect((await call(cluster.url(0), 'PUT', '/v1/services/refused/a/heartbeat', undefined, { headers })).status).toBe(
+    401,
+  );
+  const namesRefusal = async () =>
+    (await why('refused', 1)).summary.includes('refused heartbeats for instance a from 127.0.0.1');
+  await waitFor(async () => (await namesRefusal()) || undefined, { timeoutMs: 30_000, what: 'the refused heartbeat' });
+
   await restartAll();
-  found.set('bystander', await explained('bystander'));
-  await restartAll();
+  expect((await why('bystander')).summary).toMatch(/^bystander is up, .* presumed to be up/);
 
   for (const [position, [name, [cause, words]]] of Object.entries(incidents).entries()) {
     const expected = { cause, summary: expect.stringContaining(words), began_at: found.get(name)?.began_at };

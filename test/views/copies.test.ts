@@ -102,8 +102,13 @@ async function playIntoArchive(hasPeerRegion: boolean): Promise<Incidents> {
 
 test('why ignores the copies in the archive, and a search there still finds them', async () => {
   const archived = await playIntoArchive(true);
-  const expected = await explanationsOf(await playIntoArchive(false));
-  expect(withoutNumbering(await explanationsOf(archived))).toEqual(withoutNumbering(expected));
+  // The verdict on the present reads the copies and the few events in memory, so these questions name a time.
+  const ask = (stage: Incidents) => {
+    const times = [stage.now, new Date(stage.wallMs - 322_000).toISOString()];
+    return Promise.all(services.flatMap((service) => times.map((at) => stage.why(service, { at }))));
+  };
+  const expected = await ask(await playIntoArchive(false));
+  expect(withoutNumbering(await ask(archived))).toEqual(withoutNumbering(expected));
   const { page } = await archived.history.search({ services: ['db'], datacenter: 'us' });
   expect(page.changes).toHaveLength(25);
 });

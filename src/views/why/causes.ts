@@ -1,10 +1,11 @@
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Cause } from '../../model/causes/explanation.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
+import type { Refusals, RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import type { Outage } from './outages.ts';
-import { clauseOf, releaseClauseOf, timeOf } from './sentences.ts';
+import { clauseOf, releaseClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
@@ -21,18 +22,31 @@ const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
 
 export interface OwnCause {
   readonly cause: Cause | undefined;
-  /** A clause that can follow "because". */
+  /** What was recorded, as a clause that can follow "because". */
   readonly clause: string;
+  /** A cause that follows only from the order in time, as a clause. It must be called likely. */
+  readonly guess?: string;
+  /** Heartbeats that were refused while the instance seemed silent. */
+  readonly refusal?: RefusedHeartbeats;
+}
+
+/** What the registry knows about itself. */
+export interface RegistryFacts {
+  readonly clusterEvents: readonly ClusterEvent[];
+  readonly refusals: Refusals;
 }
 
 /** Names the cause of an outage without regard to the dependencies of the service. */
-export function ownCauseOf(outage: Outage, clusterEvents: readonly ClusterEvent[]): OwnCause {
+export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: RegistryFacts): OwnCause {
   const { loss, losses } = outage;
   const { kind, release, instance } = loss;
+  const isSilent = kind === 'heartbeats' || (kind === 'restart' && loss.removal?.type === 'expired');
+  const refusal = isSilent ? refusals.of(instance, (kind === 'restart' ? loss.removal : loss.event)?.atMs) : undefined;
+  if (refusal) return { cause: 'heartbeats', clause: silenceClauseOf(instance), refusal };
   if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
   if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
-  if (gap) return { cause: 'registry', clause: `${gapClauseOf(gap)}, and ${clauseOf(loss)}` };
+  if (gap) return { cause: 'registry', clause: clauseOf(loss), guess: gapClauseOf(gap) };
   // The new version is not the cause if instances of another version failed in the same way, after its release
   // or shortly before it.
   const failsToo = (other: Loss) =>
@@ -49,8 +63,8 @@ export function ownCauseOf(outage: Outage, clusterEvents: readonly ClusterEvent[
     event.reason === loss.event?.reason &&
     Math.abs(release.event.atMs - event.atMs) <= shortlyMs;
   if (release && !losses.some(failsToo) && !outage.timeline.losses.some(failedBefore)) {
-    const clause = `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}, and then ${clauseOf(loss)}`;
-    return { cause: 'release', clause };
+    const guess = `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`;
+    return { cause: 'release', clause: clauseOf(loss), guess };
   }
   return { cause: causeOfKind[kind], clause: clauseOf(loss) };
 }

@@ -1,13 +1,21 @@
+import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { Instance } from '../../model/machine.ts';
+import { serves, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { Copies } from '../../registry/sources/copies.ts';
+import type { Verdicts } from '../verdict/index.ts';
+import { environmentOf } from '../verdict/tally.ts';
 import type { Budget } from './event-reader.ts';
 import { investigate, noticeMs, type Sources } from './investigation.ts';
-import { cameFirst, earliestMsOf, isFailureKind, type Loss, latestMsOf } from './losses.ts';
+import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
+import { listOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** The most dependencies, direct or not, that one explanation examines. */
 const maxDependencies = 100;
+
+const maxSentences = 4;
 
 /** The events of a dependency are read this far back, which is enough for its own cause. */
 const lookBackMs = 3_600_000;
@@ -20,11 +28,18 @@ export interface FailedDependency {
   readonly outage: Outage;
 }
 
+/** The state of one search for failed dependencies. */
+export interface Search extends Sources {
+  readonly copies: Pick<Copies, 'all'>;
+  /** The search adds the dependencies that had failed here while a peer region served them, each with that region. */
+  readonly servedAbroad: Map<string, string>;
+}
+
 type Path = Pick<FailedDependency, 'service' | 'through'>;
 
 /** Follows the dependencies that failed first, and returns them in that order. The last one is the root cause. */
 export async function findFailedDependencies(
-  sources: Sources,
+  sources: Search,
   outage: Outage,
   nowMs: number,
   budget: Budget,
@@ -47,7 +62,7 @@ function firstFailureOf({ loss }: Outage): Loss | undefined {
 
 /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
 async function findFailedBefore(
-  sources: Sources,
+  sources: Search,
   loss: Loss,
   visited: Set<string>,
   nowMs: number,
@@ -77,8 +92,10 @@ async function findFailedBefore(
       if (first && isDown(first) && !isDown({ service, through })) break;
       examined.add(service);
       const { outage, timeline } = await investigate(sources, { ...inquiry, service });
-      if (outage && explains(outage, loss) && (!first || cameFirst(outage.loss, first.outage.loss))) {
-        first = { service, through, outage };
+      if (outage && explains(outage, loss)) {
+        const region = await sources.reader.run(findingServingRegion(sources, service, loss, atMs));
+        if (region !== undefined) sources.servedAbroad.set(service, region);
+        else if (!first || cameFirst(outage.loss, first.outage.loss)) first = { service, through, outage };
       }
       for (const name of dependenciesOf(timeline.latest).slice(0, maxDependencies)) {
         if (next.length < 10 * maxDependencies) next.push({ service: name, through: [...through, service] });
@@ -106,15 +123,48 @@ function explains(outage: Outage, loss: Loss): boolean {
   return earliestMsOf(loss) - Math.max(latestMsOf(latest), startMs) <= shortlyMs;
 }
 
-/** Returns the direct and indirect dependencies that have no instance that is up or unknown now, nearest first. */
-export function dependenciesDownNow(catalog: ReadonlyCatalog, instance: Instance | undefined): readonly string[] {
-  const names = new Set(dependenciesOf(instance).slice(0, maxDependencies));
-  const down: string[] = [];
-  for (const name of names) {
-    const listed = catalog.service(name);
-    if (name !== instance?.registration.name && (!listed || listed.counts.unhealthy === listed.size)) down.push(name);
-    const [entry] = listed?.entries() ?? [];
-    for (const each of dependenciesOf(entry?.instance)) if (names.size < maxDependencies) names.add(each);
+/** Returns a peer region whose copy of a service serves an environment, and was already there at a time. */
+function* findingServingRegion(
+  { copies }: Search,
+  service: string,
+  { instance }: Loss,
+  atMs: number,
+): Sliced<string | undefined> {
+  const needed = environmentOf(instance);
+  for (const [region, catalog] of [...copies.all()].sort(([one], [other]) => one.localeCompare(other))) {
+    for (const { instance: copy } of catalog.service(service)?.entries() ?? []) {
+      const { environment = needed } = copy.registration.metadata;
+      if (environment === needed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
+      if (slice.isOver()) yield;
+    }
   }
-  return down;
+  return undefined;
+}
+
+/** Gives the verdict on each direct or indirect dependency that no local instance serves now, nearest first. */
+export function* describingDependencies(
+  catalog: ReadonlyCatalog,
+  verdicts: Verdicts,
+  instance: Instance | undefined,
+): Sliced<readonly string[]> {
+  if (!instance) return [];
+  const environment = environmentOf(instance);
+  const names = new Set(dependenciesOf(instance).slice(0, maxDependencies));
+  const namesByWords = new Map<string, string[]>();
+  for (const name of names) {
+    if (slice.isOver(longStep)) yield;
+    const [entry] = catalog.service(name)?.entries() ?? [];
+    for (const each of dependenciesOf(entry?.instance)) if (names.size < maxDependencies) names.add(each);
+    if (name === instance.registration.name) continue;
+    const whole = yield* verdicts.judging(name);
+    const own = verdictIn(whole, environment);
+    // Other environments may use a dependency that runs elsewhere, but production is assumed not to do that.
+    const verdict = own.state === 'stopped' && environment !== 'production' ? whole : own;
+    if (serves(verdict) && verdict.region === undefined) continue;
+    const words = verdictText({ ...verdict, others: verdictsOf(whole) });
+    namesByWords.set(words, [...(namesByWords.get(words) ?? []), name]);
+  }
+  return [...namesByWords]
+    .slice(0, maxSentences)
+    .map(([words, all]) => `It depends on ${listOf(all)}, which ${all.length > 1 ? 'are' : 'is'} ${words} now.`);
 }

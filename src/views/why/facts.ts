@@ -1,12 +1,21 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Fact } from '../../model/causes/explanation.ts';
+import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { FailedDependency } from './dependencies.ts';
-import { earliestMsOf, type Loss } from './losses.ts';
+import { earliestMsOf, isRemoval, type Loss } from './losses.ts';
 import { findingLast, type Outage } from './outages.ts';
-import { clauseOf, releaseClauseOf, removalClauseOf, sentence, updateClauseOf } from './sentences.ts';
+import {
+  clauseOf,
+  refusalClauseOf,
+  releaseClauseOf,
+  removalClauseOf,
+  sentence,
+  silenceClauseOf,
+  updateClauseOf,
+} from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** An explanation has at most this many facts of each sort, so that it stays a few lines long. */
@@ -21,6 +30,7 @@ export interface Findings {
   readonly chain: readonly FailedDependency[];
   readonly affected: readonly Loss[];
   readonly clusterEvents: readonly ClusterEvent[];
+  readonly refusal: RefusedHeartbeats | undefined;
 }
 
 /** Selects the facts that explain an outage, oldest first. */
@@ -30,6 +40,7 @@ export function* collectingFacts({
   chain,
   affected,
   clusterEvents,
+  refusal,
 }: Findings): Sliced<readonly Fact[]> {
   const facts = new Map<RegistryEvent, Fact>();
   const add = (kind: Fact['kind'], event: RegistryEvent | undefined, clause: string) => {
@@ -39,7 +50,8 @@ export function* collectingFacts({
     const text = sentence(service === outage.loss.instance.registration.name ? clause : `in ${service}, ${clause}`);
     facts.set(event, { kind, at: formatTimestamp(atMs), service, ...(actor && { actor }), text });
   };
-  const addLoss = (kind: Fact['kind'], loss: Loss) => add(kind, loss.event, clauseOf(loss));
+  const addLoss = (kind: Fact['kind'], loss: Loss) =>
+    add(kind, loss.event, loss === outage.loss && refusal ? silenceClauseOf(loss.instance) : clauseOf(loss));
   const { loss, losses, loop, end, timeline } = outage;
   const [first = loss] = losses;
   addLoss('evidence', first);
@@ -63,6 +75,13 @@ export function* collectingFacts({
       yield* findingLast(timeline.losses, (each) => isPlanned(each) && !losses.slice(-maxOfSort).includes(each))
     ];
   if (planned) addLoss('change', planned);
+  if (
+    planned?.kind === 'drain' &&
+    planned.end &&
+    !isRemoval(planned.end) &&
+    !planned.end.instance.maintenance?.draining
+  )
+    add('change', planned.end, endClauseOf(planned.end));
   for (
     let at = (yield* findingLast(events, isBefore)) + 1, updates = 0;
     updates < maxOfSort && isBefore(events[--at]);
@@ -85,7 +104,18 @@ export function* collectingFacts({
 
   const ofRegistry = clusterEvents.filter((event) => startMsOf(event) <= beganMs && Date.parse(event.at) >= fromMs);
   const ofServices = [...facts].sort(([one], [other]) => one.revision - other.revision).map(([, fact]) => fact);
-  return [...factsOfRegistry(ofRegistry), ...ofServices].sort(
+  const { name: service } = loss.instance.registration;
+  const refused: Fact[] = refusal
+    ? [
+        {
+          kind: 'evidence',
+          at: formatTimestamp(refusal.firstMs),
+          service,
+          text: sentence(refusalClauseOf(refusal, loss.instance)),
+        },
+      ]
+    : [];
+  return [...factsOfRegistry(ofRegistry), ...refused, ...ofServices].sort(
     (one, other) => Date.parse(one.at) - Date.parse(other.at),
   );
 }

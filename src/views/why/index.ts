@@ -2,27 +2,30 @@
  * Explains an outage in four steps. `investigation.ts` reads the events of the service, and finds the outage with
  * `timeline.ts` and `outages.ts`. `dependencies.ts` does the same for its dependencies. `surroundings.ts` finds the other
  * services that failed. `summary.ts` and `facts.ts` put the result into words. For a service with candidates,
- * `leaders.ts` adds which instance leads.
+ * `leaders.ts` adds which instance leads. The state of the present is the verdict, whose evidence `present.ts` describes.
  */
 
 import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
 import type { Requester, Scheduler } from '../../base/runtime/scheduler.ts';
+import type { Sliced } from '../../base/slices.ts';
 import type { History } from '../../history/history.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../model/causes/refused-heartbeats.ts';
 import type { Environment } from '../../model/records.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { type Verdict, verdictIn, verdictStates, verdictText } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import { registryClauseOf } from './causes.ts';
-import { dependenciesDownNow, findFailedDependencies } from './dependencies.ts';
+import { type Records, Verdicts } from '../verdict/index.ts';
+import { ownCauseOf, registryClauseOf } from './causes.ts';
+import { describingDependencies, findFailedDependencies } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts } from './facts.ts';
 import { type Inquiry, type Investigation, investigate } from './investigation.ts';
 import { findLeaders } from './leaders.ts';
 import { explainingNoOutage } from './no-outage.ts';
-import { isPassing } from './outages.ts';
-import { listOf, timeOf } from './sentences.ts';
+import { isPassing, type Outage } from './outages.ts';
+import { describingPresent, isStateOf } from './present.ts';
+import { timeOf } from './sentences.ts';
 import { summaryOf } from './summary.ts';
 import { findSurroundings } from './surroundings.ts';
 
@@ -37,6 +40,13 @@ const queues = new WeakMap<History, OneAtATime>();
 
 type State = Pick<RegistryState, 'catalog' | 'position' | 'clusterEvents' | 'copies'>;
 
+interface Means {
+  readonly state: State;
+  readonly history: History;
+  readonly refusals: Refusals;
+  readonly reader: EventReader;
+}
+
 /** Explains the current or latest outage of a service, or its outage at `query.at`, from the recorded history. */
 export function explain(
   state: State,
@@ -44,17 +54,18 @@ export function explain(
   scheduler: Scheduler,
   requester: Requester,
   query: WhyQuery,
-  _refusals: Refusals = noRefusals,
+  refusals: Refusals = noRefusals,
 ): Promise<Explanation> {
   const queue = queues.get(history) ?? new OneAtATime();
   queues.set(history, queue);
   return queue.run(requester.client, async () => {
     await scheduler.next(requester);
-    return explainNow(state, new EventReader(history, scheduler, requester), query);
+    return explainNow({ state, history, refusals, reader: new EventReader(history, scheduler, requester) }, query);
   });
 }
 
-async function explainNow(state: State, reader: EventReader, query: WhyQuery): Promise<Explanation> {
+async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
+  const { state, history, refusals, reader } = means;
   const { service } = query;
   const nowMs = state.position.wallMs;
   const atMs = query.at === undefined ? undefined : Date.parse(query.at);
@@ -72,64 +83,79 @@ async function explainNow(state: State, reader: EventReader, query: WhyQuery): P
     revision: atMs === undefined || isFuture ? reader.lastRevision : await reader.revisionAt(atMs),
     budget: { left: budgets.service },
   };
-  const investigation = await investigate({ catalog: state.catalog, reader }, inquiry);
-  const outage = await explainOutage(state, reader, inquiry, investigation);
+  const { catalog, copies } = state;
+  const records = { catalog, copies, refusals, history: history.recent, nowMs };
+  const present = inquiry.atMs === undefined ? await reader.run(findingPresent(records, inquiry)) : undefined;
+  // If one of several environments needs attention, the explanation is about that environment.
+  const { needs_attention, others, environment } = present?.verdict ?? {};
+  const focused = needs_attention && others ? { ...inquiry, environment } : inquiry;
+  const investigation = await investigate({ catalog, reader }, focused);
+  const outage = await explainOutage(means, focused, investigation, present);
   const budget = { left: budgets.leaders };
-  const leaders = await findLeaders(reader, inquiry, investigation.past, state.clusterEvents(), budget);
-  const summary = [outage.summary, ...sentencesOnRegions(state, inquiry)].join(' ');
-  const explanation = { ...outage, summary, ...(leaders.length > 0 && { leaders }) };
+  const leaders = await findLeaders(reader, inquiry, investigation.past, state, budget);
+  const explanation = { ...outage, ...(leaders.length > 0 && { leaders }) };
   if (!isFuture) return explanation;
   const note = `${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
   return { ...explanation, summary: `${note} ${explanation.summary}` };
 }
 
-/** Names the peer regions in which the service is up, if it is not up here. Copies are not searched for an earlier time. */
-function sentencesOnRegions(state: State, { service, environment, atMs }: Inquiry): readonly string[] {
-  const isUpIn = (catalog: ReadonlyCatalog): boolean => {
-    const listed = catalog.service(service);
-    return ((environment ? listed?.countsIn(environment) : listed?.counts)?.up ?? 0) > 0;
-  };
-  if (atMs !== undefined || isUpIn(state.catalog)) return [];
-  const regions = [...state.copies.all()].flatMap(([name, catalog]) => (isUpIn(catalog) ? [name] : [])).sort();
-  if (regions.length === 0) return [];
-  const where = `the ${regions.length > 1 ? 'regions' : 'region'} ${listOf(regions)}`;
-  return [`${service} is up in ${where}, where clients find it if they ask for the nearest region.`];
+/** What the registry knows about the present. Only a question without a time has a verdict. */
+interface Present {
+  readonly verdicts: Verdicts;
+  readonly verdict: Verdict;
+}
+
+function* findingPresent(records: Records, { service, environment }: Inquiry): Sliced<Present> {
+  const verdicts = yield* Verdicts.preparing(records);
+  return { verdicts, verdict: verdictIn(yield* verdicts.judging(service), environment) };
 }
 
 async function explainOutage(
-  state: State,
-  reader: EventReader,
+  { state, reader, refusals }: Means,
   inquiry: Inquiry,
   investigation: Investigation,
+  present: Present | undefined,
 ): Promise<Explanation> {
-  const { service, atMs, nowMs } = inquiry;
-  const { catalog } = state;
-  const sources = { catalog, reader };
-  const clusterEvents = state.clusterEvents();
-  const { outage, timeline, past, searchedMs, hasLater } = investigation;
-  const down = atMs === undefined ? dependenciesDownNow(catalog, timeline.latest) : [];
-  const warning =
-    down.length > 0 ? [`It depends on ${listOf(down)}, which ${down.length > 1 ? 'are' : 'is'} down now.`] : [];
-  if (!outage) {
-    const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents));
-    return { ...calm, summary: [calm.summary, ...warning].join(' ') };
+  const { service, nowMs } = inquiry;
+  const { catalog, copies } = state;
+  const sources = { catalog, reader, copies, servedAbroad: new Map<string, string>() };
+  const registry = { clusterEvents: state.clusterEvents(), refusals };
+  const { clusterEvents } = registry;
+  const { timeline, past, searchedMs, hasLater } = investigation;
+  const verdict = present?.verdict;
+  const outage = investigation.outage && endedBy(verdict, investigation.outage);
+  const lasts = outage?.isCurrent === true && !outage.end && !hasLater;
+  const warnings = present ? await reader.run(describingDependencies(catalog, present.verdicts, timeline.latest)) : [];
+  const evidence = verdict ? await reader.run(describingPresent(state, inquiry, investigation, verdict, lasts)) : [];
+  // A problem of the present is not explained by an outage that is over, unless the instances keep failing.
+  if (!outage || (!lasts && !hasLater && verdict?.needs_attention && verdict.state !== 'flapping')) {
+    const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents, verdict));
+    return { ...calm, summary: [calm.summary, ...evidence, ...warnings].join(' ') };
   }
-  const chain = await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
+  const own = ownCauseOf(outage, registry);
+  const { refusal } = own;
+  const chain = refusal ? [] : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
   const { affected, region } = await findSurroundings(sources, outage, { left: budgets.surroundings });
   const { begin, end } = outage;
-  const lasts = outage.isCurrent && !end && !hasLater;
-  const { cause, sentences } = summaryOf({ service, outage, lasts, searchedMs, chain, region, clusterEvents });
+  const words = lasts ? wordsFor(outage, verdict, inquiry) : undefined;
+  const { cause, sentences } = summaryOf(
+    { service, outage, lasts, words, searchedMs, chain, region, ...registry },
+    own,
+  );
   const latest = timeline.downtimes.at(-1);
-  const isOver = atMs === undefined && !outage.isCurrent;
+  const isOver = verdict !== undefined && !lasts;
   const restart = isOver && latest?.loss.kind === 'restart' && !isPassing(outage.loss) ? latest.begin : undefined;
   const summary = [
-    ...(isOver ? [`${service} is up now.`] : []),
-    ...sentences,
+    ...(verdict && words === undefined ? [`${service} is ${verdictText(verdict)}${isOver ? ' now' : ''}.`] : []),
+    ...(isOver ? [...evidence, ...sentences] : [...sentences, ...evidence]),
     ...(hasLater && !end ? ['The service has too many later changes to find the end of this outage.'] : []),
     ...(restart && restart.revision > (begin?.revision ?? 0)
       ? [`Later, its status was unknown for a while, because ${registryClauseOf(restart)} at ${timeOf(restart.atMs)}.`]
       : []),
-    ...(chain.length > 0 && !isOver ? [] : warning),
+    ...[...sources.servedAbroad]
+      .slice(0, 3)
+      .map(([name, peer]) => `Its dependency ${name} did not serve here then, but was up in the region ${peer}.`),
+    ...(chain.length > 0 && !isOver ? [] : warnings),
   ].join(' ');
   return {
     service,
@@ -137,7 +163,23 @@ async function explainOutage(
     ...(begin && { began_at: formatTimestamp(begin.atMs) }),
     ...(end && { ended_at: formatTimestamp(end.atMs) }),
     ...(cause && { cause }),
-    facts: await reader.run(collectingFacts({ outage, events: past.events, chain, affected, clusterEvents })),
+    facts: await reader.run(collectingFacts({ outage, events: past.events, chain, affected, clusterEvents, refusal })),
     affected: affected.map(({ instance }) => instance.registration.name).sort(),
   };
+}
+
+/** The verdict decides whether a lost instance is still missed. If it is not, the outage ended with its removal. */
+function endedBy(verdict: Verdict | undefined, outage: Outage): Outage {
+  if (!verdict || verdict.needs_attention || !outage.isPartial || outage.end) return outage;
+  return { ...outage, isCurrent: false, end: outage.loss.removal ?? outage.loss.event };
+}
+
+/** Returns the words for a lasting outage, or `undefined` if the verdict needs a sentence of its own. */
+function wordsFor(outage: Outage, verdict: Verdict | undefined, { environment: asked }: Inquiry): string | undefined {
+  const environment = verdict ? asked : outage.environment;
+  if (verdict && !isStateOf(verdict, outage)) return undefined;
+  const state = isPassing(outage.loss) ? 'unknown' : outage.isPartial ? 'degraded' : 'down';
+  const words = verdict ? verdictText(verdict) : verdictStates[state].word;
+  const where = environment && outage.environment ? ` in ${environment}` : '';
+  return words.endsWith(where) ? words : `${words}${where}`;
 }

@@ -2,12 +2,15 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import { shortLine } from '../../base/text/printable.ts';
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Leadership } from '../../model/causes/explanation.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
-import { readReason } from '../../model/causes/recorded-reasons.ts';
+import { readReason, writeReason } from '../../model/causes/recorded-reasons.ts';
+import { electionOf } from '../../model/locks/election-groups.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { Environment } from '../../model/records.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { mergedElectionsLevel } from '../../registry/levels.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
 import type { Budget, EventReader } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
 import { isRemoval, isServing, kindOfChange } from './losses.ts';
@@ -27,26 +30,33 @@ interface Change {
 
 /** The candidates of one environment at the time of the question. */
 interface Group {
-  readonly environment: string | undefined;
+  /** It is absent if none of the candidates names an environment. */
+  environment: string | undefined;
   readonly candidates: Instance[];
   /** The last change of the leader up to that time. */
   last?: Change;
 }
 
-type Groups = ReadonlyMap<string | undefined, Group>;
+interface Groups {
+  readonly byElection: ReadonlyMap<string | undefined, Group>;
+  /** Returns the election in which an instance takes part. */
+  keyOf(instance: Instance): string | undefined;
+}
 
 /** Returns the leader of each environment that has candidates at the time of the question. */
 export async function findLeaders(
   reader: EventReader,
   inquiry: Inquiry,
   past: ServicePast,
-  clusterEvents: readonly ClusterEvent[],
+  state: Pick<RegistryState, 'clusterEvents' | 'position'>,
   budget: Budget,
 ): Promise<readonly Leadership[]> {
   const { service, revision } = inquiry;
-  const groups = await reader.run(groupingCandidates(past, inquiry));
-  const isComplete = () => [...groups.values()].every(({ last }) => last);
-  if (groups.size === 0) return [];
+  const isMerged = state.position.featureLevel >= mergedElectionsLevel;
+  const keyOf = (instance: Instance) => (isMerged ? electionOf(environmentOf(instance)) : environmentOf(instance));
+  const groups = await reader.run(groupingCandidates(past, inquiry, keyOf));
+  const isComplete = () => [...groups.byElection.values()].every(({ last }) => last);
+  if (groups.byElection.size === 0) return [];
   await reader.run(notingLastChanges(groups, past.events.toReversed(), revision));
   const from = Math.min(revision, (past.events[0]?.revision ?? Number.POSITIVE_INFINITY) - 1);
   const batches = reader.walk({ service, budget, from, direction: -1 });
@@ -57,20 +67,26 @@ export async function findLeaders(
     await reader.run(notingLastChanges(groups, step.value.events, revision));
   }
   const askedMs = inquiry.atMs ?? inquiry.nowMs;
-  const isAfterRestore = clusterEvents.some(
-    (event) => event.type === 'restored' && event.revision <= revision && askedMs - Date.parse(event.at) < shortlyMs,
-  );
+  const isAfterRestore = state
+    .clusterEvents()
+    .some(
+      (event) => event.type === 'restored' && event.revision <= revision && askedMs - Date.parse(event.at) < shortlyMs,
+    );
   const circumstances = { isPast: inquiry.atMs !== undefined, isPartial: past.unseen > 0, isAfterRestore };
   const leaders: Leadership[] = [];
-  for (const group of groups.values()) leaders.push(await reader.run(describing(group, circumstances)));
+  for (const group of groups.byElection.values()) leaders.push(await reader.run(describing(group, circumstances)));
   return leaders.sort((one, other) => (one.environment ?? '').localeCompare(other.environment ?? ''));
 }
 
-function environmentOf({ registration }: Instance): string | undefined {
+function environmentOf({ registration }: Instance): Environment | undefined {
   return registration.metadata.environment;
 }
 
-function* groupingCandidates({ initial, events }: ServicePast, inquiry: Inquiry): Sliced<Groups> {
+function* groupingCandidates(
+  { initial, events }: ServicePast,
+  inquiry: Inquiry,
+  keyOf: Groups['keyOf'],
+): Sliced<Groups> {
   const candidates = new Map<string, Instance>();
   for (const instance of initial) {
     if (slice.isOver()) yield;
@@ -86,12 +102,14 @@ function* groupingCandidates({ initial, events }: ServicePast, inquiry: Inquiry)
   const groups = new Map<string | undefined, Group>();
   for (const candidate of candidates.values()) {
     if (slice.isOver()) yield;
-    const environment = environmentOf(candidate);
-    if (inquiry.environment && environment !== inquiry.environment) continue;
-    if (!groups.has(environment)) groups.set(environment, { environment, candidates: [] });
-    groups.get(environment)?.candidates.push(candidate);
+    const key = keyOf(candidate);
+    if (inquiry.environment && key !== inquiry.environment) continue;
+    const group = groups.get(key) ?? { environment: undefined, candidates: [] };
+    groups.set(key, group);
+    group.environment ??= environmentOf(candidate);
+    group.candidates.push(candidate);
   }
-  return groups;
+  return { byElection: groups, keyOf };
 }
 
 /** @param events have the latest event first */
@@ -99,7 +117,7 @@ function* notingLastChanges(groups: Groups, events: readonly RegistryEvent[], re
   for (const event of events) {
     if (slice.isOver()) yield;
     const change = event.revision <= revision ? changeIn(event) : undefined;
-    const group = change && groups.get(environmentOf(change.instance));
+    const group = change && groups.byElection.get(groups.keyOf(change.instance));
     if (change && group) group.last ??= change;
   }
 }
@@ -128,7 +146,7 @@ function* describing(group: Group, circumstances: Circumstances): Sliced<Leaders
   for (const candidate of candidates) {
     if (slice.isOver()) yield;
     if (candidate.leaderToken !== undefined) leader = candidate;
-    counts[isServing(candidate) ? 'eligible' : candidate.status === 'up' ? 'draining' : candidate.status]++;
+    counts[candidate.status !== 'up' ? candidate.status : isServing(candidate) ? 'eligible' : 'draining']++;
   }
   const change = last?.isElection === (leader !== undefined) ? last : undefined;
   const since = change ? ` since ${timeOf(change.event.atMs)}` : '';
@@ -153,7 +171,7 @@ function electionSentenceOf({ reason = 'elected' }: RegistryEvent): string {
   return `It was ${shortLine(reason, 2 * maxReasonCharacters)}.`;
 }
 
-/** Tests whether a change ended a leadership and did nothing else, which only a resignation and a restore do. */
+/** Tests whether a change ended a leadership and did nothing else, as a resignation and a restore do. */
 function isDeposition({ event: { type, instance, reason } }: Change): boolean {
   return type === 'updated' && reason !== undefined && !instance.maintenance?.draining;
 }
@@ -164,9 +182,10 @@ function lossClauseOf(loss: Change): string {
   const subject = `instance ${leader.registration.id}`;
   if (instance.leaseId !== leader.leaseId) return `${subject} registered again`;
   if (environmentOf(instance) !== environmentOf(leader)) return `${subject} moved to another environment`;
-  const deposition = isDeposition(loss) ? readReason(event.reason)?.kind : undefined;
-  if (deposition === 'resigned') return `${subject} resigned`;
-  if (deposition === 'registry-restored') return 'the registry was restored';
+  const reason = isDeposition(loss) ? readReason(event.reason) : undefined;
+  if (reason?.kind === 'leader-lost') return `instance ${writeReason(reason)}`;
+  if (reason?.kind === 'resigned') return `${subject} resigned`;
+  if (reason?.kind === 'registry-restored') return 'the registry was restored';
   const kind = kindOfChange(event);
   return kind ? clauseOf({ kind, instance, event, release: undefined }) : `${subject} lost its place`;
 }
@@ -183,7 +202,11 @@ function obstacleOf({ eligible, ...others }: Counts, loss: Change | undefined, c
   }
   const wait = `the election ${isPast ? 'waited' : 'waits'}`;
   const former = loss?.instance.registration;
-  if (loss && former?.confirms_handover && !isDeposition(loss)) {
+  if (
+    loss &&
+    former?.confirms_handover &&
+    (!isDeposition(loss) || readReason(loss.event.reason)?.kind === 'leader-lost')
+  ) {
     const limit = `${former.ttl.unhealthy_after} s after its last heartbeat as the leader`;
     return sentence(`${wait} until ${former.id} confirms that it has stopped, at most until ${limit}`);
   }

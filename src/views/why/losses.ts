@@ -1,12 +1,14 @@
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { heartbeatsMissing } from '../../registry/check-states.ts';
+import { isTerminating, startingMs } from '../verdict/rollouts.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:
  *
  * - `stop`: it was deregistered, and nothing indicates a crash.
- * - `restart`: a restart of the registry made its status `unknown`.
+ * - `restart`: a restart of the registry made its status `unknown`, and the instance did not keep its traffic.
  * - `unchecked`: one of its checks has no result.
  * - `reported`: its source reported it as unhealthy.
  * - `unconfirmed`: its source was not renewed, or reported its status as unknown.
@@ -36,6 +38,8 @@ export interface Loss {
   readonly event: RegistryEvent | undefined;
   /** The release of the instance's version, if the instance failed soon after it. */
   readonly release: Release | undefined;
+  /** True if the instance was new, and had not been ready yet. */
+  readonly isStart?: boolean;
   /** The removal of the instance, if it came later than `event`. */
   removal?: RegistryEvent;
   /** The change with which the instance served again or was replaced, or with which another loss took over. */
@@ -51,7 +55,7 @@ export function isRemoval({ type }: RegistryEvent): boolean {
 }
 
 export function isServing(instance: Instance | null | undefined): boolean {
-  return instance?.status === 'up' && !instance.maintenance?.draining;
+  return !!instance && isTakenAsUp(instance) && !instance.maintenance?.draining;
 }
 
 /** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
@@ -83,10 +87,11 @@ export function failingCheckOf({ registration, checks = [] }: Instance) {
 /** Returns why a listed instance does not serve, or `null` if it serves. */
 export function kindOfState(instance: Instance): LossKind | null {
   const hasSource = instance.registration.source !== undefined;
-  if (instance.status === 'unhealthy' && hasSource) return 'reported';
-  if (instance.status === 'unhealthy') return failingCheckOf(instance) ? 'check' : 'heartbeats';
+  const isUnhealthy = instance.status === 'unhealthy' || instance.presumed === 'unhealthy';
+  if (isUnhealthy && hasSource) return isTerminating(instance) ? 'drain' : 'reported';
+  if (isUnhealthy) return failingCheckOf(instance) ? 'check' : 'heartbeats';
   if (instance.maintenance?.draining) return 'drain';
-  if (instance.status === 'up') return null;
+  if (isTakenAsUp(instance)) return null;
   if (hasSource) return 'unconfirmed';
   return instance.checks ? 'unchecked' : 'restart';
 }
@@ -103,6 +108,12 @@ export function kindOfChange(event: RegistryEvent): LossKind | null {
   // Only a restart erases the results of all checks. A member that cannot probe a check says why in the output.
   const isErased = instance.checks?.every(({ status, output }) => status === 'unknown' && output === '');
   return kind === 'unchecked' && type === 'status' && isErased ? 'restart' : kind;
+}
+
+/** Returns whether a new instance was only not ready yet, up to a time. Such an instance has not failed. */
+export function isOnlyStarting({ isStart, event, removal, end }: Loss, atMs: number): boolean {
+  if (!isStart || isCrash(removal) || removal?.type === 'expired') return false;
+  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (event?.atMs ?? 0) < startingMs;
 }
 
 type Failure = Pick<Loss, 'kind' | 'instance' | 'event'>;

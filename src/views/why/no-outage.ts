@@ -3,6 +3,7 @@ import { nearestName } from '../../base/text/nearest-name.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Explanation } from '../../model/causes/explanation.ts';
 import type { Instance } from '../../model/machine.ts';
+import { type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { gapClauseOf, isGap } from './causes.ts';
 import { factsOfRegistry, startMsOf } from './facts.ts';
@@ -15,12 +16,16 @@ import { shortlyMs } from './timeline.ts';
 /** The most names of services that are compared with an unknown name. */
 const maxComparedNames = 20_000;
 
-/** Says what the history shows for a service that had no outage: that it was up, or that it is not known. */
+/**
+ * Says what the history shows for a service that had no outage: that it was up, or that it is not known.
+ * @param verdict is absent if the question is about an earlier time
+ */
 export function* explainingNoOutage(
   catalog: ReadonlyCatalog,
   { service, atMs, nowMs, environment }: Inquiry,
   { timeline, past, searchedMs, hasEarlier }: Investigation,
   clusterEvents: readonly ClusterEvent[],
+  verdict: Verdict | undefined,
 ): Sliced<Explanation> {
   const where = environment ? ` in ${environment}` : '';
   const askedMs = atMs ?? nowMs;
@@ -35,19 +40,24 @@ export function* explainingNoOutage(
   });
   const since = `since ${timeOf(searchedMs)}`;
   if (!timeline.latest) {
-    const similar = catalog.has(service) || past.events.length > 0 ? null : yield* findingSimilar(catalog, service);
-    const unknown = `${service} has no instance${where}, and the history shows none ${since}.`;
+    const isAbroad = verdict?.region !== undefined;
+    const isKnown = isAbroad || catalog.has(service) || past.events.length > 0;
+    const similar = isKnown ? null : yield* findingSimilar(catalog, service);
+    const subject = verdict ? `${service} is ${verdictText(verdict)}. It` : service;
+    const unknown = `${subject} has no ${isAbroad ? 'local ' : ''}instance${where}, and the history shows none ${since}.`;
     return answer(similar ? `${unknown} Did you mean ${similar}?` : unknown);
   }
-  const isThere = ({ registration }: Instance) => !environment || registration.metadata.environment === environment;
+  const isThere = ({ registration }: Instance) =>
+    !environment || (registration.metadata.environment ?? 'production') === environment;
   if (atMs === undefined) {
-    const listed = catalog.service(service);
-    const { up = 0, unknown = 0 } = (environment ? listed?.countsIn(environment) : listed?.counts) ?? {};
-    const state = up > 0 ? 'is up' : unknown > 0 ? 'waits for the first result of its checks' : 'has no instance';
+    const words = verdict ? verdictText(verdict) : '';
+    const state = `${service} is ${words}${words.endsWith(where) ? '' : where}`;
+    const waits = verdict?.state === 'unknown' ? ' It waits for the first result of its checks.' : '';
+    const calm = verdict?.needs_attention ? `.${waits}` : `, and the history shows no outage ${since}.`;
     const rest = hasEarlier ? ' Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
     const recentGap = near.findLast(isGap);
     const but = recentGap ? ` But ${gapClauseOf(recentGap)}.` : '';
-    return answer(`${service} ${state}${where}, and the history shows no outage ${since}.${but}${rest}`);
+    return answer(`${state}${calm}${but}${rest}`);
   }
   const gap = near.findLast((event) => isGap(event) && atMs <= Date.parse(event.at));
   if (gap) {

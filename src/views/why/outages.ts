@@ -2,7 +2,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { expiredMs } from '../service-past.ts';
-import { earliestMsOf, isFailureKind, isUnknownKind, type Loss } from './losses.ts';
+import { earliestMsOf, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
 
 /** Failures belong to one crash loop if the service was up for at most this long between them. */
@@ -37,7 +37,7 @@ export interface Question {
   readonly atMs: number | undefined;
   readonly nowMs: number;
   readonly environment: Environment | undefined;
-  /** If true, instances without an environment also belong to `environment`, because they may serve it. */
+  /** If true, instances without an environment belong to any `environment`, and not only to production. */
   readonly isForDependent?: boolean | undefined;
 }
 
@@ -60,7 +60,8 @@ export function* findingOutage(past: ServicePast, question: Question): Sliced<Fi
   const { environment, isForDependent } = question;
   // Other environments may use a dependency that runs elsewhere, but production is assumed not to do that.
   const usesAny = isForDependent && !environments.has(environment) && environment !== 'production';
-  const whole = yield* findingIn(past, question, usesAny ? undefined : environment);
+  const namesNone = environments.size === 1 && environments.has(undefined);
+  const whole = yield* findingIn(past, question, usesAny || namesNone ? undefined : environment);
   if (environment !== undefined || environments.size < 2) return whole;
   let best = whole;
   for (const each of ['production', 'staging', 'development'] as const) {
@@ -89,7 +90,7 @@ function isMoreTelling(outage: Outage, best: Outage | undefined): boolean {
 function* findingIn(past: ServicePast, question: Question, environment: Environment | undefined): Sliced<Finding> {
   const isIncluded = (instance: Instance) =>
     environment === undefined ||
-    (environmentOf(instance) ?? (question.isForDependent ? environment : undefined)) === environment;
+    (environmentOf(instance) ?? (question.isForDependent ? environment : 'production')) === environment;
   const timeline = yield* new Timeline(isIncluded).replaying(past);
   const { atMs, nowMs } = question;
   const found = yield* atMs === undefined ? findingLatest(timeline, nowMs) : findingAt(timeline, atMs);
@@ -118,13 +119,14 @@ function* findingLatest(timeline: Timeline, nowMs: number): Sliced<Found | undef
   const endRevision = downtimes[real]?.end?.revision ?? -1;
   const isLater = ({ event }: Loss) => (event?.revision ?? 0) > endRevision;
   const isLacking = (loss: Loss) => !loss.end && lacksAt(loss, nowMs);
-  // A failure that is still open comes first. A drain of some instances does not hide a failure that came later.
+  // A failure that is still open comes first.
   const open = yield* findingLast(
     losses,
     (loss) => isLacking(loss) && isFailureKind(loss.kind) && (isLater(loss) || !hasLeft(loss)),
   );
   if (open >= 0) return yield* describingPartial(timeline, losses[open], true, nowMs);
-  const isTelling = (loss: Loss) => isFailureKind(loss.kind) || (isLacking(loss) && !isPassing(loss));
+  const isTelling = (loss: Loss) =>
+    isFailureKind(loss.kind) ? !isOnlyStarting(loss, nowMs) : isLacking(loss) && !isPassing(loss);
   const latest = losses[yield* findingLast(losses, (loss) => isLater(loss) && isTelling(loss))];
   if (latest) return yield* describingPartial(timeline, latest, isLacking(latest), latest.event?.atMs ?? nowMs);
   return downtimes.length > 0
@@ -137,9 +139,13 @@ export function isPassing(loss: Loss): boolean {
   return isUnknownKind(loss.kind) && !hasLeft(loss);
 }
 
-/** A removed instance is missed for an hour, as in the overview. After that, the service counts as scaled down. */
+/**
+ * Returns whether a service that has other instances misses this one. It does not miss an instance that starts, drains or
+ * stopped. A removed instance is missed for an hour, as in the verdict. After that, the service counts as scaled down.
+ */
 function lacksAt(loss: Loss, atMs: number): boolean {
-  if (loss.kind === 'stop' || (loss.event?.atMs ?? 0) > atMs) return false;
+  const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isOnlyStarting(loss, atMs);
+  if (isPlanned || (loss.event?.atMs ?? 0) > atMs) return false;
   return !hasLeft(loss) || atMs - ((loss.removal ?? loss.event)?.atMs ?? 0) < expiredMs;
 }
 

@@ -1,6 +1,7 @@
 import { shortLine } from '../../base/text/printable.ts';
 import { readReason } from '../../model/causes/recorded-reasons.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
+import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
@@ -94,6 +95,19 @@ export function removalClauseOf(event: RegistryEvent): string {
   if (kind === 'exit') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
   if (kind === 'stopped') return `${subject} was ${reason}, and deregistered${byWhom(event)}`;
   return `${subject} was deregistered${byWhom(event)}${withReason(reason)}`;
+}
+
+/** Describes missing heartbeats of an instance that may have sent some, which were refused. */
+export function silenceClauseOf({ registration, lastHeartbeatMs }: Instance): string {
+  return `the registry accepted no heartbeat of instance ${registration.id} after ${timeOf(lastHeartbeatMs)}`;
+}
+
+/** Describes refused heartbeats with their address. It does not claim that the instance itself sent them. */
+export function refusalClauseOf({ address, id, lacksRight }: RefusedHeartbeats, { registration }: Instance): string {
+  const token = lacksRight ? 'their token lacked the right' : 'they had no valid token';
+  return id
+    ? `the registry refused heartbeats for instance ${id} from ${address}, because ${token}`
+    : `the registry refused heartbeats from ${address} that may be those of instance ${registration.id}, because ${token}`;
 }
 
 export function releaseClauseOf({ event, previousVersion }: Release): string {

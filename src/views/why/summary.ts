@@ -1,59 +1,63 @@
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Cause } from '../../model/causes/explanation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { gapClauseOf, isGap, ownCauseOf } from './causes.ts';
+import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, isCrash, isFailureKind } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
-import { clauseOf, counted, listOf, quoted, removalClauseOf, sentence, timeOf } from './sentences.ts';
+import { clauseOf, counted, listOf, quoted, refusalClauseOf, removalClauseOf, sentence, timeOf } from './sentences.ts';
 import type { Surroundings } from './surroundings.ts';
 
-export interface Story {
+export interface Story extends RegistryFacts {
   readonly service: string;
   readonly outage: Outage;
   /** True if the outage has not ended, as far as the events up to the present show. */
   readonly lasts: boolean;
+  /** The words of the verdict, if this outage is the state that they describe. */
+  readonly words: string | undefined;
   /** The time of the oldest event that was searched. */
   readonly searchedMs: number;
   readonly chain: readonly FailedDependency[];
   readonly region: Surroundings['region'];
-  readonly clusterEvents: readonly ClusterEvent[];
 }
 
-/** States when an outage was, and why. */
-export function summaryOf(story: Story): { readonly cause: Cause | undefined; readonly sentences: readonly string[] } {
-  const { service, outage, chain, region, clusterEvents } = story;
+/** States when an outage was and what was recorded. A cause that follows only from the order in time comes second. */
+export function summaryOf(
+  story: Story,
+  own: OwnCause,
+): { readonly cause: Cause | undefined; readonly sentences: readonly string[] } {
+  const { outage, chain, region, clusterEvents } = story;
   const { loss, losses, loop, begin } = outage;
-  const own = ownCauseOf(outage, clusterEvents);
+  const { refusal } = own;
   const root = chain.at(-1);
   const sentences: string[] = [];
   let cause = own.cause;
-  if (root) {
-    cause = 'dependency';
-    const path = [service, ...chain.flatMap((each) => [...each.through, each.service])];
-    const shownPath = path.length > 2 ? ` (${path.join(' → ')})` : '';
-    // The heartbeats stopped at some time in the interval after the last one, which can be before the dependency failed.
-    const isUnordered = loss.kind === 'heartbeats' && earliestMsOf(root.outage.loss) > earliestMsOf(loss);
+  if (refusal) {
     sentences.push(
-      isUnordered
-        ? `${periodOf(story)}, because ${own.clause}. Its dependency ${root.service} went down at about the same time${shownPath}, and the history cannot show which failed first.`
-        : `${periodOf(story)}, after its dependency ${root.service} had gone down${shownPath}.`,
-      `${root.service} went down because ${ownCauseOf(root.outage, clusterEvents).clause}.`,
+      `${periodOf(story)}, and ${refusalClauseOf(refusal, loss.instance)}.`,
+      `It accepted the last heartbeat of the instance at ${timeOf(loss.instance.lastHeartbeatMs)}.`,
+      'If the instance sends from that address, check its token.',
     );
-    if (own.cause === 'release' && !isUnordered)
-      sentences.push(`A release of ${service} can also be the cause: ${own.clause}.`);
+  } else if (root) {
+    cause = 'dependency';
+    sentences.push(`${periodOf(story)}, because ${own.clause}.`, ...sentencesOnDependency(story, root));
+    if (own.cause === 'release') sentences.push(`A release of ${story.service} can also be the cause: ${own.guess}.`);
   } else if (!begin || cause === undefined) {
     if (!loss.event) cause = undefined;
     const state = loss.event ? own.clause : clauseOf(loss);
     const reach = begin ? 'has no cause' : 'that was searched does not reach back to the start of this outage';
     sentences.push(`${periodOf(story)}.`, `The history ${reach}, and shows only that ${state}.`);
+    if (own.guess) sentences.push(likely(own.guess));
   } else {
     sentences.push(`${periodOf(story)}, because ${own.clause}.`);
+    if (own.guess) sentences.push(likely(own.guess));
   }
   if (cause === 'deregistration' && !loss.event?.reason) sentences.push('The history has no reason for that.');
   const crash = isCrash(loss.removal) ? loss.removal : undefined;
-  if (crash) sentences.push(`At ${timeOf(crash.atMs)}, ${removalClauseOf(crash)}.`);
-  const earlier = isFailureKind(loss.kind) ? undefined : losses.find(({ kind, event }) => event && isFailureKind(kind));
+  const sequel = loss.kind === 'unconfirmed' && loss.removal?.type === 'deregistered' ? loss.removal : crash;
+  if (sequel) sentences.push(`At ${timeOf(sequel.atMs)}, ${removalClauseOf(sequel)}.`);
+  const earlier = isFailureKind(loss.kind)
+    ? undefined
+    : losses.find(({ kind, event, isStart }) => event && isFailureKind(kind) && !isStart);
   if (earlier) sentences.push(`The first sign came earlier: ${clauseOf(earlier)}.`);
   const { laterFailure } = outage;
   if (laterFailure?.event && !loop) {
@@ -63,9 +67,13 @@ export function summaryOf(story: Story): { readonly cause: Cause | undefined; re
     loss.kind === 'restart' &&
     clusterEvents.findLast((each) => each.revision < (loss.event?.revision ?? 0) && isGap(each));
   if (away && away.at === formatTimestamp(loss.event?.atMs ?? 0)) sentences.push(sentence(gapClauseOf(away)));
-  if (cause === 'heartbeats' && !region && !crash)
+  if (cause === 'heartbeats' && loss.event?.previous?.presumed)
+    sentences.push(
+      'The registry restarted after that heartbeat, and presumed the instance to be up until the next one was overdue.',
+    );
+  if (cause === 'heartbeats' && !region && !crash && !refusal)
     sentences.push('The history does not show why the heartbeats stopped.');
-  if (cause === 'source' && story.lasts && loss.kind === 'unconfirmed')
+  if (cause === 'source' && story.lasts && loss.kind === 'unconfirmed' && !sequel)
     sentences.push('The instance itself may still run. "chora-manifest sources" shows the state of its source.');
   if (loop)
     sentences.push(
@@ -80,11 +88,34 @@ export function summaryOf(story: Story): { readonly cause: Cause | undefined; re
   return { cause, sentences };
 }
 
-function periodOf({ service, outage, lasts, searchedMs }: Story): string {
-  const { isPartial, environment, begin, end } = outage;
-  const down = isPassing(outage.loss) ? 'unknown' : 'down';
-  const state = `${isPartial ? `partly ${down}` : down}${environment ? ` in ${environment}` : ''}`;
+function likely(guess: string): string {
+  return sentence(`${guess}, which is the likely cause`);
+}
+
+function sentencesOnDependency(story: Story, root: FailedDependency): readonly string[] {
+  const { service, chain, outage } = story;
+  const path = [service, ...chain.flatMap((each) => [...each.through, each.service])];
+  const shownPath = path.length > 2 ? ` (${path.join(' → ')})` : '';
+  // The heartbeats stopped at some time in the interval after the last one, which can be before the dependency failed.
+  const isUnordered = outage.loss.kind === 'heartbeats' && earliestMsOf(root.outage.loss) > earliestMsOf(outage.loss);
+  const { clause, guess, refusal } = ownCauseOf(root.outage, story);
+  return [
+    isUnordered
+      ? `Its dependency ${root.service} went down at about the same time${shownPath}, and the history cannot show which failed first.`
+      : `The likely cause is that its dependency ${root.service} had gone down${shownPath}.`,
+    `${root.service} went down because ${clause}.`,
+    ...(refusal ? [sentence(refusalClauseOf(refusal, root.outage.loss.instance))] : []),
+    ...(guess ? [sentence(`${guess}, which is the likely cause of that`)] : []),
+  ];
+}
+
+function periodOf({ service, outage, lasts, words, searchedMs }: Story): string {
+  const { isPartial, environment, begin, end, loss } = outage;
+  const where = environment ? ` in ${environment}` : '';
   const from = begin ? timeOf(begin.atMs) : `before ${timeOf(searchedMs)}`;
-  if (lasts) return `${service} has been ${state} since ${from}`;
-  return `${service} was ${state} from ${from}${end ? ` to ${timeOf(end.atMs)}` : ' on'}`;
+  if (words !== undefined) return `${service} has been ${words} since ${from}`;
+  // The verdict has the word for the present, so this sentence only states the fact.
+  if (lasts) return `${isPartial ? 'Not every' : 'No'} local instance has served${where} since ${from}`;
+  const down = isPassing(loss) ? 'unknown' : 'down';
+  return `${service} was ${isPartial ? `partly ${down}` : down}${where} from ${from}${end ? ` to ${timeOf(end.atMs)}` : ' on'}`;
 }

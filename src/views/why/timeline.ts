@@ -1,7 +1,9 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import {
   isFailureKind,
+  isOnlyStarting,
   isRemoval,
   isServing,
   isUnknownKind,
@@ -29,11 +31,13 @@ export interface ServicePast {
 export interface Downtime {
   /** The loss of the last instance that served, or a later loss that says more about the cause. */
   loss: Loss;
+  /** The loss with which the downtime began. */
+  readonly first: Loss;
   /** It is absent if the downtime began before the events that were read. */
   readonly begin: RegistryEvent | undefined;
   end?: RegistryEvent;
   /** The latest failure of an instance that started during the downtime, or that failed again. */
-  laterFailure?: Loss;
+  laterFailure?: Loss | undefined;
 }
 
 /** Replays the events of a service, and notes when its instances stopped serving. All lists have the oldest item first. */
@@ -73,7 +77,7 @@ export class Timeline {
       if (kind) this.#begin(kind, instance, undefined);
     }
     const loss = this.losses.at(-1);
-    if (loss && this.#serving === 0) this.downtimes.push({ loss, begin: undefined });
+    if (loss && this.#serving === 0) this.downtimes.push({ loss, first: loss, begin: undefined });
     for (const event of events) {
       if (slice.isOver()) yield;
       this.#apply(event);
@@ -140,10 +144,15 @@ export class Timeline {
     if (isUnknownKind(kind)) return undefined;
     const isNewProcess = previous === null || previous.registration.version !== instance.registration.version;
     const isUndrained = open.kind === 'drain' && !instance.maintenance?.draining;
-    const isDrainLeft = kind === 'drain' && instance.status === 'up' && open.kind !== 'drain';
+    const isDrainLeft = kind === 'drain' && isTakenAsUp(instance) && open.kind !== 'drain';
     // An instance that stays silent after a restart may have lost the registry, so the restart remains the cause.
-    const saysMore = isUnknownKind(open.kind) && !(open.kind === 'restart' && kind === 'heartbeats');
-    if (!isNewProcess && !isUndrained && !isDrainLeft && !saysMore && !hasLeft(open)) return undefined;
+    // Likewise, the deletion of a stale source is not what began the outage.
+    const isSequel =
+      (open.kind === 'restart' && kind === 'heartbeats') || (open.kind === 'unconfirmed' && kind === 'stop');
+    const saysMore = isUnknownKind(open.kind) && !isSequel;
+    // The drain of the last instance stays the cause of the downtime. Beside other instances, only the failure matters.
+    const failsInDrain = open.kind === 'drain' && isFailureKind(kind) && this.#serving > 0;
+    if (!isNewProcess && !isUndrained && !isDrainLeft && !saysMore && !failsInDrain && !hasLeft(open)) return undefined;
     this.#end(open, event);
     return this.#begin(kind, instance, event);
   }
@@ -152,7 +161,11 @@ export class Timeline {
     const suspect = this.#suspects.get(instance.registration.version);
     const isSuspect = event && suspect && isFailureKind(kind) && event.atMs <= suspect.untilMs;
     if (isSuspect) suspect.untilMs = event.atMs + shortlyMs;
-    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined };
+    const isStart =
+      (kind === 'check' || kind === 'reported') &&
+      this.#starting.has(instance.registration.id) &&
+      !(event && isRemoval(event));
+    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart };
     this.losses.push(loss);
     this.#open.set(instance.registration.id, loss);
     return loss;
@@ -173,7 +186,7 @@ export class Timeline {
     const silentMs = instance.lastHeartbeatMs + instance.registration.ttl.heartbeat_interval * 1_000;
     const isReplaced = loss.kind === 'heartbeats' && (this.#additionsMs.at(-1) ?? 0) > silentMs;
     if (isReplaced) this.#additionsMs.pop();
-    const isPlanned = loss.kind === 'stop' || loss.kind === 'drain';
+    const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isOnlyStarting(loss, event.atMs);
     if (this.#serving > 0 && (isPlanned || isReplaced)) this.#end(loss, event);
     else this.#vacancies.push(loss);
   }
@@ -181,10 +194,20 @@ export class Timeline {
   #noteDowntime(event: RegistryEvent, loss: Loss | undefined): void {
     const last = this.downtimes.at(-1);
     if (!last || last.end) {
-      if (loss && this.#serving === 0) this.downtimes.push({ loss, begin: event });
-    } else if (this.#serving > 0) last.end = event;
+      if (loss && this.#serving === 0) this.downtimes.push({ loss, first: loss, begin: event });
+    } else if (this.#serving > 0) this.#endDowntime(last, event);
     else if (loss && explainsBetter(loss, last)) last.loss = loss;
     else if (loss && isFailureKind(loss.kind)) last.laterFailure = loss;
+  }
+
+  /** When a new instance becomes ready, it turns out that the instances of its version were only starting. */
+  #endDowntime(downtime: Downtime, event: RegistryEvent): void {
+    const wasStarting = (loss: Loss | undefined) =>
+      loss?.instance.registration.version === event.instance.registration.version && isOnlyStarting(loss, event.atMs);
+    downtime.end = event;
+    if (wasStarting(downtime.laterFailure)) downtime.laterFailure = undefined;
+    if (wasStarting(downtime.loss)) downtime.loss = downtime.first;
+    if (wasStarting(downtime.loss)) this.downtimes.pop();
   }
 }
 

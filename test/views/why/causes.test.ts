@@ -87,7 +87,7 @@ describe('one service', () => {
     stage.start('api/a', { environment: 'production' });
     stage.start('api/b', { environment: 'staging' });
     stage.stop('api/a');
-    await expectWhy('api', 'deregistration', 'has been down in production');
+    await expectWhy('api', 'deregistration', 'api is up. No local instance has served in production since');
     await expectWhy('api', undefined, 'is up in staging', { environment: 'staging' });
     await expectWhy('api', undefined, 'has no instance in development', { environment: 'development' });
   });
@@ -122,7 +122,7 @@ describe('releases', () => {
     stage.stop('api/old');
     stage.start('api/new', { version: '2.0.0', hasCheck: true });
     stage.report('api/new', 'critical', 'HTTP 500');
-    await expectWhy('api', 'release', 'version 2.0.0 was registered by deploy (10.0.0.7) to follow 1.0.0');
+    await expectWhy('api', 'release', 'Version 2.0.0 was registered by deploy (10.0.0.7) to follow 1.0.0');
   });
 
   test('blames a version that failed before the old version was stopped', async () => {
@@ -202,12 +202,15 @@ describe('the registry', () => {
     stage.wait(60);
   });
 
-  test('names a restart while the status is unknown, and when the instance stays silent', async () => {
+  test('sees no outage while an instance keeps its traffic after a restart, and then names the missing heartbeats', async () => {
     stage.newTerm(true);
-    await expectWhy('api', 'registry', 'the registry restarted');
+    await expectWhy('api', undefined, 'are presumed to be up, and keep their traffic');
+    stage.wait(31);
+    stage.lapse('api');
+    await expectWhy('api', 'heartbeats', 'because instance a sent no heartbeat after');
     stage.wait(60);
     stage.lapse('api', 'removed');
-    await expectWhy('api', 'registry', 'sent no heartbeat after that');
+    await expectWhy('api', 'heartbeats', 'The registry restarted after that heartbeat');
   });
 
   test('keeps the cause and the start of an outage across a restart', async () => {
@@ -221,7 +224,7 @@ describe('the registry', () => {
     stage.wait(10);
     stage.newTerm(true);
     stage.beat('api');
-    expect(await expectWhy('api', 'heartbeats', 'Later, its status was unknown')).toMatchObject({ began_at });
+    expect(await expectWhy('api', 'heartbeats', 'api is up now')).toMatchObject({ began_at });
   });
 
   test('names a time without a leader', async () => {
@@ -232,7 +235,7 @@ describe('the registry', () => {
     await expectWhy('api', 'registry', 'The registry had no leader from', { at });
     stage.wait(30, 'api');
     stage.lapse('api');
-    await expectWhy('api', 'registry', 'the registry had no leader from');
+    await expectWhy('api', 'registry', 'which is the likely cause');
   });
 
   test('says so if the history does not reach back to the outage', async () => {

@@ -2,6 +2,7 @@ import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import type { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History, type HistoryLimits } from '../../../src/history/history.ts';
+import { RefusalRecord } from '../../../src/history/refusal-record.ts';
 import type { Explanation, WhyQuery } from '../../../src/model/causes/explanation.ts';
 import type { CheckStatus } from '../../../src/model/checks/checks.ts';
 import type { ApplyOutcome, Instance } from '../../../src/model/machine.ts';
@@ -20,6 +21,7 @@ interface StartOptions extends Metadata {
 export class Incidents extends MachineDriver {
   readonly #scheduler = new Scheduler(systemClock);
   readonly history: History;
+  readonly refusals = new RefusalRecord();
 
   constructor(limits: Partial<HistoryLimits> = {}, archive?: EventArchive) {
     super();
@@ -91,7 +93,7 @@ export class Incidents extends MachineDriver {
   }
 
   why(service: string, query: Omit<WhyQuery, 'service'> = {}): Promise<Explanation> {
-    return explain(this.state, this.history, this.#scheduler, {}, { service, ...query });
+    return explain(this.state, this.history, this.#scheduler, {}, { service, ...query }, this.refusals);
   }
 
   #find(instance: string): Instance {

@@ -58,7 +58,7 @@ test('has one entry for each environment, and only one for a question about an e
   stage.start('billing/d', { environment: 'development' });
   const leadersOf = async (environment?: string) =>
     (await stage.why('billing', { environment })).leaders?.map((each) => `${each.environment} ${each.instance}`);
-  expect(await leadersOf()).toEqual(['undefined n', 'production p', 'staging a']);
+  expect(await leadersOf()).toEqual(['production p', 'staging a']);
   expect(await leadersOf('staging')).toEqual(['staging a']);
   expect(await leadersOf('development')).toBeUndefined();
 });
@@ -111,4 +111,15 @@ test('names a leader whose election has left the history', async () => {
   expect(await textsOf(stage)).toEqual([
     'Instance a is the leader, with the fencing token N. Its election is older than the changes that were read.',
   ]);
+});
+
+test('a leader stays one after a restart of the registry, until its own heartbeats stay away', async () => {
+  const stage = stageWith();
+  stage.newTerm(true);
+  stage.beat('billing/b');
+  stage.drain('billing/b');
+  expect((await stage.why('billing')).summary).toMatch(/^billing is up, /);
+  stage.wait(31);
+  stage.lapse('billing/a');
+  expect((await textsOf(stage))?.[0]).toContain('when instance a sent no heartbeat after TIME');
 });

@@ -61,7 +61,7 @@ test('admits that it cannot order a crash and heartbeats that stopped in the sam
 
 test.each([
   [60, 'dependency', 'A release of web can also be the cause'],
-  [1_200, 'release', 'version 2.0.0'],
+  [1_200, 'release', 'Version 2.0.0'],
 ])('names a release that crashes %i s after a dependency stopped', async (seconds, cause, text) => {
   stage.start('db');
   stage.start('web', { dependencies: ['db'] });
@@ -94,13 +94,12 @@ test('keeps the quotation marks of a reason inside the quotation', async () => {
   await expectAnswer('web', 'deregistration', String.raw`"x\". db failed \"y"`);
 });
 
-test('calls the time after a restart unknown, and says how long the registry was away', async () => {
+test('sees no outage in a restart, but says how long the registry was away', async () => {
   stage.start('web');
   stage.pass(5_000);
   stage.newTerm(true);
   stage.beat('web');
-  await expectAnswer('web', 'registry', 'web was unknown from');
-  await expectAnswer('web', 'registry', 'The registry was down from');
+  expect((await stage.why('web')).summary).toMatch(/^web is up, .* But the registry was down from/);
 });
 
 test('mentions a recent time without a leader although the service stayed up', async () => {

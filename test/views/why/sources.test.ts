@@ -69,11 +69,11 @@ test('says that the source was not renewed, and not that the instance failed', a
   await expectWhy('source', 'the source prod was not renewed');
 });
 
-test('names a restart of the registry, and the source that did not return after it', async () => {
+test('names the source that did not return after a restart of the registry', async () => {
   stage.newTerm(true);
-  await expectWhy('registry', 'the registry restarted');
+  expect((await stage.why('db')).summary).toMatch(/^db is up, .* presumed to be up/);
   stayAway(86_401);
-  await expectWhy('registry', 'and the source prod was not renewed after that');
+  await expectWhy('source', 'the source prod was not renewed');
 });
 
 test('names the failure that a source reports after its return', async () => {
@@ -110,4 +110,40 @@ test('the overview dates the failure of a region to the reports of the source', 
   const since = stage.now;
   stage.pass(120_000);
   expect(overview().failed_regions).toMatchObject([{ region: 'east', since }]);
+});
+
+test.each([true, false])(
+  'sees no outage in a rollout (an old pod drains before it stops serving: %s)',
+  async (drainsFirst) => {
+    const pod = (id: string, report: Pick<SourceInstance, 'status' | 'draining'>) =>
+      change({ puts: [sourcePutOf('prod', { ...registration('db', id), version: '1.1.0' }, report)] });
+    const steps = [
+      () => pod('prod-2', { status: 'unhealthy' }),
+      () => pod('prod-2', { status: 'up' }),
+      () => drainsFirst && put({ status: 'up', draining: true }),
+      () => put({ status: 'unhealthy', draining: true }),
+      () => change({ removals: [{ name: 'db', id: 'prod-1' }] }),
+    ];
+    for (const step of steps) {
+      step();
+      stage.pass(5_000);
+      const { summary, cause } = await stage.why('db');
+      expect(summary).toMatch(/^db is up, and the history shows no outage/);
+      expect(cause).toBeUndefined();
+    }
+  },
+);
+
+test('reports a new instance that is still not ready after ten minutes', async () => {
+  put({ status: 'unhealthy' }, 'prod-2');
+  stage.pass(601_000);
+  put();
+  await expectWhy('source', 'db has been partly down since');
+});
+
+test('names the staleness of a source before its later deletion', async () => {
+  stayAway(601);
+  stage.pass(60_000);
+  stage.apply({ type: 'delete-source', name: 'prod', actor: 'ops' });
+  expect((await stage.why('db')).summary).toMatch(/because the source prod was not renewed.* was deleted by ops/);
 });

@@ -38,7 +38,7 @@ export function addWhyCommand(program: Command, io: CommandIo): void {
     .description(
       'Explains the current or latest outage of a service: when it began, the first evidence, what changed shortly before, ' +
         'and which services were affected. For a service with candidates, it also says which instance leads. ' +
-        'It states only what the history has recorded. Times without a zone are local.',
+        'It states first what the history has recorded, and calls a guess likely. Times without a zone are local.',
     )
     .option('--at <TIME>', `explain the outage at this time, such as ${timeExamples}`, once)
     .option('--environment <NAME>', 'consider only the instances of this environment', once)
@@ -81,9 +81,9 @@ function render({ summary, began_at, ended_at, facts, affected, leaders = [] }: 
     ['Began:', began_at && localTime(began_at)],
     ['Ended:', ended_at && `${localTime(ended_at)}${lasted && `, after ${lasted}`}`],
     ['Affected:', affected.join(', ')],
-    ...leaders.map(({ text, since }) => ['Leader:', withLocalTime(text, since)]),
+    ...leaders.map(({ text }) => ['Leader:', withLocalTimes(text)]),
   ].flatMap(([label = '', text]) => (text ? [`${label.padEnd(10)}${wrap(printable(text), 10, width)}`] : []));
-  const headline = [began_at, ended_at].reduce(withLocalTime, summary);
+  const headline = withLocalTimes(summary);
   const paragraphs = [
     paint(wrap(printable(headline), 0, width), 'bold', io.colour),
     details.join('\n'),
@@ -92,12 +92,13 @@ function render({ summary, began_at, ended_at, facts, affected, leaders = [] }: 
   return `${paragraphs.filter(Boolean).join('\n\n')}\n`;
 }
 
-/** The registry's sentences have times in UTC, which would seem to contradict the local times beside them. */
-function withLocalTime(text: string, time: string | undefined): string {
-  return time ? text.replace(time.replace(/\.\d+Z$/, 'Z'), localTime(time)) : text;
+/** Converts the UTC times in the registry's sentences, so that the output has one time zone. Quotations stay as they are. */
+function withLocalTimes(text: string): string {
+  const quotationOrTime = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/g;
+  return text.replaceAll(quotationOrTime, (found, time: string | undefined) => (time ? localTime(time) : found));
 }
 
 /** Adds the actor, unless the sentence already names the actor. */
 function factText({ text, actor }: Fact): string {
-  return !actor || text.includes(actor) ? text : `${text} (by ${actor})`;
+  return `${withLocalTimes(text)}${!actor || text.includes(actor) ? '' : ` (by ${actor})`}`;
 }

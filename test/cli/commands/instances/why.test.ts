@@ -50,6 +50,13 @@ it("prints the service's leader with the local time of its election", async () =
   expect((await why({ body })).out).toBe(`billing is up.\n\nLeader:   b-2 has led since ${localTime(began)}.\n`);
 });
 
+it('shows every time in the local zone, except in a quotation', async () => {
+  const text = 'Released at 2026-01-01T04:06:10Z with "2026-01-01T04:00:00Z", before 2026-01-01T04:06:10.000Z.';
+  const body = { ...crash, summary: text, facts: [{ kind: 'change', at: began, text }] };
+  const local = `Released at ${localTime(ended)} with "2026-01-01T04:00:00Z", before ${localTime(ended)}.`;
+  expect((await why({ body })).out.split(local)).toHaveLength(3);
+});
+
 it('sends the time and the environment, and prints JSON unchanged', async () => {
   const { out } = await why({ body: crash }, ['--at', '2026-01-01 04:00', '--environment', 'staging', '--json']);
   expect(JSON.parse(out)).toEqual(crash);

@@ -1,0 +1,116 @@
+/** This file puts the verdict into words where no current outage of the local instances explains it. */
+
+import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import { shortLine } from '../../base/text/printable.ts';
+import { maxReasonCharacters } from '../../model/causes/reasons.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { Unserved } from '../../model/overview.ts';
+import { interfaceNames, isTakenAsUp, type TrafficInterface } from '../../model/traffic.ts';
+import { failureText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
+import { environmentOf, tallying } from '../verdict/tally.ts';
+import type { Inquiry, Investigation } from './investigation.ts';
+import { isRemoval } from './losses.ts';
+import { findingLast, type Outage } from './outages.ts';
+import { clauseOf, counted, listOf, quoted, sentence, timeOf } from './sentences.ts';
+import { shortlyMs } from './timeline.ts';
+
+/** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
+export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage): boolean {
+  if (environment !== undefined && environment !== (verdict.environment ?? environment)) return false;
+  if (isPartial) return verdict.state === 'degraded';
+  return verdict.region === undefined && ['down', 'missing', 'unknown', 'draining'].includes(verdict.state);
+}
+
+/**
+ * Returns the evidence of the verdict as sentences.
+ * @param isExplained true if other sentences explain a current outage
+ */
+export function* describingPresent(
+  { catalog, copies }: Pick<RegistryState, 'catalog' | 'copies'>,
+  { service, nowMs }: Inquiry,
+  { past, timeline }: Investigation,
+  verdict: Verdict,
+  isExplained: boolean,
+): Sliced<readonly string[]> {
+  const { state, region, failure, unserved } = verdict;
+  const sentences: string[] = [];
+  if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, verdict, nowMs));
+  else if (failure && !isExplained)
+    sentences.push(`Instance ${shortLine(failureText(failure), 3 * maxReasonCharacters)}.`);
+  if (unserved && (state === 'unserved' || state === 'draining')) sentences.push(unservedSentenceOf(unserved));
+  if (region !== undefined) sentences.push(yield* describingRegions(copies, service, verdict));
+  if (verdict.serving > 0 && (yield* findingPresumed(catalog, service)))
+    sentences.push(
+      'The instances that have not been observed since the registry restarted are presumed to be up, and keep their traffic.',
+    );
+  const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
+  if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
+  const drain = timeline.losses[yield* findingLast(timeline.losses, ({ kind, end }) => kind === 'drain' && !end)];
+  if (drain && !drain.removal && verdict.serving > 0 && !isExplained) sentences.push(sentence(clauseOf(drain)));
+  for (const other of verdictsOf(verdict).slice(1)) {
+    if (other.needs_attention) sentences.push(`In ${other.environment}, it is ${verdictText(other)}.`);
+  }
+  return sentences;
+}
+
+function* findingPresumed(catalog: ReadonlyCatalog, service: string): Sliced<boolean> {
+  const listed = catalog.service(service);
+  for (const { instance } of listed?.counts.unknown ? listed.entries() : []) {
+    if (instance.presumed && isTakenAsUp(instance)) return true;
+    if (slice.isOver()) yield;
+  }
+  return false;
+}
+
+function* describingRegions(
+  copies: RegistryState['copies'],
+  service: string,
+  { state, region = '', environment }: Verdict,
+): Sliced<string> {
+  if (state === 'down') return `The copy from the region ${region} has only failed instances, so ask that region why.`;
+  if (state === 'unknown')
+    return `Nothing confirms the copy from the region ${region}. "chora-manifest sources" shows the state of its source.`;
+  const regions = new Set([region]);
+  for (const [name, catalog] of copies.all()) {
+    const copied = catalog.service(service);
+    if (copied && (yield* tallying(copied)).get(environment ?? 'production')?.serving) regions.add(name);
+  }
+  const where = `the ${regions.size > 1 ? 'regions' : 'region'} ${listOf([...regions].sort())}`;
+  return `${service} is up in ${where}, where clients find it if they ask for the nearest region.`;
+}
+
+function unservedSentenceOf({ interfaces, states }: Unserved): string {
+  const names = interfaces.map((each) => interfaceNames[each as TrafficInterface] ?? each);
+  return `No instance is returned by ${listOf(names)}, because the instances are in the ${states.length > 1 ? 'states' : 'state'} ${listOf(states)}.`;
+}
+
+function addressOf({ registration }: Instance): string {
+  return Object.values(registration.interfaces).join(' ');
+}
+
+/** Names the id whose address keeps changing back and forth, or else counts the starts. */
+function* describingFlapping(events: readonly RegistryEvent[], verdict: Verdict, nowMs: number): Sliced<string> {
+  const left = new Map<string, Set<string>>();
+  let [starts, failures, conflict] = [0, 0, ''];
+  const sinceMs = nowMs - shortlyMs;
+  for (const event of events) {
+    if (slice.isOver(longStep / 4)) yield;
+    const { instance, previous, atMs } = event;
+    if (atMs < sinceMs || environmentOf(instance) !== (verdict.environment ?? 'production')) continue;
+    if (previous?.status === 'up' && (isRemoval(event) || instance.status === 'unhealthy')) failures++;
+    if (instance.leaseId === previous?.leaseId) continue;
+    starts++;
+    const { id } = instance.registration;
+    const [address, before] = [addressOf(instance), addressOf(previous ?? instance)];
+    if (address === before) continue;
+    left.set(id, (left.get(id) ?? new Set<string>()).add(before));
+    if (left.get(id)?.has(address))
+      conflict = `The addresses ${quoted(before)} and ${quoted(address)} registered in turn with the id ${id}. It is likely that two processes use this id, so give each of them its own.`;
+  }
+  return (
+    conflict ||
+    `Since ${timeOf(sinceMs)}, its instances registered ${counted(starts, 'time')}, and stopped or became unhealthy ${counted(failures, 'time')}.`
+  );
+}
