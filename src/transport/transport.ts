@@ -1,4 +1,3 @@
-import type { RefusedHeartbeats } from '../model/causes/refused-heartbeats.ts';
 import type {
   Founder,
   JoinedMember,
@@ -158,7 +157,16 @@ export interface MemberReport {
   /** The client that had most of the waiting work while the sender slowed the lease clock; empty for none. */
   readonly busiestClient?: string;
   /** The heartbeats that the sender has refused in the last seconds. */
-  readonly refusedHeartbeats?: readonly RefusedHeartbeats[];
+  readonly refusedHeartbeats?: readonly ReportedRefusal[];
+}
+
+interface ReportedRefusal {
+  readonly address: string;
+  readonly name: string;
+  readonly id: string;
+  readonly lacksRight: boolean;
+  readonly firstMs: number;
+  readonly lastMs: number;
 }
 
 interface ReportedFinding {
