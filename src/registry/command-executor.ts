@@ -46,6 +46,7 @@ import {
   causesLevel,
   checkLevel,
   checksLevel,
+  copiedDependenciesLevel,
   extendedChecksLevel,
   firstLevel,
   levelOf,
@@ -208,8 +209,11 @@ export class CommandExecutor {
     if (updatesRevision !== undefined && before?.revision !== updatesRevision) return { type: 'done' };
     if (before && leaseId !== undefined && leaseId < before.leaseId) return leaseMismatch(before);
     if (validateDependencies) {
+      const copies = this.featureLevel >= copiedDependenciesLevel ? [...this.copies.all()] : [];
+      const isListed = (service: string) =>
+        this.#catalog.has(service) || copies.some(([, region]) => region.has(service));
       const missing = (metadata.dependencies ?? []).filter(
-        (dependency) => dependency !== name && !this.#catalog.has(dependency),
+        (dependency) => dependency !== name && !isListed(dependency),
       );
       if (missing.length > 0) return missingDependencies(missing);
     }

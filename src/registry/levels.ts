@@ -18,7 +18,7 @@ export const featureLevels: readonly string[] = [
   'tokens with rights',
   "health checks, permanent instances, and registrations of Consul's API",
   "thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, the events of the registry itself, limits to environments, the right to download backups, the audit, the keys and sessions of Consul's API, locks, elected leaders, and sources",
-  'instances that keep their traffic after a restart of the cluster, transactions of keys with 128 operations and with get-or-empty, the option max-keys, one election for the candidates in production and those without an environment, and the reserve for locks on keys',
+  'instances that keep their traffic after a restart of the cluster, transactions of keys with 128 operations and with get-or-empty, the option max-keys, revocations that name their caller and a fencing token, revoked locks and deleted folders in the audit, dependencies in peer regions, one election for the candidates in production and those without an environment, and the reserve for locks on keys',
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
@@ -54,6 +54,9 @@ export const keyQuotaLevel = 10;
 export const locksLevel = 9;
 
 export const sourcesLevel = 9;
+
+/** From this level on, a copy from a peer region satisfies the option `validate-dependencies`. */
+export const copiedDependenciesLevel = 10;
 
 /** From this level on, a cold start presumes that the instances which were `up` still run. */
 export const presumptionLevel = 10;

@@ -5,7 +5,7 @@ import type { ChangeSourceCommand } from '../../../src/model/sources/source-comm
 import { asCopy } from '../../../src/model/sources/source-puts.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
-import { sourcesLevel } from '../../../src/registry/levels.ts';
+import { copiedDependenciesLevel, sourcesLevel } from '../../../src/registry/levels.ts';
 import { maxCopiesPerEntry } from '../../../src/registry/sources/source-table.ts';
 import { bytesOf, captureOf, MachineDriver, registration, stateOf, throughSnapshot } from '../machine-driver.ts';
 import { changing, opening, putOf } from './source-commands.ts';
@@ -39,6 +39,18 @@ beforeEach(() => {
 });
 
 describe('a copy', () => {
+  test('counts as a registered dependency, from feature level 10 on', () => {
+    change({ puts: [putOf('us', 'c', { name: 'geo' })] });
+    const isAccepted = (dependency: string) => {
+      const maps = { ...registration('maps', dependency), metadata: { dependencies: [dependency] } };
+      machine.apply({ type: 'register', registration: maps, validateDependencies: true });
+      return machine.state.catalog.find('maps', dependency) !== undefined;
+    };
+    expect(isAccepted('geo')).toBe(false);
+    machine.apply({ type: 'raise-level', featureLevel: copiedDependenciesLevel });
+    expect([isAccepted('geo'), isAccepted('nowhere')]).toEqual([true, false]);
+  });
+
   test('is only in the catalog of its region, and has the name and the distance of its source', () => {
     const { catalog, copies } = machine.state;
     expect([catalog.size, copies.size, copies.of('us')?.size, copies.of('eu')]).toEqual([1, 2, 2, undefined]);
