@@ -41,6 +41,19 @@ const retryableCodes: ReadonlySet<ErrorCode | ClientErrorCode> = new Set([
   'internal_error',
 ]);
 
+const problems = [
+  /** The client could not connect to `details.url`. */
+  'unreachable',
+  /** The certificate of a member is not from a CA that the client trusts. */
+  'untrusted_certificate',
+  /** The client has tried its members, and none of them has served the call. */
+  'no_member_responded',
+  'token_expired',
+] as const;
+
+/** Tells apart the cases that share an error code. Callers use it in place of the message, whose wording can change. */
+export type ErrorProblem = (typeof problems)[number];
+
 export interface ErrorFacts {
   /** The path of the invalid field, such as `interfaces.REST`. */
   readonly field?: string | undefined;
@@ -66,6 +79,11 @@ export class RegistryError extends Error {
     this.value = facts.value;
     this.details = facts.details;
     this.retryAfterSeconds = facts.retryAfterSeconds;
+  }
+
+  /** The value is kept in `details.problem`, so that all protocols and gateways pass it on. */
+  get problem(): ErrorProblem | undefined {
+    return problems.find((each) => each === this.details?.problem);
   }
 
   /** Tells whether the same request may succeed later. It is safe to repeat such a request. */

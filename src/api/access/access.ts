@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { inNetworks, plainAddress } from '../../base/networks.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { type ErrorProblem, RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Source } from '../../model/service.ts';
 import { type AnonymousRight, mayHoldSource } from '../../model/tokens.ts';
@@ -196,7 +196,7 @@ function plaintext(): RegistryError {
 
 function expired(name: string, atMs: number): RegistryError {
   const message = `The token expired at ${new Date(atMs).toISOString()}. Replace the token "${name}" with a new one.`;
-  return new RegistryError('unauthorized', message);
+  return new RegistryError('unauthorized', message, { details: { problem: 'token_expired' satisfies ErrorProblem } });
 }
 
 function withdrawn(): RegistryError {

@@ -132,8 +132,11 @@ function linesOf(mistakes: readonly Mistake[], file: InputFile): readonly string
 }
 
 /** The validation describes the API, which takes only seconds. A file can also have units. */
-function messageOf({ message }: RegistryError): string {
-  return message.replace(/must be a number of seconds\.$/, 'must be a number of seconds, or a time such as 10s or 2m.');
+function messageOf({ message, field = '', value }: RegistryError): string {
+  const isTime = /^(ttl\.\w+|checks\.\d+\.(interval|timeout|remove_after))$/.test(field);
+  return isTime && typeof value === 'string'
+    ? `${field} must be a number of seconds, or a time such as 10s or 2m.`
+    : message;
 }
 
 /** Suggests `"16.4.0"` for `16.4`, and `"2.1.0"` for `v2.1.0`. */

@@ -1,3 +1,4 @@
+import { isUntrusted } from '../../client/calls/call-errors.ts';
 import type { Member } from '../../client/calls/member.ts';
 import { bearerToken } from '../../client/calls/token.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
@@ -6,7 +7,7 @@ import type { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, MemberStatus, StatusOptions } from '../../model/service.ts';
 import { type AddressFlags, caOf, givenTokenOf, membersIn } from '../options/connection-options.ts';
 import { asksForToken } from '../options/member-token.ts';
-import { CommandError, exitCodes, isUntrusted, orStart, setAuthority } from '../terminal/exit-codes.ts';
+import { CommandError, exitCodes, orStart, setAuthority } from '../terminal/exit-codes.ts';
 
 /** If --url has several addresses, an address that does not respond delays the command by at most this time. */
 export const longestWaitMs = 3_000;
@@ -130,7 +131,7 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
   throw new CommandError(
     `no member responded\n${errors.map(({ message }) => `  ${message}`).join('\n')}`,
     exitCodes.unavailable,
-    errors.some(({ message }) => isUntrusted(message))
+    errors.some(isUntrusted)
       ? setAuthority
       : `check that the members are running and that --url has their REST addresses${orStart(url)}`,
   );

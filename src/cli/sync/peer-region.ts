@@ -2,15 +2,17 @@
 
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
+import { isUntrusted } from '../../client/calls/call-errors.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { regionTransport } from '../../client/regions/region-transport.ts';
+import { caAdvice } from '../../client/rest/requests.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { datacenterKeywords } from '../../model/regions/datacenters.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { sourceName } from '../../model/validation/source-requests.ts';
 import { tokenIn } from '../options/connection-options.ts';
-import { CommandError, commandErrorOf, exitCodes, isUntrusted } from '../terminal/exit-codes.ts';
+import { CommandError, commandErrorOf, exitCodes } from '../terminal/exit-codes.ts';
 
 export interface PeerRegionFlags {
   readonly fromCa?: string;
@@ -51,9 +53,10 @@ export function regionText(text: unknown, most = 600): string {
 }
 
 /** The client's own advice names the settings of the local registry, so it is replaced with the follower's options. */
-export function problemOf({ code, message }: RegistryError): { readonly message: string; readonly hint?: string } {
-  const text = regionText(message.replaceAll(/ Set MANIFEST_CA_FILE .*? prints\./g, ''));
-  if (hasWrongCa(message)) {
+export function problemOf(error: RegistryError): { readonly message: string; readonly hint?: string } {
+  const { code, message } = error;
+  const text = regionText(message.replaceAll(caAdvice, ''));
+  if (isUntrusted(error)) {
     return { message: text, hint: 'pass --from-ca with the CA that "chora-manifest ca" prints in the peer region' };
   }
   if (code !== 'unauthorized' && code !== 'forbidden') return { message: text };
@@ -61,11 +64,6 @@ export function problemOf({ code, message }: RegistryError): { readonly message:
     message: `It requires a valid token. ${text}`,
     hint: 'run "chora-manifest token create follower --read" in the peer region, and pass the token with --from-token-file',
   };
-}
-
-/** All clusters name their CA alike, so the CA of another cluster can also cause a failed signature. */
-export function hasWrongCa(message: string): boolean {
-  return isUntrusted(message) || message.includes('CERT_SIGNATURE_FAILURE');
 }
 
 /** Converts an error of the peer region. Other errors are returned as they are. */

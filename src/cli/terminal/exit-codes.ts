@@ -1,6 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { printable } from '../../base/text/printable.ts';
-import { isForeign, noMemberResponded } from '../../client/calls/call-errors.ts';
+import { isForeign, isUntrusted } from '../../client/calls/call-errors.ts';
 import type { RegistryError } from '../../model/errors.ts';
 
 /** Scripts use these exit codes to find out why a command failed. */
@@ -91,14 +91,13 @@ const outcomes = (at: string): Readonly<Record<RegistryError['code'], Outcome>> 
  * @param isGiven whether the user gave `url` on the command line
  */
 export function commandErrorOf(error: RegistryError, url: string, isGiven: boolean): CommandError {
-  const { code, message, details } = error;
-  if (code === 'service_unavailable' && isUntrusted(message))
-    return new CommandError(`${message} [${code}]`, unavailable, setAuthority);
+  const { code, message, details, problem } = error;
+  if (isUntrusted(error)) return new CommandError(`${message} [${code}]`, unavailable, setAuthority);
   // The message names the generated id, because a retry without that id could register a second instance.
   const id = code === 'outcome_unknown' && details?.instance_id ? ` The id is ${details.instance_id}.` : '';
   const [exitCode, usual = null] = outcomes(isGiven ? ` --url ${url}` : '')[code];
   // If no member listens at the default address, the usual hint to run "status" would fail in the same way.
-  const isUnreached = !isGiven && message.startsWith(`${url} cannot be reached`);
+  const isUnreached = !isGiven && problem === 'unreachable' && details?.url === url;
   // A member names a field if it lacks a region, a lock, a source or a token. Only an unknown path hints at a wrong URL.
   const isWrongName = code === 'not_found' && error.field !== undefined && error.field !== 'path';
   const known = exitCode === unauthorized && isForeign(error) ? passProxy : isWrongName ? null : usual;
@@ -109,13 +108,8 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
     `${error.field === undefined ? message : printable(message)}${id} [${code}]`,
     exitCode,
     // Starting a registry is suggested only if no member responded, and not if a member merely has no leader.
-    message.startsWith(noMemberResponded) ? hint + orStart(url) : hint,
+    problem === 'no_member_responded' ? hint + orStart(url) : hint,
   );
-}
-
-/** Whether a connection failed because the server's certificate is from an unknown CA. */
-export function isUntrusted(message: string): boolean {
-  return /cannot be reached \(\w*(LEAF_SIGNATURE|ISSUER_CERT|SELF_SIGNED)/.test(message);
 }
 
 /**

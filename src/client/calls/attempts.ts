@@ -191,7 +191,7 @@ export class Attempts {
     let mayHaveHappened = false;
     let last: RegistryError | null = null;
     let refusal: RegistryError | null = null;
-    const reasons = new Map<string, string>();
+    const reasons = new Map<string, RegistryError>();
     for (let failures = 0; failures < (this.#retries + 1) * this.members.count; failures++) {
       if (failures > 0 && !(await this.#mayRetry(last, deadlineMs, stop))) break;
       if (rules.outlivesClose ? this.#isDisconnected : this.#closing.signal.aborted) throw closedError();
@@ -214,7 +214,7 @@ export class Attempts {
         return result;
       } catch (thrown) {
         last = asRegistryError(thrown);
-        reasons.set(known.address, last.message);
+        reasons.set(known.address, last);
       } finally {
         if (!isUnlimited) this.#limit.leave();
       }

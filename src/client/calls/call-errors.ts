@@ -1,5 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { type ErrorProblem, RegistryError } from '../../model/errors.ts';
 
 /** Whether another member may be able to serve the request. */
 export function isWorthAnother({ code }: RegistryError): boolean {
@@ -58,15 +58,19 @@ export function busyError(): RegistryError {
   return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
 }
 
-export const noMemberResponded = 'No member of the registry responded.';
+export function isUntrusted({ problem }: RegistryError): boolean {
+  return problem === 'untrusted_certificate';
+}
 
 /** The error of a call that no member could serve. @param reasons the latest error of each member */
 export function verdict(
   last: RegistryError | null,
-  reasons: ReadonlyMap<string, string>,
+  reasons: ReadonlyMap<string, RegistryError>,
   mayHaveHappened: boolean,
 ): RegistryError {
-  const texts = [...reasons].map(([address, reason]) => (reason.includes(address) ? reason : `${address}: ${reason}`));
+  const texts = [...reasons].map(([address, { message }]) =>
+    message.includes(address) ? message : `${address}: ${message}`,
+  );
   const why = texts.map((text) => ` ${text}`).join('');
   if (mayHaveHappened) {
     return new RegistryError(
@@ -75,9 +79,13 @@ export function verdict(
     );
   }
   const retryAfterSeconds = last?.retryAfterSeconds;
-  const isCommon = new Set(reasons.values()).size === 1;
+  const isCommon = new Set([...reasons.values()].map(({ message }) => message)).size === 1;
   if (last?.code === 'service_unavailable' && retryAfterSeconds !== undefined && isCommon) return last;
-  return new RegistryError('service_unavailable', `${noMemberResponded}${why}`, {
+  const problem: ErrorProblem = [...reasons.values()].some(isUntrusted)
+    ? 'untrusted_certificate'
+    : 'no_member_responded';
+  return new RegistryError('service_unavailable', `No member of the registry responded.${why}`, {
+    details: { problem },
     retryAfterSeconds: retryAfterSeconds ?? 1,
   });
 }

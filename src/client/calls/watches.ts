@@ -86,7 +86,7 @@ export class Watches {
     let hasBegun = false;
     let isPatient = false;
     let last: RegistryError | null = null;
-    const reasons = new Map<string, string>();
+    const reasons = new Map<string, RegistryError>();
     const foreign = new Set<KnownMember>();
     while (!stop.aborted) {
       // The first attempt does not wait for the member's pause, because the member may work again since an earlier call
@@ -121,7 +121,7 @@ export class Watches {
         if (hasBegun ? isWrongQuery(last) : !mayBegin) throw last;
       }
       if (stop.aborted) return;
-      reasons.set(known.address, last.message);
+      reasons.set(known.address, last);
       this.#members.failed(known, sentAtMs, last);
       if (!hasBegun && isFull(last)) {
         // The discovery finds further members for the next call, in case the client knows only this member.

@@ -68,7 +68,11 @@ function fieldsIn(data: string, ...names: readonly string[]) {
   throw new Error(`event without ${missing}`);
 }
 
-function endOf({ error, message }: { readonly error: string; readonly message: string }): RegistryError {
+function endOf({
+  error,
+  message,
+  details,
+}: { readonly error: string } & Pick<RegistryError, 'message' | 'details'>): RegistryError {
   const code: ErrorCode = isErrorCode(error) ? error : 'service_unavailable';
-  return new RegistryError(code, message);
+  return new RegistryError(code, message, { details });
 }

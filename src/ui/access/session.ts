@@ -7,7 +7,7 @@ import { recall, remember } from '../storage.ts';
 interface Session {
   readonly token: string;
   /**
-   * The name and rights of the token, which never change. It is `null` behind a gateway, which does not report them.
+   * The name and rights of the token, which never change. It is `null` behind a gateway of an earlier release.
    */
   readonly identity: IdentityRecord | null;
   /** Whether the person signed in at an OpenID provider, and did not paste the token. */
@@ -70,7 +70,7 @@ export function changeSession(next: Session | null, nextGate: Gate | null = null
 export function refuse(refusal: Refusal): void {
   const hasLostToken = refusal.needs === 'token' && token.value !== null;
   // A person who signed in at a provider never saw a token, so the member's advice to use a new token would not help.
-  const hasExpired = session.value?.isFromProvider && refusal.reason?.includes('expired');
+  const hasExpired = session.value?.isFromProvider && refusal.hasExpired;
   const reason = hasExpired ? 'Your session has expired. Sign in again.' : refusal.reason;
   changeSession(null, hasLostToken ? { needs: 'choice', reason } : refusal);
 }

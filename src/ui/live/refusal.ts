@@ -1,4 +1,5 @@
 import { isForeign } from '../../client/calls/call-errors.ts';
+import { isExpiredToken } from '../../client/older-errors.ts';
 import { RegistryError } from '../../model/errors.ts';
 
 /** Describes why a member rejects all reads of this page: it requires a token, or TLS. */
@@ -6,6 +7,7 @@ export interface Refusal {
   readonly needs: 'token' | 'tls';
   /** The message that says what is wrong with the token, or `null` if no token was sent. */
   readonly reason: string | null;
+  readonly hasExpired?: true;
 }
 
 /**
@@ -17,5 +19,9 @@ export function refusalIn(error: unknown, hasToken: boolean): Refusal | null {
   if (error.details?.required === 'tls') return { needs: 'tls', reason: null };
   // A caller that only lacks the admin right may still read, so the page needs no sign-in form.
   if (error.code !== 'unauthorized' || error.details?.required === 'admin_token') return null;
-  return { needs: 'token', reason: hasToken ? error.message : null };
+  return {
+    needs: 'token',
+    reason: hasToken ? error.message : null,
+    ...(isExpiredToken(error) && { hasExpired: true }),
+  };
 }

@@ -1,6 +1,6 @@
 import { json } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { RegistryError } from '../../../model/errors.ts';
+import { isUnknownRight } from '../../../client/older-errors.ts';
 import {
   type CreatedToken,
   type Rights,
@@ -171,8 +171,7 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   const body = { name, write: itemsIn(write), admin, environments, backup, ...keys, sources, valid_seconds };
   parseTokenRequest(body);
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {
-    const isUnknownField = error instanceof RegistryError && /Unrecognized key/.test(error.message);
-    throw isUnknownField ? tooOld(body, 'No token was created.') : error;
+    throw isUnknownRight(error) ? tooOld(body, 'No token was created.') : error;
   });
   const created = (await json(response)) as CreatedToken;
   if (!hasLimitsOf(body, created)) throw await withdraw(body, flags);

@@ -1,6 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
 import type { Command } from 'commander';
 import type { Logger } from 'pino';
+import { isUntrusted } from '../../../client/calls/call-errors.ts';
 import { typicalCopyBytes } from '../../../client/regions/copies.ts';
 import {
   defaultUnknownAfter,
@@ -17,7 +18,6 @@ import { collect, durationMsOf, once, wholeNumberOf, withoutCommas } from '../..
 import {
   checkRegions,
   connectToRegion,
-  hasWrongCa,
   type PeerRegionFlags,
   problemOf,
   regionErrorOf,
@@ -106,7 +106,7 @@ function follow(follower: RegionFollower, logger: Logger): Promise<void> {
     let hasConnected = false;
     follower.subscribe((event) => {
       hasConnected ||= event.type === 'connected';
-      const isFinal = !hasConnected && event.type === 'failed' && hasWrongCa(event.error.message);
+      const isFinal = !hasConnected && event.type === 'failed' && isUntrusted(event.error);
       if (isFinal) reject(regionErrorOf(event.error));
       else log(event, logger);
     });
@@ -126,7 +126,7 @@ function throwWithoutName(error: unknown): never {
 /** The follower would take an error of the local registry for one of the peer region. */
 function throwLocal(error: unknown, url: string): never {
   if (!(error instanceof RegistryError)) throw error;
-  if (!error.retryable || hasWrongCa(error.message)) throw commandErrorOf(error, url, true);
+  if (!error.retryable || isUntrusted(error)) throw commandErrorOf(error, url, true);
   throw new RegistryError(error.code, `The local registry is not available. ${error.message}`);
 }
 
