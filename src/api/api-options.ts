@@ -6,9 +6,9 @@ import type { KeyService } from '../model/keys/keys.ts';
 import type { SessionService } from '../model/keys/sessions.ts';
 import type { LockService } from '../model/locks/locks.ts';
 import type { MemberRole } from '../model/member-role.ts';
-import type { ClusterService, ServedRegistry } from '../model/service.ts';
+import type { CallOptions, ClusterService, ServedRegistry } from '../model/service.ts';
 import type { SourceService } from '../model/sources/sources.ts';
-import type { AnonymousRight, TokenService } from '../model/tokens.ts';
+import type { AnonymousRight, IdentityRecord, TokenService } from '../model/tokens.ts';
 import type { Identity, WorkloadIssuers } from './access/identity.ts';
 import type { Budget } from './admission/budget.ts';
 import type { ClientTls } from './admission/tls-entrance.ts';
@@ -28,6 +28,8 @@ export interface ApiOptions {
   readonly anonymous?: AnonymousRight | undefined;
   /** Manages the named tokens. A gateway has no such service. */
   readonly tokens?: TokenService | undefined;
+  /** Only a gateway has this function, which asks a member for the identity of the caller. */
+  readonly whoAmI?: ((options: CallOptions) => Promise<IdentityRecord>) | undefined;
   /** Keeps the record of admin operations. A gateway has no such service. */
   readonly audit?: AuditService | undefined;
   /** The settings for DNS and Consul's API. A gateway serves neither. */

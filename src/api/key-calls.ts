@@ -1,11 +1,13 @@
 /** This file has the work of the operations on keys, which is mostly to check the caller's rights. */
 
+import { folderDeletion } from '../model/access/audit.ts';
 import { RegistryError } from '../model/errors.ts';
 import { mayReadKey, mayWriteKey } from '../model/keys/key-rights.ts';
 import type { FoundKeys, KeyOperation, KeyService, KeysQuery, TransactionResult } from '../model/keys/keys.ts';
 import { isOnTree, isWrite } from '../model/keys/transactions.ts';
 import type { ServedOptions } from '../model/service.ts';
 import type { Identity } from './access/identity.ts';
+import { asRegistryError } from './error-table.ts';
 import type { Permissions, Services } from './operation-context.ts';
 import { authorizeLocks } from './session-calls.ts';
 
@@ -60,8 +62,30 @@ export async function transact(
   );
   if (failures.length > 0) return { isApplied: false, failures };
   if (steps.length === 0) return { isApplied: true, entries: [] };
-  await authorizeLocks(services, steps, options, caller);
-  return keysOf(services).transact(steps, options);
+  const run = async () => {
+    await authorizeLocks(services, steps, options, caller);
+    return keysOf(services).transact(steps, options);
+  };
+  const folders = steps.filter(({ verb }) => verb === 'delete-tree').map(({ key }) => key || '(all keys)');
+  return folders.length === 0 ? run() : deletingFolders(folders, caller, run);
+}
+
+/** Runs a transaction, and adds its folders to the audit if it has deleted them, or may have deleted them. */
+async function deletingFolders(
+  folders: readonly string[],
+  caller: Permissions,
+  run: () => Promise<TransactionResult>,
+): Promise<TransactionResult> {
+  const audit = caller.auditing(folderDeletion);
+  try {
+    const result = await run();
+    if (result.isApplied) for (const folder of folders) audit(folder);
+    return result;
+  } catch (error) {
+    const { code } = asRegistryError(error);
+    if (code === 'outcome_unknown') for (const folder of folders) audit(folder, code);
+    throw error;
+  }
 }
 
 /** A value is in memory three times: in the request, in the command, and in the encoded log entry. */

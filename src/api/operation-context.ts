@@ -30,4 +30,9 @@ export interface Permissions {
    * @throws RegistryError `unauthorized` if the caller's token has expired, and is accepted only for renewals
    */
   requireValidToken(): void;
+  /**
+   * Returns a function that adds an entry for this caller to the audit, and does not wait for the entry. An operation
+   * needs this if only some of its inputs are audited.
+   */
+  auditing(operation: string): (target: string, error?: RegistryError['code']) => void;
 }

@@ -1,5 +1,5 @@
 import type { Eventually } from '../base/eventually.ts';
-import type { AuditService } from '../model/access/audit.ts';
+import { type AuditService, lockRevocation } from '../model/access/audit.ts';
 import { invitationTarget } from '../model/access/invitations.ts';
 import type { WhyQuery } from '../model/causes/explanation.ts';
 import type { CheckResult } from '../model/checks/checks.ts';
@@ -8,7 +8,7 @@ import type { CheckDefinition, ServiceDefinition } from '../model/consul/definit
 import { RegistryError } from '../model/errors.ts';
 import type { ServiceLookup } from '../model/gateway.ts';
 import type { HistoryQuery } from '../model/history.ts';
-import type { LocksQuery } from '../model/locks/locks.ts';
+import type { LockRecord, LocksQuery } from '../model/locks/locks.ts';
 import type { SearchQuery } from '../model/overview.ts';
 import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../model/records.ts';
 import type {
@@ -20,7 +20,7 @@ import type {
   ListQuery,
   ServedOptions,
 } from '../model/service.ts';
-import type { TokenService } from '../model/tokens.ts';
+import type { IdentityRecord, TokenService } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
 import type { Follower } from '../model/xds/following.ts';
 import type { Right, Subject } from './access/access.ts';
@@ -36,7 +36,7 @@ import { lookUpEach } from './batch-lookup.ts';
 import { ConsulAgent } from './consul-agent.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
 import { memoryOfSteps, readKeys, transact } from './key-calls.ts';
-import { awaitClaim, locksOf } from './lock-calls.ts';
+import { awaitClaim, lockNamedIn, locksOf } from './lock-calls.ts';
 import type { Permissions, Services } from './operation-context.ts';
 import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
@@ -66,7 +66,7 @@ type ClientRight = Exclude<Right, OperatorRight>;
 /** Something that a client can ask for, in any protocol. An operation for operators must say how it is audited. */
 export type Operation<In = never, Out = unknown> = Work<In, Out> &
   (
-    | { readonly right: ClientRight; readonly audit?: undefined }
+    | { readonly right: ClientRight; readonly audit?: AuditRule<In, Out> }
     | { readonly right: OperatorRight; readonly audit: AuditRule<In, Out> }
   );
 
@@ -156,7 +156,10 @@ export const operations = {
   claimLock: ofLock((services, input, options) => locksOf(services).claim(input, options)),
   renewClaim: ofLock((services, input, options) => locksOf(services).renew(input, options), renewal),
   releaseClaim: ofLock((services, input, options) => locksOf(services).release(input, options)),
-  revokeLock: ofLock((services, input, options) => locksOf(services).revoke(input, options)),
+  revokeLock: {
+    ...ofLock((services, input, options) => locksOf(services).revoke(input, options)),
+    audit: changes(lockRevocation, lockNamedIn),
+  } as Operation<unknown, LockRecord>,
   awaitClaim: watch(awaitClaim),
   locks: read((services, query: LocksQuery, options) => locksOf(services).list(query, options)),
 
@@ -223,7 +226,8 @@ export const operations = {
   status: monitoring(({ cluster }, _, options) => cluster.status(options)),
   health: monitoring(({ cluster }, _, options) => cluster.health(options)),
   figures: monitoring(({ cluster }, _, options) => cluster.figures(options)),
-  whoAmI: monitoring((services, _input, _options, { identity }) => {
+  whoAmI: monitoring((services, _input, options, { identity }): Eventually<IdentityRecord> => {
+    if (services.whoAmI) return services.whoAmI(options);
     tokensOf(services);
     return toIdentityRecord(identity);
   }),

@@ -4,7 +4,7 @@ import { processScheduler } from '../base/runtime/scheduler.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Consistency, LongPoll, ServedOptions, Source } from '../model/service.ts';
 import { Access, isWriteRight } from './access/access.ts';
-import { AuditTrail, PendingEntry } from './access/audit-trail.ts';
+import { AuditTrail, callerOf, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
 import { idempotencyKeyOf, tokenToPassOn } from './access/forwarded-headers.ts';
 import { environmentsOf, nameIn } from './access/grants.ts';
@@ -116,7 +116,7 @@ export class Call implements Permissions {
   #operation: Operation | null = null;
   /** Who calls. The identity is set before its rights are checked, so that a rejection can name it. */
   #identity: Identity;
-  /** Only a call of an admin operation has an entry in the audit. */
+  /** Only a call of an audited operation has an entry in the audit. */
   #entry: PendingEntry | undefined;
   /**
    * This promise is pending while the caller's token is being verified. If the caller lacks the right, the rejected
@@ -298,7 +298,9 @@ export class Call implements Permissions {
     const refusal = this.refusalToChange(input);
     if (refusal) throw refusal;
     this.#ticket?.keep(memoryOfBody(input) + (operation.workBytes?.(input) ?? 0));
-    return operation.run(services, input, this.#options(operation, undefined, nameIn(input)), this);
+    const options = this.#options(operation, undefined, nameIn(input));
+    if (this.#entry) return this.#entry.run(input, () => operation.run(services, input, options, this));
+    return operation.run(services, input, options, this);
   }
 
   /** A long poll returns the current result when it is aborted. A caller whose token has ended must not get it. */
@@ -313,6 +315,11 @@ export class Call implements Permissions {
   requireValidToken(): void {
     const end = this.#endOfToken(false);
     if (end) throw end;
+  }
+
+  auditing(name: string): ReturnType<Permissions['auditing']> {
+    const caller = callerOf(this);
+    return (target, error) => void this.#pipeline.trail.add({ name, isRead: false }, { ...caller, target, error });
   }
 
   optionsFor(service: string, options: ServedOptions): ServedOptions {

@@ -74,7 +74,7 @@ export interface WireBodies extends WireSourceBodies {
   };
   readonly claimLock?: Omit<ClaimLockCommand, 'type' | 'environment'> & WireLock;
   readonly releaseClaim?: ClaimName;
-  readonly revokeLock?: WireLock;
+  readonly revokeLock?: WireLock & { readonly fencingToken: number };
   readonly createSession?: WireSession & { readonly maxBytes: number };
   readonly destroySession?: { readonly id: string };
   readonly deleteToken?: { readonly name: string };

@@ -52,6 +52,7 @@ export async function serveGateway(
     cluster: client,
     locks: client.servedLocks,
     sources: client.servedSources,
+    whoAmI: (options) => client.whoAmI(options),
     // The gateway checks no tokens. It forwards them, and the members check them.
     authToken: null,
     passTokenOn: true,

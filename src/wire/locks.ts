@@ -1,7 +1,7 @@
 /**
  * This file converts between the messages in `proto/manifest/v1/locks.proto` and the types of locks. The requests of
  * `Claim`, `RenewClaim`, `ReleaseClaim` and `RevokeLock` need no conversion: they are a `ClaimRequest`, a `ClaimKey`
- * and a `LockKey`.
+ * and a `Revocation`.
  */
 
 import type { ClaimRecord, ClaimWait, LockRecord, LocksPage, LocksQuery } from '../model/locks/locks.ts';

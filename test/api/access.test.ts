@@ -150,7 +150,8 @@ describe.each(Object.entries(restServers))('the tokens that are accepted by %s',
     parsedByNode = 0;
     for (const prefix of prefixes) {
       const call = (headers: Readonly<Record<string, string>>) => outcomeOf(endpoint, prefix + path, headers);
-      if (name !== 'a gateway' || !operation.audit) await expectRight(operation, testServer.fake, call);
+      if (name !== 'a gateway' || !['admin', 'backup'].includes(operation.right))
+        await expectRight(operation, testServer.fake, call);
       else expect(await call({ authorization: `Bearer ${tokens.admin}` })).toBe('404');
     }
     if (name === 'the fast path') expect(parsedByNode).toBe(0);

@@ -1,4 +1,9 @@
-import { parseClaimKey, parseClaimRequest, parseClaimWait, parseLockKey } from '../../src/model/locks/lock-requests.ts';
+import {
+  parseClaimKey,
+  parseClaimRequest,
+  parseClaimWait,
+  parseRevocation,
+} from '../../src/model/locks/lock-requests.ts';
 import type { ClaimRecord, LockKey, LockService } from '../../src/model/locks/locks.ts';
 import type { CallOptions } from '../../src/model/service.ts';
 import type { FakeRegistry } from './fake-registry.ts';
@@ -21,7 +26,7 @@ export function fakeLocks(registry: Pick<FakeRegistry, 'seen' | 'failure'>): Loc
     renew: noting((input) => held(parseClaimKey(input))),
     awaitClaim: noting((input) => held(parseClaimWait(input))),
     release: noting((input) => ({ released: Boolean(parseClaimKey(input)) })),
-    revoke: noting((input) => ({ ...parseLockKey(input), waiting: 0, next: [] })),
+    revoke: noting((input) => ({ ...parseRevocation(input), waiting: 0, next: [] })),
     list: noting(() => ({ value: { locks: [], total: 0, next: null }, revision: 0, leader: null, staleness_ms: null })),
   };
 }

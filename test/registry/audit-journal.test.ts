@@ -37,3 +37,17 @@ test.each<Partial<AuditReport>>([{ result: 'refused' }, { result: 'failed' }, { 
     expect(journal.entries).toHaveLength(auditLimits.entriesPerType + 2);
   },
 );
+
+test.each<[string, Partial<AuditReport>]>([
+  ['delete-keys', { identity: 'vault' }],
+  ['revoke-lock', { address: '10.0.0.2' }],
+])('a caller that floods the audit with %s displaces only its own entries', (operation, caller) => {
+  const journal = new AuditJournal();
+  const kept = [reportAt(0), reportAt(0, { operation, target: 'config' })];
+  const flood = Array.from({ length: auditLimits.entriesPerType + 5 }, (_, at) =>
+    reportAt(at, { operation, target: `item-${at}`, ...caller }),
+  );
+  record(journal, '1', [...kept, ...flood]);
+  expect(journal.entries.slice(0, 3)).toMatchObject([...kept, { target: 'item-6' }]);
+  expect(journal.entries).toHaveLength(auditLimits.entriesPerType + 1);
+});

@@ -211,7 +211,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
   },
   'claim-lock': { name: 'a', environment: 'staging', claimId: 'b', owner: 'c', ttl: 2, queue: true, maxBytes: 3 },
   'release-claim': { name: 'a', claimId: 'b' },
-  'revoke-lock': { name: 'a', environment: 'staging' },
+  'revoke-lock': { name: 'a', environment: 'staging', fencingToken: 7, actor: 'ops' },
   'create-session': {
     session: sessionRequest('a', { checks: [{ name: 'b', id: 'c', check: 'd', shownId: 'e' }] }),
     maxBytes: 1,

@@ -50,7 +50,9 @@ describeInBrowser('locks and leaders in the web UI', () => {
     await put(`kv/leader?acquire=${ID}`, 'vault-1');
     await using page = await openUi(registry.url, { path: '/keys?key=leader' });
     const dialog = page.getByRole('dialog');
-    await page.getByRole('link', { name: ID }).click();
+    await page.getByRole('link', { name: ID }).waitFor();
+    expect(await page.getByRole('button', { name: 'Delete' }).count()).toBe(0);
+    await page.getByRole('link', { name: 'end its session' }).click();
     await page.getByRole('button', { name: 'Revoke report' }).click();
     await dialog.getByText('host-2 gets the lock next.').waitFor();
     await expectAccessible(page);
@@ -60,8 +62,10 @@ describeInBrowser('locks and leaders in the web UI', () => {
     await dialog.getByText('Nothing was changed.').waitFor();
     await dialog.getByRole('button', { name: 'Cancel' }).click();
     await page.getByRole('button', { name: 'Revoke report' }).click();
+    const sent = page.waitForRequest(/revoke$/);
     await dialog.getByRole('button', { name: 'Revoke' }).click();
     await page.getByRole('row', { name: /^report host-2 \(revoked\)/ }).waitFor();
+    expect((await sent).postDataJSON()).toEqual({ fencing_token: expect.any(Number) });
 
     await page.getByRole('button', { name: 'End vault' }).click();
     await dialog.getByRole('button', { name: 'End session' }).click();

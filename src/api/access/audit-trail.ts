@@ -1,5 +1,5 @@
 import type { Eventually } from '../../base/eventually.ts';
-import type { AuditNote } from '../../model/access/audit.ts';
+import { type AuditNote, folderDeletion } from '../../model/access/audit.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { asRegistryError } from '../error-table.ts';
@@ -44,14 +44,17 @@ export class AuditTrail {
   }
 
   /** The promise never rejects. */
-  async add({ name, isRead }: AuditRule, { identity, address, target, error, requestId }: AuditFacts): Promise<void> {
+  async add(
+    { name, isRead }: Pick<AuditRule, 'name' | 'isRead'>,
+    { identity, address, target, error, requestId }: AuditFacts,
+  ): Promise<void> {
     const { audit, logger, passTokenOn } = this.#options;
     // A gateway runs no admin operation, and does not know who calls.
     if (passTokenOn) return;
     const isRefused = error === 'unauthorized' || error === 'forbidden';
     const note: AuditNote = {
       operation: name,
-      target: error === undefined || cannotBeSecret(target) ? target : undefined,
+      target: error === undefined || name === folderDeletion || cannotBeSecret(target) ? target : undefined,
       identity,
       address,
       result: isRefused ? 'refused' : error ? 'failed' : 'done',
@@ -70,14 +73,26 @@ export class AuditTrail {
   }
 }
 
+type AuditedCall = Pick<Call, 'arrival' | 'identity' | 'source'>;
+
+/** Returns who calls. A closed connection has no address, so call this function before the work begins. */
+export function callerOf({ arrival, identity, source }: AuditedCall): AuditFacts {
+  const isUnknown = identity.kind === 'anonymous' && tokenOf(arrival) !== null;
+  return {
+    identity: isUnknown ? 'unknown token' : identity.name,
+    address: source.address || arrival.client,
+    requestId: arrival.requestId,
+  };
+}
+
 /** The entry of one admin request. Each request gets exactly one entry, whether or not its operation runs. */
 export class PendingEntry {
   readonly #trail: AuditTrail;
   readonly #rule: AuditRule;
-  readonly #call: Pick<Call, 'arrival' | 'identity' | 'source'>;
+  readonly #call: AuditedCall;
   #isDecided = false;
 
-  constructor(trail: AuditTrail, rule: AuditRule, call: Pick<Call, 'arrival' | 'identity' | 'source'>) {
+  constructor(trail: AuditTrail, rule: AuditRule, call: AuditedCall) {
     this.#trail = trail;
     this.#rule = rule;
     this.#call = call;
@@ -90,8 +105,7 @@ export class PendingEntry {
   async run<In, Out>(input: In, work: () => Eventually<Out>): Promise<Out> {
     this.#isDecided = true;
     const { target } = this.#rule as AuditRule<In, Out>;
-    // A closed connection has no address, so the caller is noted before the work.
-    const caller = this.#caller();
+    const caller = callerOf(this.#call);
     let result: Out;
     try {
       result = await work();
@@ -111,17 +125,7 @@ export class PendingEntry {
   endEarly(error: RegistryError['code']): void {
     if (this.#isDecided) return;
     this.#isDecided = true;
-    void this.#trail.add(this.#rule, { ...this.#caller(), error });
-  }
-
-  #caller(): AuditFacts {
-    const { arrival, identity, source } = this.#call;
-    const isUnknown = identity.kind === 'anonymous' && tokenOf(arrival) !== null;
-    return {
-      identity: isUnknown ? 'unknown token' : identity.name,
-      address: source.address || arrival.client,
-      requestId: arrival.requestId,
-    };
+    void this.#trail.add(this.#rule, { ...callerOf(this.#call), error });
   }
 }
 

@@ -4,10 +4,10 @@
  */
 
 import { RegistryError } from '../../model/errors.ts';
-import type { ClaimKey, ClaimRequest, ClaimWait, LockKey, LocksQuery } from '../../model/locks/locks.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait, LocksQuery, Revocation } from '../../model/locks/locks.ts';
 import { checkText } from './arguments.ts';
 
-type Field = keyof (ClaimRequest & ClaimWait & LocksQuery);
+type Field = keyof (ClaimRequest & ClaimWait & LocksQuery & Revocation);
 
 interface Kind {
   readonly description: string;
@@ -36,6 +36,10 @@ const kinds: Readonly<Record<Field, Kind>> = {
   ttl: { description: 'a whole number of seconds, such as 15', accepts: isCount },
   limit: { description: 'a whole number, 1 or more', accepts: isCount },
   wait_seconds: seconds,
+  fencing_token: {
+    description: 'a whole number, 1 or more',
+    accepts: (value) => Number.isSafeInteger(value) && Number(value) > 0,
+  },
 };
 
 /** @param fields the fields that the request may have besides the name and the id of the claim */
@@ -45,9 +49,9 @@ export function checkClaim(input: unknown, ...fields: readonly Field[]): ClaimKe
   return copyOf(input, ['name', 'claim_id', ...fields]) as ClaimKey;
 }
 
-export function checkLock(input: unknown): LockKey {
+export function checkRevocation(input: unknown): Revocation {
   checkText('name', Object(input).name);
-  return copyOf(input, ['name', 'environment']) as LockKey;
+  return copyOf(input, ['name', 'environment', 'fencing_token']) as Revocation;
 }
 
 export function checkLocksQuery(input: unknown): LocksQuery {

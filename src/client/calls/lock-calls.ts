@@ -11,7 +11,7 @@ import type { CallOptions, ReadOptions, ReadResponse } from '../../model/service
 import { newIdempotencyKey } from './arguments.ts';
 import { type Attempts, type Rules, read } from './attempts.ts';
 import { isMembersNotFound } from './call-errors.ts';
-import { checkClaim, checkLock, checkLocksQuery } from './lock-arguments.ts';
+import { checkClaim, checkLocksQuery, checkRevocation } from './lock-arguments.ts';
 
 /** A member ends a long poll a little late, so that many of them do not return at once. */
 const shareOfWait = 1.1;
@@ -58,7 +58,7 @@ export class LockCalls implements LockService {
 
   /** All attempts have one idempotency key, because a second revocation would hit the next holder. */
   async revoke(key: unknown, options: CallOptions = {}): Promise<LockRecord> {
-    const lock = checkLock(key);
+    const lock = checkRevocation(key);
     const { idempotencyKey = newIdempotencyKey(this.#attempts.environment) } = options;
     return this.#attempts.call(options, { isWrite: true, expectsNotFound: true }, ({ locks }, attempt) =>
       locks.revoke(lock, { ...attempt, idempotencyKey }),

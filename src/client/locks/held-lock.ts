@@ -1,4 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { ClaimRecord } from '../../model/locks/locks.ts';
 import type { Environment } from '../calls/environment.ts';
 import type { KeptClaim } from './kept-claim.ts';
@@ -72,7 +73,9 @@ export class HeldLock implements AsyncDisposable {
 
   #takeNews(): void {
     const { hasEnded, record, renewedAtMs } = this.#claim;
-    if (hasEnded) this.lose(record?.state === 'revoked' ? 'it was revoked' : 'the registry has ended its lease');
+    const byWhom = record?.revoked_by ? ` by ${printable(record.revoked_by)}` : '';
+    if (hasEnded)
+      this.lose(record?.state === 'revoked' ? `it was revoked${byWhom}` : 'the registry has ended its lease');
     this.#tenure.renewed(renewedAtMs);
     if (this.isHeld) this.onRenewed();
   }

@@ -2,6 +2,16 @@
 export const auditResults = ['done', 'failed', 'refused'] as const;
 export type AuditResult = (typeof auditResults)[number];
 
+export const lockRevocation = 'revoke-lock';
+
+/** Some programs delete folders of keys all the time, so equal deletions share an entry, and none waits for its entry. */
+export const folderDeletion = 'delete-keys';
+
+/** Whether clients without the right `admin` can cause the entry. Such entries need feature level 10. */
+export function isOfClient({ operation }: Pick<AuditNote, 'operation'>): boolean {
+  return operation === lockRevocation || operation === folderDeletion;
+}
+
 /** What the pipeline reports about one admin operation. It must never contain a secret. */
 export interface AuditNote {
   /** The name of the operation, such as `create-token`. A later release can add names. */
@@ -24,7 +34,7 @@ export interface AuditEntry extends AuditNote {
   readonly at: string;
   /** The member that served the operation. */
   readonly member: string;
-  /** How many equal reads or refusals this entry stands for. It is 1 for all other operations. */
+  /** How many equal reads, refusals or deletions of a folder this entry stands for. It is 1 for all other operations. */
   readonly count: number;
 }
 
@@ -64,9 +74,9 @@ export interface AuditReport extends AuditNote {
   readonly count: number;
 }
 
-/** Only reads and refusals are combined. Each change has an entry of its own. */
-export function isCombinable({ isRead, result }: AuditReport): boolean {
-  return isRead || result === 'refused';
+/** Only reads, refusals and deletions of folders are combined. Each other change has an entry of its own. */
+export function isCombinable({ isRead, result, operation }: AuditReport): boolean {
+  return isRead || result === 'refused' || operation === folderDeletion;
 }
 
 const keyFields = ['operation', 'target', 'identity', 'address', 'result', 'error', 'isRead'] as const;

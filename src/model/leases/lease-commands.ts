@@ -30,10 +30,15 @@ export interface CreateSessionCommand {
   readonly maxBytes: number;
 }
 
-export type ClaimCommand =
-  | ClaimLockCommand
-  | ({ readonly type: 'release-claim' } & ClaimName)
-  | ({ readonly type: 'revoke-lock' } & LockKey);
+/** The optional fields need feature level 10. */
+export interface RevokeLockCommand extends LockKey {
+  readonly type: 'revoke-lock';
+  /** If this is set, the command has no effect unless the holder has this token. */
+  readonly fencingToken?: number | undefined;
+  readonly actor?: string | undefined;
+}
+
+export type ClaimCommand = ClaimLockCommand | ({ readonly type: 'release-claim' } & ClaimName) | RevokeLockCommand;
 
 export type SessionCommand = CreateSessionCommand | { readonly type: 'destroy-session'; readonly id: string };
 
@@ -60,5 +65,5 @@ export type LeaseResult =
   | SessionResult
   /** The result of `release-claim` and `destroy-session`. `existed` is false if the lease had ended already. */
   | { readonly type: 'lease-ended'; readonly existed: boolean }
-  /** `lock` is `null` if nobody holds the lock. */
+  /** `lock` is `null` if nobody holds the lock, or if its holder has another fencing token. */
   | { readonly type: 'revoked'; readonly lock: LockRecord | null };

@@ -13,6 +13,7 @@ import {
   type LockKey,
   type LocksQuery,
   maxOwnerCharacters,
+  type Revocation,
 } from './locks.ts';
 
 export const defaultLocksPerPage = 100;
@@ -53,8 +54,20 @@ export const claimBody = z.strictObject(
   notAnObject,
 );
 
+const tokenProblem = 'must be the fencing token of the holder, which is a whole number above 0';
+
 /** The fields of a revocation that a REST request has in its body. */
-export const revocationBody = z.strictObject({ environment }, notAnObject);
+export const revocationBody = z.strictObject(
+  {
+    environment,
+    fencing_token: z
+      .int(tokenProblem)
+      .min(1, tokenProblem)
+      .optional()
+      .describe('If set, the lock is revoked only if its holder has this fencing token.'),
+  },
+  notAnObject,
+);
 
 export const knownClaimState = z.enum(['waiting', 'held'], 'must be "waiting" or "held"');
 
@@ -74,7 +87,7 @@ const limitProblem = `must be a whole number from 1 to ${maxLimit}`;
 
 const claimKey = z.strictObject({ name: serviceName, claim_id: claimId }, notAnObject);
 const claimRequest = claimKey.extend(claimBody.shape);
-const lockKey = z.strictObject({ name: serviceName, environment }, notAnObject);
+const revocation = z.strictObject({ name: serviceName, ...revocationBody.shape }, notAnObject);
 const claimWait = claimKey.extend({
   state: knownClaimState.optional(),
   wait_seconds: waitSeconds,
@@ -102,8 +115,8 @@ export function parseClaimWait(input: unknown): ClaimWait {
 }
 
 /** @throws RegistryError `validation_error` with the field */
-export function parseLockKey(input: unknown): LockKey {
-  return parseWith(lockKey, input, 'validation_error');
+export function parseRevocation(input: unknown): Revocation {
+  return parseWith(revocation, input, 'validation_error');
 }
 
 /** @throws RegistryError `invalid_parameter` with the field */

@@ -18,6 +18,11 @@ export interface LockKey {
   readonly environment?: Environment | undefined;
 }
 
+export interface Revocation extends LockKey {
+  /** If this is set, the lock is revoked only if its holder has this token. */
+  readonly fencing_token?: number | undefined;
+}
+
 /** A claim is one client's request for a lock. The claim waits in the lock's queue, and then holds the lock. */
 export interface ClaimKey {
   readonly name: string;
@@ -49,6 +54,8 @@ export interface ClaimRecord extends LockKey {
   readonly state: ClaimState;
   /** Only a claim in the state `held` has a token. Each grant of any lock gets a greater token than all earlier ones. */
   readonly fencing_token?: number | undefined;
+  /** Who revoked the claim, as the history names callers. It is absent below feature level 10. */
+  readonly revoked_by?: string | undefined;
   /** How many claims get the lock before this one, including the holder. */
   readonly ahead: number;
   /** The owner of the claim that has the lock; absent if no claim has it. */
@@ -115,7 +122,7 @@ export interface LockService {
   release(claim: unknown, options?: ServedOptions): Promise<{ readonly released: boolean }>;
   /**
    * Takes the lock from its holder. The result is the lock as it is afterwards.
-   * @param lock a `LockKey`
+   * @param lock a `Revocation`
    */
   revoke(lock: unknown, options?: ServedOptions): Promise<LockRecord>;
   list(query: LocksQuery, options?: ServedOptions): Promise<ReadResponse<LocksPage>>;

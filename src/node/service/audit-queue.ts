@@ -1,16 +1,31 @@
-import { type AuditReport, auditKeyOf, isCombinable } from '../../model/access/audit.ts';
+import { type AuditReport, auditKeyOf, folderDeletion, isCombinable, isOfClient } from '../../model/access/audit.ts';
 import { combinedForMs, maxReportsPerAuditCommand } from '../../registry/journal/audit-journal.ts';
 
 /** Each kind of report has its own limit, so that refusals and reads cannot take the room of changes. */
-export const queueLimits = { change: 1_000, failure: 200, read: 200, refusal: 50 } as const;
+export const queueLimits = {
+  change: 1_000,
+  failure: 200,
+  read: 200,
+  refusal: 50,
+  revocation: 200,
+  deletion: 200,
+} as const;
+
+/** One caller can have this many different deleted folders in the queue. Its further deletions are only counted. */
+export const foldersPerCaller = 20;
 
 type Kind = keyof typeof queueLimits;
 
-/** Stands for the identity and the address of refusals that were too many to list. No token can have this name. */
+/** Stands for the caller or the target of reports that were too many to list. No token can have this name. */
 export const various = '(various)';
 
-function kindOf({ result, isRead }: AuditReport): Kind {
+export function callerKeyOf({ identity, address }: AuditReport): string {
+  return `${address} ${identity}`;
+}
+
+export function kindOf({ result, isRead, operation }: AuditReport): Kind {
   if (result === 'refused') return 'refusal';
+  if (isOfClient({ operation })) return operation === folderDeletion ? 'deletion' : 'revocation';
   if (isRead) return 'read';
   return result === 'done' ? 'change' : 'failure';
 }
@@ -22,9 +37,9 @@ interface Slot {
 /** The reports of one member that are not in the replicated log yet, in the order of their arrival. */
 export class AuditQueue {
   readonly #slots: Slot[] = [];
-  /** The latest slot for each key of a read or a refusal. */
+  /** The latest slot for each key of a report that can be combined. */
   readonly #byKey = new Map<string, Slot>();
-  readonly #sizes: Record<Kind, number> = { change: 0, failure: 0, read: 0, refusal: 0 };
+  readonly #sizes: Record<Kind, number> = { change: 0, failure: 0, read: 0, refusal: 0, revocation: 0, deletion: 0 };
   #dropped = 0;
 
   get size(): number {
@@ -34,7 +49,13 @@ export class AuditQueue {
   add(report: AuditReport): void {
     if (this.#combine(report, combinedForMs)) return;
     const kind = kindOf(report);
-    if (this.#sizes[kind] < queueLimits[kind]) this.#push(report);
+    const hasRoom = this.#sizes[kind] < queueLimits[kind];
+    if (kind === 'deletion' && (!hasRoom || this.#deletionsOf(report) >= foldersPerCaller)) {
+      const summary = { ...report, target: various };
+      if (this.#combine(summary, combinedForMs)) return;
+      const kept = hasRoom ? summary : { ...summary, identity: various, address: various };
+      if (!this.#combine(kept, Number.POSITIVE_INFINITY)) this.#push(kept);
+    } else if (hasRoom) this.#push(report);
     else if (kind === 'refusal') {
       // The number of operations bounds the number of these summaries.
       const { target: _target, error: _error, ...rest } = report;
@@ -58,6 +79,12 @@ export class AuditQueue {
     const dropped = this.#dropped;
     this.#dropped = 0;
     return dropped;
+  }
+
+  #deletionsOf({ identity, address }: AuditReport): number {
+    const isOfCaller = ({ report }: Slot) =>
+      report.operation === folderDeletion && report.identity === identity && report.address === address;
+    return this.#slots.filter(isOfCaller).length;
   }
 
   #combine(report: AuditReport, withinMs: number): boolean {

@@ -8,21 +8,22 @@ import {
   type AuditService,
   auditKeyOf,
   isCombinable,
+  isOfClient,
 } from '../../model/access/audit.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { RecordAuditCommand } from '../../model/machine.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { maxAuditCharacters, type StoredAuditEntry } from '../../registry/journal/audit-journal.ts';
+import { clientAuditLevel, maxAuditCharacters, type StoredAuditEntry } from '../../registry/journal/audit-journal.ts';
 import { auditLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
-import { AuditQueue } from './audit-queue.ts';
+import { AuditQueue, callerKeyOf, kindOf } from './audit-queue.ts';
 import type { Readiness } from './readiness.ts';
 
 /** Repeated reads and refusals are counted for this long, and then written together. */
 export const gatherMs = 5_000;
 
-/** Within `gatherMs`, at most this many different reads, and as many refusals, are written at once. */
+/** Within `gatherMs`, at most this many different reads, and as many refusals and deletions, are written at once. */
 const maxPromptReports = 10;
 
 /** An operation waits at most this long for its entry, and so does a member that stops. */
@@ -38,8 +39,8 @@ export class LocalAudit implements AuditService {
   readonly #readiness: Pick<Readiness, 'isServing' | 'catchUp' | 'timeoutMs'>;
   readonly #log: Pick<ReplicatedLog, 'write'>;
   readonly #queue = new AuditQueue();
-  /** The keys of the reads and refusals that were written at once in the current period of `gatherMs`. */
-  readonly #prompt = { reads: new Set<string>(), refusals: new Set<string>() };
+  /** The keys of the reports that were written at once in the current period of `gatherMs`. */
+  readonly #prompt = { reads: new Set<string>(), refusals: new Set<string>(), deletions: new Set<string>() };
   /** The command that is being written. It is repeated unchanged, so that the journal can recognise a copy. */
   #command: RecordAuditCommand | null = null;
   /** The latest round of writing. Rounds run in sequence. */
@@ -62,6 +63,8 @@ export class LocalAudit implements AuditService {
 
   async record(note: AuditNote, isRead: boolean): Promise<void> {
     if (this.#isStopped) return;
+    // Earlier releases would let such entries displace those of admins. The log of this member has the operation.
+    if (isOfClient(note) && this.#context.state.position.featureLevel < clientAuditLevel) return;
     const report = reportOf(note, isRead, Math.floor(this.#context.environment.clock.wallMs()));
     this.#queue.add(report);
     if (isCombinable(report) && !this.#isPrompt(report)) return;
@@ -98,15 +101,18 @@ export class LocalAudit implements AuditService {
     return this.#command !== null || this.#queue.size > 0;
   }
 
-  /** Decides whether a read or a refusal is written at once. Otherwise it is written at the end of the period. */
+  /** Decides whether a report that can be combined is written at once. Otherwise it is written at the end of the period. */
   #isPrompt(report: AuditReport): boolean {
     this.#cancelGathering ??= this.#context.environment.clock.after(gatherMs, () => {
       this.#cancelGathering = null;
       for (const keys of Object.values(this.#prompt)) keys.clear();
       void this.#write();
     });
-    const keys = report.result === 'refused' ? this.#prompt.refusals : this.#prompt.reads;
-    const key = auditKeyOf(report);
+    const { reads, refusals, deletions } = this.#prompt;
+    const kind = kindOf(report);
+    const keys = kind === 'refusal' ? refusals : kind === 'deletion' ? deletions : reads;
+    // A program that deletes many folders causes only one early write in a period.
+    const key = kind === 'deletion' ? callerKeyOf(report) : auditKeyOf(report);
     if (keys.has(key) || keys.size >= maxPromptReports) return false;
     keys.add(key);
     return true;

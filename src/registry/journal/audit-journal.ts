@@ -1,4 +1,4 @@
-import { type AuditReport, auditResults, isCombinable, sameAuditKey } from '../../model/access/audit.ts';
+import { type AuditReport, auditResults, isCombinable, isOfClient, sameAuditKey } from '../../model/access/audit.ts';
 import type { RecordAuditCommand } from '../../model/machine.ts';
 import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
@@ -8,7 +8,10 @@ export const auditLimits = {
   maxAgeMs: 400 * 86_400_000,
 } as const satisfies JournalLimits;
 
-/** An entry stands for the equal reads or refusals that one member served within this time after the first. */
+/** From this feature level on, the audit has revoked locks and deleted folders of keys. */
+export const clientAuditLevel = 10;
+
+/** An entry stands for the equal reads, refusals or deletions that one member served within this time after the first. */
 export const combinedForMs = 3_600_000;
 
 /** One command carries at most this many reports. With the longest texts, they take 100 KB. */
@@ -27,6 +30,7 @@ export interface StoredAuditEntry extends JournalEntry, AuditReport {
 function typeOf({ result, isRead, operation }: AuditReport): string {
   if (result === 'refused') return 'refusal';
   if (isRead) return `read ${operation}`;
+  if (isOfClient({ operation })) return `${result} ${operation}`;
   return result === 'done' ? 'change' : 'failure';
 }
 
@@ -38,6 +42,20 @@ export function isAuditReport(report: AuditReport): boolean {
     [atMs, lastMs, count].every((number) => Number.isSafeInteger(number) && number >= 0) &&
     auditResults.includes(result)
   );
+}
+
+/** Returns the entries that have the most frequent value of a field. Among equally frequent values, the oldest wins. */
+function mostFrequent(
+  entries: readonly StoredAuditEntry[],
+  field: 'identity' | 'address',
+): readonly StoredAuditEntry[] {
+  const groups = new Map<string, StoredAuditEntry[]>();
+  for (const entry of entries) {
+    const group = groups.get(entry[field]);
+    if (group) group.push(entry);
+    else groups.set(entry[field], [entry]);
+  }
+  return [...groups.values()].reduce((most, group) => (group.length > most.length ? group : most));
 }
 
 /** The admin operations of the cluster, as part of the replicated state. */
@@ -56,6 +74,15 @@ export class AuditJournal extends Journal<StoredAuditEntry> {
         this.replace(earlier, { ...earlier, batch, lastMs, count: earlier.count + report.count });
       } else this.add({ type: typeOf(report), atLeaseMs, member, batch, ...report });
     }
+  }
+
+  /** The client with the most entries makes room, so that a busy program displaces only its own entries. */
+  protected override positionToDrop(entries: readonly StoredAuditEntry[], type: string): number {
+    const added = entries.at(-1);
+    if (!added || !isOfClient(added) || added.result === 'refused') return super.positionToDrop(entries, type);
+    const ofType = entries.filter((entry) => entry.type === type);
+    const [oldest = added] = mostFrequent(mostFrequent(ofType, 'identity'), 'address');
+    return entries.indexOf(oldest);
   }
 
   #entryFor(report: AuditReport, member: string): StoredAuditEntry | undefined {

@@ -45,10 +45,14 @@ export class Journal<Entry extends JournalEntry> {
     if (count < (this.#limits.entriesOfType?.[entry.type] ?? this.#limits.entriesPerType)) {
       this.#counts.set(entry.type, count + 1);
     } else {
-      const oldest = entries.findIndex(({ type }) => type === entry.type);
-      entries.splice(oldest, 1);
+      entries.splice(this.positionToDrop(entries, entry.type), 1);
     }
     this.#entries = entries;
+  }
+
+  /** Chooses the entry that makes room when a type has exceeded its limit. The new entry is the last of `entries`. */
+  protected positionToDrop(entries: readonly Entry[], type: string): number {
+    return entries.findIndex((entry) => entry.type === type);
   }
 
   /** The new entry must have the number, the type and the age of the earlier entry. */

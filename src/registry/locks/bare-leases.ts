@@ -32,6 +32,7 @@ export interface ClaimLease extends Times, LockKey, ClaimName {
   /** Only the claim that has the lock has a grant. `sinceMs` is the leader's wall clock. */
   readonly grant?: { readonly token: number; readonly sinceMs: number };
   readonly revoked?: true;
+  readonly revokedBy?: string;
 }
 
 /** Stands for all holders that a restored backup does not know. Nothing is granted until this lease ends. */

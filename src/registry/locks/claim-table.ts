@@ -1,5 +1,5 @@
 import { lowerBound, SortedKeys } from '../../base/sorted-keys.ts';
-import type { ClaimLockCommand, ClaimName, ClaimResult } from '../../model/leases/lease-commands.ts';
+import type { ClaimLockCommand, ClaimName, ClaimResult, RevokeLockCommand } from '../../model/leases/lease-commands.ts';
 import {
   type ClaimRecord,
   type LockKey,
@@ -114,10 +114,11 @@ export class ClaimTable {
   }
 
   /** The holder keeps its place until it releases the claim or its lease ends, because it may still be working. */
-  revoke(key: LockKey): LockRecord | null {
+  revoke({ fencingToken, actor, ...key }: RevokeLockCommand): LockRecord | null {
     const first = this.#firstOf(key);
     if (!first?.grant) return null;
-    if (!first.revoked) this.#change({ ...first, revoked: true });
+    if (fencingToken !== undefined && fencingToken !== first.grant.token) return null;
+    if (!first.revoked) this.#change({ ...first, revoked: true, ...(actor && { revokedBy: actor }) });
     return this.lock(key) ?? null;
   }
 
@@ -179,11 +180,12 @@ export class ClaimTable {
   }
 
   #recordOf(lease: ClaimLease): ClaimRecord {
-    const { grant, revoked, leaseId, lifeMs } = lease;
+    const { grant, revoked, revokedBy, leaseId, lifeMs } = lease;
     return {
       ...keyOf(lease),
       state: revoked ? 'revoked' : grant ? 'held' : 'waiting',
       ...(grant && !revoked && { fencing_token: grant.token }),
+      ...(revokedBy && { revoked_by: revokedBy }),
       ahead: lowerBound(this.#queues.get(textOfLock(lease)) ?? [], leaseId),
       ...this.#holderOf(lease),
       ttl: lifeMs / 1_000,

@@ -25,8 +25,14 @@ export const leaseRows: Pick<Table, LeaseCommand['type']> = {
   'revoke-lock': {
     field: 'revokeLock',
     level: 9,
-    toWire: lockToWire,
-    fromWire: (body) => ({ type: 'revoke-lock', ...lockFromWire(body) }),
+    levelOfContent: ({ fencingToken, actor }) => (fencingToken || actor ? 10 : 9),
+    toWire: (command) => ({ ...lockToWire(command), fencingToken: command.fencingToken ?? 0 }),
+    fromWire: ({ fencingToken, ...lock }, { actor }) => ({
+      type: 'revoke-lock',
+      ...lockFromWire(lock),
+      ...(fencingToken ? { fencingToken } : {}),
+      ...(actor ? { actor } : {}),
+    }),
     check: checkLock,
   },
   'create-session': {

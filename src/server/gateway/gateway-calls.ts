@@ -24,6 +24,7 @@ import type {
   ReadResponse,
   ServedOptions,
 } from '../../model/service.ts';
+import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
 import {
   parseDeregistration,
   parseHeartbeatTarget,
@@ -165,6 +166,27 @@ export class GatewayCalls extends RegistryCalls {
       this.#records.get(result) ?? processScheduler.inSlices(this.#decoded.decoding(key, result.instances), { client });
     this.#records.set(result, records);
     return fromQueryResponse(result, await records);
+  }
+
+  /** Returns the identity that the members give to the token of the request. */
+  async whoAmI(options: ServedOptions): Promise<IdentityRecord> {
+    const {
+      kind,
+      name,
+      grants,
+      expires_at = null,
+      ...rights
+    } = await this.#callMembers<IdentityRecord>('WhoAmI', {}, options);
+    // Protobuf cannot tell an empty list from a missing one, but an empty `environments` would allow no environment.
+    const limitOf = ({ environments }: Pick<Rights, 'environments'>) =>
+      environments?.length ? environments : undefined;
+    return {
+      kind,
+      name,
+      ...rightsOf({ ...rights, environments: limitOf(rights) }),
+      ...(grants?.length ? { grants: grants.map((grant) => ({ ...grant, environments: limitOf(grant) })) } : {}),
+      expires_at,
+    };
   }
 
   /** A client resumes a watch with its next token. A gateway has only the token of the request, so it passes the refusal on. */

@@ -1,4 +1,4 @@
-import { parseClaimKey, parseClaimRequest, parseClaimWait, parseLockKey } from '../../model/locks/lock-requests.ts';
+import { parseClaimKey, parseClaimRequest, parseClaimWait, parseRevocation } from '../../model/locks/lock-requests.ts';
 import type { LockService } from '../../model/locks/locks.ts';
 import type { PauseDetector } from '../../node/leases/pause-detector.ts';
 
@@ -24,7 +24,7 @@ export function gatewayLocks(members: LockService, pauses: Pick<PauseDetector, '
     release: async (input, options) => members.release(parseClaimKey(input), options),
     async revoke(input, options) {
       pauses.rejectOldWrite(options?.arrivedMs);
-      return members.revoke(parseLockKey(input), options);
+      return members.revoke(parseRevocation(input), options);
     },
     list: (query, options) => members.list(query, options),
   };

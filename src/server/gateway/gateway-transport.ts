@@ -14,9 +14,9 @@ interface GatewayMember extends Member {
   readonly channel: Channel;
 }
 
-/** Sends a call of `manifest.v1.Gateway` to the members, with the retries of the client. */
+/** Sends a call that the client has no method for to the members, with the retries of the client. */
 export type CallMembers = <Response>(
-  method: 'GetServices' | 'ExtendLeases',
+  method: 'GetServices' | 'ExtendLeases' | 'WhoAmI',
   request: object,
   options: CallOptions,
 ) => Promise<Response>;

@@ -42,7 +42,7 @@ export async function signIn(text: string, isFromProvider = false): Promise<void
           `The token has ${Math.round(authToken.length / 1_024)} KB, which is too long for a request. It probably lists too many groups. An admin must let the provider send only the groups that Manifest needs, or use roles.`,
         );
       }
-      // A gateway has no `/v1/whoami`. There, the first read shows whether the token is valid.
+      // A gateway of an earlier release has no `/v1/whoami`. There, the first read shows whether the token is valid.
       if (error instanceof RegistryError && error.code === 'not_found') return null;
       throw error;
     },

@@ -25,6 +25,10 @@ export async function askConsul(method: 'GET' | 'PUT', path: string, body: strin
   const type = response.headers.get('content-type') ?? '';
   if ((status === 200 || status === 409) && type.startsWith('application/json')) return text;
   if (status === 404 && response.headers.has('x-consul-index')) return '';
+  if (status === 404 && type.startsWith('application/json')) {
+    const advice = 'Only members have keys and sessions. If this is a gateway, open the web UI of a member.';
+    throw new RegistryError('not_found', advice);
+  }
   const message = type.startsWith('text/plain') ? text.slice(0, 500) : `${url} responded with status ${status}.`;
   if (status === 404 || status === 501) throw new RegistryError('not_found', message);
   // Consul's API has the status 500 both for a write that was not begun and for a write whose result is unknown.

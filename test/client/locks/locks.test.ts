@@ -71,11 +71,14 @@ describe.each(protocols)('over %s', (protocol) => {
     await began.opened;
     const second = client.acquireLock(name, { owner: 'second', ttl: 600 });
     await queued(client, name, ['second']);
+    const fencingToken = Number((await client.locks({ name }))[0]?.holder?.fencing_token);
+    const ofOther = await failureOf(client.calls.locks.revoke({ name, fencing_token: fencingToken + 1 }));
+    expect(ofOther).toMatchObject({ code: 'not_found', field: 'fencing_token' });
     await client.revokeLock(name);
     await told.opened;
     expect(await client.locks({ name })).toMatchObject([{ holder: { revoked: true }, waiting: 1 }]);
     stopped.open();
-    expect(await first).toEqual(new LockLostError(`The lock "${name}" was lost: it was revoked.`));
+    expect(await first).toEqual(new LockLostError(`The lock "${name}" was lost: it was revoked by 127.0.0.1.`));
     expect((await second).isHeld).toBe(true);
     expect(await failureOf(client.revokeLock(newName()))).toMatchObject({ code: 'not_found' });
   });

@@ -97,3 +97,27 @@ test('below feature level 9, entries wait, and refusals do not take the room of 
   await clock.pass(1_000, 25);
   expect((await read(follower)).entries[0]).toMatchObject(change);
 });
+
+test('a program that deletes many folders takes few entries of the log, and hides no other caller', async () => {
+  const { clock, cluster, leader, read } = await started();
+  const { audit } = cluster.member(leader);
+  const { lastIndex } = cluster.member(leader).status();
+  const deletion = { ...change, operation: 'delete-keys' };
+  for (let at = 0; at < 1_000; at++) {
+    void audit.record({ ...deletion, identity: 'vault', target: `vault/${at}/` }, false);
+    if (at % 20 === 0) await clock.pass(5);
+  }
+  void audit.record({ ...deletion, target: 'config/' }, false);
+  await clock.pass(gatherMs + 100, 25);
+  expect(cluster.member(leader).status().lastIndex - lastIndex).toBeLessThan(5);
+  const [latest, ...ofVault] = (await read()).entries;
+  expect(latest).toMatchObject({ identity: 'ops', target: 'config/' });
+  expect(ofVault[0]).toMatchObject({ identity: 'vault', target: various });
+  expect(ofVault.reduce((sum, { count }) => sum + count, 0)).toBe(1_000);
+});
+
+test('below feature level 10, the audit has no operations of clients', async () => {
+  const { leader, read, record } = await started({ featureLevel: 9 });
+  for (const operation of ['revoke-lock', 'delete-keys', 'drain']) await record(leader, { ...change, operation });
+  expect((await read()).entries).toMatchObject([change]);
+});

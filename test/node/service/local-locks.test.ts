@@ -172,3 +172,25 @@ test('the status warns from 80 % of a quota on', async () => {
   await done(follower.keys.transact([{ verb: 'set', key: 'a', value: Buffer.alloc(90_000), flags: '0' }]));
   expect((await done(follower.cluster.status())).advice).toContain('use 90 % of their quota');
 });
+
+test('a revocation with a fencing token spares the successor, and the holder learns who revoked its lock first', async () => {
+  const { follower, other, done, claim } = await started();
+  const { fencing_token } = await claim('first');
+  await claim('second');
+  const revoke = (actor: string) => done(follower.locks.revoke({ name: 'report', fencing_token }, { actor }));
+  for (const actor of ['ops (10.0.0.1)', 'late']) await revoke(actor);
+  expect(await done(other.locks.renew(claimOf('first')))).toMatchObject({ revoked_by: 'ops (10.0.0.1)' });
+  await done(other.locks.release(claimOf('first')));
+  await expect(revoke('late')).rejects.toMatchObject({ code: 'not_found', field: 'fencing_token' });
+  expect(await done(other.locks.renew(claimOf('second')))).toMatchObject({ state: 'held' });
+});
+
+test('below feature level 10, a revocation names no caller, and one with a fencing token is refused', async () => {
+  const { follower, done, claim } = await started({ featureLevel: 9 });
+  const { fencing_token } = await claim('first');
+  const revoke = (more = {}) => done(follower.locks.revoke({ name: 'report', ...more }, { actor: 'ops' }));
+  await expect(revoke({ fencing_token })).rejects.toMatchObject({ code: 'service_unavailable' });
+  await revoke();
+  const record = await done(follower.locks.renew(claimOf('first')));
+  expect([record.state, record.revoked_by]).toEqual(['revoked', undefined]);
+});

@@ -143,7 +143,18 @@ test("REST, gRPC, MCP and Consul's API together have every operation", () => {
   ]);
 });
 
-const onlyMembers = ({ operation, group }: Endpoint) => Boolean(operation.audit) || group === 'Tokens';
+const onlyMembers = ({ operation }: Endpoint) => operation.right === 'admin' || operation.right === 'backup';
+
+test('a gateway reports the same identity as a member for every token', async () => {
+  const identityAt = async (url: string, token: string | null) => {
+    const response = await open(`${url}/v1/whoami`, token, 'GET');
+    const { request_id: _id, ...body } = JSON.parse(await text(response));
+    return [response.statusCode, body];
+  };
+  for (const [name, token] of Object.entries(tokens)) {
+    expect(await identityAt(gateway, token), name).toEqual(await identityAt(member.url, token));
+  }
+});
 
 describe.each([
   // The fast path serves no connection that is about to be closed.

@@ -118,11 +118,14 @@ class Base:
         def test_a_revoked_holder_is_told_and_the_next_waits_for_the_end_of_its_block(self) -> None:
             losses: "queue.SimpleQueue[LockLostError]" = queue.SimpleQueue()
             successor = self.client().lock(self.name, owner="b", ttl=60)
-            with self.assertRaisesRegex(LockLostError, "revoked"):
+            with self.assertRaisesRegex(LockLostError, "revoked by 127.0.0.1"):
                 with self.client().lock(self.name, ttl=60, on_lost=losses.put) as lock:
                     threading.Thread(target=successor.acquire, daemon=True).start()
                     soon(self.waiting)
-                    self.assertTrue(self.operator.revoke_lock(self.name)["holder"]["revoked"])
+                    with self.assertRaisesRegex(ManifestError, "has the fencing token"):
+                        self.operator.revoke_lock(self.name, fencing_token=lock.fencing_token + 1)
+                    revoked = self.operator.revoke_lock(self.name, fencing_token=lock.fencing_token)
+                    self.assertTrue(revoked["holder"]["revoked"])
                     self.assertTrue(lock.wait_lost(SOON_SECONDS))
                     self.assertEqual(losses.get(timeout=SOON_SECONDS).error_code, "lock_lost")
                     self.assertRaises(LockLostError, lock.check)

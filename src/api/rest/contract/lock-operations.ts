@@ -103,7 +103,7 @@ export const revokeLock = {
   ownParameters: [lockName],
   summary: 'Revoke a lock',
   description:
-    'Takes the lock from its holder, which can no longer renew its claim. The next claim gets the lock when the holder has released it or its ttl is over. The response is 404 if nobody holds the lock. A web page must send a body, which can be {}.',
+    'Takes the lock from its holder, which can no longer renew its claim. The next claim gets the lock when the holder has released it or its ttl is over. The response is 404 if nobody holds the lock, or if its holder does not have the given fencing_token. A web page must send a body, which can be {}.',
   headers: ['Idempotency-Key'],
   body: { schema: 'Revocation', required: false, example: { environment: 'production' } },
   responses: responding('The lock after the revocation.', 'Lock'),

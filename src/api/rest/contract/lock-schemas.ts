@@ -40,6 +40,10 @@ export const lockSchemas = {
       .int()
       .optional()
       .describe('Present only in the state held. Each grant of any lock gets a greater token than all earlier grants.'),
+    revoked_by: z
+      .string()
+      .optional()
+      .describe('Who revoked the claim: the name of the token, if any, and the address.'),
     ahead: count.describe('Number of claims that get the lock before this claim, including the holder.'),
     holder: z.string().optional().describe('Owner of the claim that has the lock, if a claim has it.'),
     ttl,

@@ -2,7 +2,7 @@ import { harmlessDelayMs } from '../../../model/leases/heartbeat-delays.ts';
 import type { LeaseCommand } from '../../../model/leases/lease-commands.ts';
 import type { CommandResult } from '../../../model/machine.ts';
 import type { ServedOptions } from '../../../model/service.ts';
-import { locksLevel } from '../../../registry/levels.ts';
+import { levelOf } from '../../../registry/levels.ts';
 import type { BareLease } from '../../../registry/locks/bare-leases.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import type { PauseDetector } from '../../leases/pause-detector.ts';
@@ -45,7 +45,7 @@ export class LeaseCalls {
     options: ServedOptions,
     requestId?: string,
   ): Promise<Extract<CommandResult, { readonly type: Type }>> {
-    if (!this.readiness.isServing || this.#context.state.position.featureLevel < locksLevel) {
+    if (!this.readiness.isServing || this.#context.state.position.featureLevel < levelOf(command)) {
       // This member checks the level itself, because a leader of an older release could not say which members to upgrade.
       await this.readiness.catchUp(options);
       this.#parts.levels.check(command);

@@ -8,8 +8,8 @@ import {
   parseClaimKey,
   parseClaimRequest,
   parseClaimWait,
-  parseLockKey,
   parseLocksQuery,
+  parseRevocation,
 } from '../../../model/locks/lock-requests.ts';
 import {
   type ClaimKey,
@@ -23,8 +23,10 @@ import {
   maxClaims,
   maxClaimsPerLock,
   maxOwnerCharacters,
+  type Revocation,
 } from '../../../model/locks/locks.ts';
 import type { ReadResponse, ServedOptions } from '../../../model/service.ts';
+import { levelOf } from '../../../registry/levels.ts';
 import type { ClaimLease } from '../../../registry/locks/bare-leases.ts';
 import type { ReadonlyClaimTable } from '../../../registry/locks/claim-table.ts';
 import type { MemberContext } from '../../context/member-context.ts';
@@ -117,13 +119,22 @@ export class LocalLocks implements LockService {
   }
 
   async revoke(input: unknown, options: ServedOptions = {}): Promise<LockRecord> {
-    const key = parseLockKey(input);
+    const revocation = parseRevocation(input);
+    const { fencing_token: fencingToken, ...key } = revocation;
     requireWithin(key, options);
     this.#parts.pauses.rejectOldWrite(options.arrivedMs);
     const { idempotencyKey } = options;
-    const requestId = idempotencyKey === undefined ? undefined : requestIdOf(key, idempotencyKey);
-    const { lock } = await this.#calls.write({ type: 'revoke-lock', ...key }, 'revoked', options, requestId);
+    const requestId = idempotencyKey === undefined ? undefined : requestIdOf(revocation, idempotencyKey);
+    const plain = { type: 'revoke-lock', ...key, fencingToken } as const;
+    const signed = { ...plain, actor: options.actor };
+    // During an upgrade, the lock is revoked without the name of the caller.
+    const command = levelOf(signed) <= this.#context.state.position.featureLevel ? signed : plain;
+    const { lock } = await this.#calls.write(command, 'revoked', options, requestId);
     if (lock) return lock;
+    if (fencingToken !== undefined) {
+      const message = `No holder of ${describe(key)} has the fencing token ${fencingToken}. List the locks to see who holds it now.`;
+      throw new RegistryError('not_found', message, { field: 'fencing_token' });
+    }
     throw new RegistryError('not_found', `Nobody holds ${describe(key)}. Check its name and its environment.`, {
       field: 'name',
     });
@@ -191,8 +202,9 @@ function memoryOfListed({ holder, next }: LockRecord): number {
   return next.reduce((sum, { length }) => sum + 2 * length, bytesPerListedLock + 2 * (holder?.owner.length ?? 0));
 }
 
-function requestIdOf({ name, environment }: LockKey, idempotencyKey: string): string {
-  const text = JSON.stringify(['revoke-lock', idempotencyKey, name, environment]);
+function requestIdOf({ name, environment, fencing_token }: Revocation, idempotencyKey: string): string {
+  const holder = fencing_token === undefined ? [] : [fencing_token];
+  const text = JSON.stringify(['revoke-lock', idempotencyKey, name, environment, ...holder]);
   return createHash('sha256').update(text).digest('base64url').slice(0, 22);
 }
 

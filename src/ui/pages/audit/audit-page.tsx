@@ -31,7 +31,9 @@ const Audit: Page = ({ query: { before } }) => {
   return (
     <div class="audit">
       {page ? (
-        <PageTitle headline="Audit">Admin operations and backups, the latest first</PageTitle>
+        <PageTitle headline="Audit">
+          Admin operations, backups, revoked locks and deleted folders, the latest first
+        </PageTitle>
       ) : (
         <>
           <h1>The audit cannot be read.</h1>

@@ -69,15 +69,23 @@ function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: (
                 >
                   Edit
                 </button>
-                <button type="button" class="button" aria-haspopup="dialog" onClick={() => setToDelete(stored)}>
-                  Delete
-                </button>
+                {!stored.session && (
+                  <button type="button" class="button" aria-haspopup="dialog" onClick={() => setToDelete(stored)}>
+                    Delete
+                  </button>
+                )}
               </>
             )}
             <button type="button" class="button" onClick={readAgain}>
               Refresh
             </button>
             {!mayWriteKey(identity, name) && <p class="soft">{callerText(identity)} may not change this key.</p>}
+            {stored?.session && mayWriteKey(identity, name) && (
+              <p class="soft">
+                Deleting a locked key would give the lock a second holder. To delete the key, first{' '}
+                <a href={linkTo('locks', null, { session: stored.session })}>end its session</a>.
+              </p>
+            )}
           </div>
           {stored && <Value bytes={stored.value} />}
         </>
@@ -85,10 +93,7 @@ function Details({ name, identity, onEdited }: KeyProps & { readonly onEdited: (
       {toDelete && (
         <Confirmation
           title={`Delete ${name}?`}
-          effects={[
-            { text: 'The registry keeps no earlier values, so you cannot undo this.' },
-            ...(toDelete.session ? [{ text: 'A session holds this key, and loses its lock.', isWarning: true }] : []),
-          ]}
+          effects={[{ text: 'The registry keeps no earlier values, so you cannot undo this.' }]}
           label="Delete"
           isDestructive
           send={() => remove(toDelete)}

@@ -23,7 +23,7 @@ const Locks: Page = ({ query }) => {
   const { value: page, error } = useView('locks', [{ name, environment, cursor }], locksEveryMs);
   const identity = useIdentity();
   const [chosen, choose] = useState<LockRecord | null>(null);
-  // A gateway does not report rights. The button is then offered, and the confirmation shows a refusal.
+  // An older gateway does not report rights. The button is then offered, and the confirmation shows a refusal.
   const mayRevoke = (lock: LockRecord) =>
     identity === null || (identity !== undefined && !obstacleFor(identity, lock.name, lock.environment));
   if (error) return <h1>{`Cannot show the locks: ${error.message}`}</h1>;

@@ -29,9 +29,10 @@ export function RevokeDialog({ chosen, locks, onClose }: RevokeDialogProps) {
     { text: next === undefined ? 'No client waits for the lock.' : `${next} gets the lock next.` },
   ];
   const send = async () => {
-    // A revocation hits whoever holds the lock, and the user has confirmed it only for this holder.
     if (!current) throw new RegistryError('not_found', gone);
-    await askMember({ method: 'POST', path: `/v1/locks/${name}/revoke`, body: { environment }, returns: ['waiting'] });
+    // The list can be out of date, and the user has confirmed the revocation only for this holder.
+    const body = { environment, fencing_token: holder.fencing_token };
+    await askMember({ method: 'POST', path: `/v1/locks/${name}/revoke`, body, returns: ['waiting'] });
   };
   return (
     <Confirmation

@@ -5,7 +5,7 @@ import { useResponse } from '../../access/use-response.ts';
 
 /**
  * Returns the caller's rights, so that a page offers only the actions that the caller may take.
- * @returns `undefined` until the rights arrive, and `null` if they are unknown, because a gateway does not report them
+ * @returns `undefined` until the rights arrive, and `null` if they are unknown, as behind a gateway of an earlier release
  */
 export function useIdentity(): IdentityRecord | null | undefined {
   const anonymous = useResponse(session.value ? null : 'anonymous', () =>

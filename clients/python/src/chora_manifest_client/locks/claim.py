@@ -258,4 +258,6 @@ class Claim:
 def _reason_of_loss(record: Optional[Mapping[str, Any]]) -> Optional[str]:
     if record is None:
         return "its lease has ended in the registry"
-    return "an operator revoked it" if record["state"] == "revoked" else None
+    if record["state"] != "revoked":
+        return None
+    return f"it was revoked by {record['revoked_by']}" if "revoked_by" in record else "an operator revoked it"

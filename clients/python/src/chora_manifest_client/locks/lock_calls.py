@@ -79,17 +79,19 @@ class LockCalls:
                 raise not_a_registry("The server")
             cursor = page["next"]
 
-    def revoke_lock(self, name: str, *, environment: Optional[str] = None) -> LockRecord:
+    def revoke_lock(self, name: str, *, environment: Optional[str] = None, fencing_token: Optional[int] = None) -> LockRecord:
         """Takes a lock from its holder. The next client gets the lock when the holder has stopped, or when its ttl ends.
 
         Returns:
             The lock as it is afterwards.
 
         Raises:
-            ManifestError: with the code ``not_found``, if nobody holds the lock.
+            ManifestError: with the code ``not_found``, if nobody holds the lock, or if its holder does not have
+                the given ``fencing_token``.
             UnavailableError: no member could be reached.
         """
-        body = arguments.json_body({} if environment is None else {"environment": environment})
+        fields = {"environment": environment, "fencing_token": fencing_token}
+        body = arguments.json_body({field: value for field, value in fields.items() if value is not None})
         path = f"/v1/locks/{arguments.service_name(name)}/revoke"
         # Without the key, a repeated attempt could revoke the next holder too.
         request = Request("POST", path, body=body, returns=("waiting",), idempotency_key=uuid.uuid4().hex, may_miss=True)

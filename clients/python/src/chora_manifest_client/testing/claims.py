@@ -94,8 +94,9 @@ class Claims:
         queue = self.queues[claim.lock]
         state = "revoked" if claim.is_revoked else "waiting" if claim.token is None else "held"
         token = {"fencing_token": claim.token} if state == "held" else {}
+        revoker = {"revoked_by": "127.0.0.1"} if claim.is_revoked else {}
         place = {"ahead": queue.index(claim), "holder": queue[0].owner}
-        return {**_key_of(claim.lock), "state": state, **token, **place, "ttl": claim.ttl}
+        return {**_key_of(claim.lock), "state": state, **token, **revoker, **place, "ttl": claim.ttl}
 
     def lock_record(self, lock: LockKey) -> Record:
         first, *waiting = self.queues[lock]

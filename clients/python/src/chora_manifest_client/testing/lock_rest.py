@@ -86,9 +86,16 @@ class LockApi:
         return Reply(200, {"released": claim is not None})
 
     def _revoke(self, call: Call, name: str) -> Reply:
-        lock = (valid_name(name), _body(call, ("environment",)).get("environment", ""))
+        body = _body(call, ("environment", "fencing_token"))
+        lock, token = (valid_name(name), body.get("environment", "")), body.get("fencing_token")
+        if "fencing_token" in body and (type(token) is not int or token < 1):
+            raise invalid("fencing_token", "must be the fencing token of the holder, which is a whole number above 0", token)
         self._state.expire()
-        if lock not in self._state.claims.queues:
+        queue = self._state.claims.queues.get(lock)
+        if token is not None and (not queue or queue[0].token != token):
+            message = f"No holder of the lock '{name}' has the fencing token {token}. List the locks to see who holds it now."
+            raise Rejection(404, "not_found", message, field="fencing_token")
+        if not queue:
             message = f"Nobody holds the lock '{name}'. Check its name and its environment."
             raise Rejection(404, "not_found", message, field="name")
         return Reply(200, self._state.claims.revoke(lock))
