@@ -27,15 +27,17 @@ export function shownService({ registration, maintenance = inService }: Instance
   }
   const [endpoint] = endpointsOf(interfaces);
   if (!endpoint) return null;
-  const scalars = Object.entries(metadata).filter(([, value]) => value !== null && typeof value !== 'object');
-  const meta = Object.fromEntries(scalars.map(([key, value]) => [key, String(value)]));
+  const meta: [string, string][] = [];
+  for (const key of Object.keys(metadata))
+    if (typeof metadata[key] !== 'object') meta.push([key, String(metadata[key])]);
+  meta.push(['version', version], ['secure', String(endpoint.isSecure)]);
   return {
     id,
     name,
     address: endpoint.host,
     port: endpoint.port,
     tags: metadata.tags ?? [],
-    meta: { ...meta, version, secure: String(endpoint.isSecure) },
+    meta: Object.fromEntries(meta),
     weights: { passing, warning: 1 },
     others: {},
   };

@@ -24,11 +24,11 @@ export interface Selector {
   readonly hasVersions: boolean;
 }
 
-const environmentNames: ReadonlySet<string> = new Set(environments);
+const environmentNames: readonly string[] = environments;
 
 /** @param label in lower case */
 export function namesEnvironment(label: string): boolean {
-  return environmentNames.has(label);
+  return environmentNames.includes(label);
 }
 
 /** Returns whether a label in lower case has a meaning of its own, besides being a tag. */
