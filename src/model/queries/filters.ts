@@ -4,7 +4,7 @@ import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../machine.ts';
 import type { InstanceRecord, Metadata, QueryableStatus, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
-import { carriesTag, isInEnvironment } from '../selector/selector.ts';
+import { carriesTag, isForLeaderOfProduction, isInEnvironment } from '../selector/selector.ts';
 import type { InstanceFilter, MetadataValue } from '../service.ts';
 
 /** Tests whether an instance meets every condition of the filter. */
@@ -39,7 +39,8 @@ export function matchesRegistration(
   if (filter.source !== undefined && filter.source !== registration.source) return false;
   if (!isInDatacenter(registration, filter)) return false;
   if (filter.name !== undefined && !name.startsWith(filter.name)) return false;
-  if (!isInEnvironment(metadata, filter.environment)) return false;
+  if (!isInEnvironment(metadata, filter.environment) && (metadata.environment || !isForLeaderOfProduction(filter)))
+    return false;
   if (filter.interface !== undefined && !Object.hasOwn(interfaces, filter.interface)) return false;
   if (filter.dependency !== undefined && !metadata.dependencies?.includes(filter.dependency)) return false;
   if (filter.version !== undefined && !isWithin(registration.version, filter.version, filter)) return false;

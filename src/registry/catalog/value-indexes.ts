@@ -1,7 +1,7 @@
 import { ShardedMap } from '../../base/sharded-map.ts';
 import { isWithin } from '../../model/queries/filters.ts';
 import type { Registration } from '../../model/records.ts';
-import { namesEnvironment } from '../../model/selector/selector.ts';
+import { isForLeaderOfProduction, namesEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import type { Postings } from './postings.ts';
 
@@ -117,6 +117,7 @@ export class ValueIndexes {
     version,
     metadata,
     source,
+    leader,
   }: InstanceFilter): readonly (readonly Postings<number>[])[] {
     const conditions: (readonly Postings<number>[])[] = [];
     const take = (kind: Kind, value: string | undefined) => {
@@ -126,7 +127,7 @@ export class ValueIndexes {
     };
     for (const tag of tags ?? []) take('tags', tag);
     take('dependencies', dependency);
-    take('environment', environment);
+    if (!isForLeaderOfProduction({ leader, environment })) take('environment', environment);
     take('interface', type);
     take('source', source);
     if (version !== undefined && this.#indexes.version.size <= maxVersionsAsked) conditions.push(this.#within(version));
