@@ -112,6 +112,7 @@ function errors(): string {
 function metrics(): string {
   const all = new PrometheusMetrics();
   all.watchServices({ health: () => Promise.reject(new RegistryError('service_unavailable', 'No member runs.')) });
+  all.watchVerdicts({ overview: () => Promise.reject(new RegistryError('service_unavailable', 'No member runs.')) });
   all.watchSources(() => []);
   all.watchMember(() => Object.fromEntries(Object.keys(memberGauges).map((name) => [name, 0])));
   const rows = all

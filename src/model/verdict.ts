@@ -99,6 +99,21 @@ export function verdictIn(verdict: Verdict, environment: string | undefined): Ve
   return found ?? { ...notRunning, environment: environment as Environment };
 }
 
+/**
+ * Returns the verdict on a dependency as its dependent sees it. A service in production needs the dependency there.
+ * Any environment can be enough for other services, so they see one that serves, unless they have their own.
+ */
+export function verdictFor(dependent: Verdict | undefined, dependency: Verdict): Verdict {
+  const own = dependent ? verdictsOf(dependent).map(({ environment }) => environment) : [];
+  const all = verdictsOf(dependency);
+  const shared = all.find(({ environment }) => own.includes(environment));
+  const chosen = own.includes('production')
+    ? verdictIn(dependency, 'production')
+    : (shared ?? all.find(serves) ?? all[0]);
+  const others = all.filter(({ environment }) => environment !== chosen?.environment);
+  return chosen && others.length > 0 ? { ...chosen, others } : dependency;
+}
+
 /** Returns whether a caller finds an instance that works. A state of a later release counts if it needs no attention. */
 export function serves({ state, needs_attention }: EnvironmentVerdict): boolean {
   return rowOf(state)?.serves ?? !needs_attention;

@@ -139,6 +139,8 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
       problems: [
         { service: 'rest', ...problem },
         { service: 'sql', ...problem },
+        // No interface needs a port of this service, but only a draining instance is left.
+        { service: 'tool', kind: 'unserved' },
       ],
     });
   });

@@ -187,7 +187,7 @@ class Live(unittest.TestCase):
         self.writer.register("live-middle", "1.0.0", {"CLI": "x"}, {"dependencies": ["live-absent"]})
         graph = self.reader.get_dependencies()
         self.assertIn({"from": "live-top", "to": "live-middle"}, graph["edges"])
-        self.assertIn({"name": "live-absent", "required_by": ["live-middle"]}, graph["missing"])
+        self.assertIn(("live-absent", ["live-middle"]), [(each["name"], each["required_by"]) for each in graph["missing"]])
         direct = self.reader.get_dependencies("live-top")
         self.assertEqual(([each["name"] for each in direct["dependencies"]], direct["ready"]), (["live-middle"], True))
         self.assertFalse(self.reader.get_dependencies("live-top", transitive=True)["ready"])

@@ -4,6 +4,7 @@ import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { Reader } from './reader.ts';
 import { cutName, maxItems, type Result } from './results.ts';
+import { verdictBeside } from './verdicts.ts';
 
 /**
  * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
@@ -36,6 +37,7 @@ function problemOf(problem: Problem, owner: string | undefined): Result {
   return {
     service,
     kind,
+    ...verdictBeside(kind, problem.verdict),
     since: since ?? undefined,
     owner: cutName(owner),
     instances,

@@ -7,16 +7,18 @@ import type { Metadata } from '../../model/records.ts';
 import { localDatacenter } from '../../model/regions/datacenters.ts';
 import type { CatalogQuery } from '../../model/service.ts';
 import { descriptionIn } from '../../model/tasks/description.ts';
+import { serves, type Verdict } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, oneOfEachService, summariesOf } from './lookups.ts';
 import type { Reader } from './reader.ts';
 import { copyAgeOf } from './regions.ts';
 import { cut, cutName, maxItems, type Result } from './results.ts';
+import { verdictBeside } from './verdicts.ts';
 
 export const servicesPerPage = 200;
 const maxDescriptionCharacters = 80;
 
-/** `down` selects every service that has no instance that is up. */
+/** `down` selects every service whose verdict says that no instance serves. */
 export const listedStatuses = ['up', 'down', 'unhealthy', 'unknown', 'missing'] as const;
 
 export interface ServiceListQuery {
@@ -33,6 +35,7 @@ interface Row {
   readonly service: string;
   readonly status: ServiceHealth;
   readonly problem?: ProblemKind | undefined;
+  readonly verdict?: Verdict | undefined;
   /** The metadata of the last instance, if the service has no instance now. */
   readonly lastMetadata?: Metadata | undefined;
   /** The `copy_age` of the read that returned this row. */
@@ -47,8 +50,9 @@ export async function listServices(reader: Reader, asked: ServiceListQuery): Pro
   const page = rows.slice(0, servicesPerPage);
   const last = rows.length > page.length ? page.at(-1) : undefined;
   const records = await oneOfEachService(reader, { ...regionOf(query), services: page.map(({ service }) => service) });
-  const services = page.map(({ lastMetadata = {}, copyAge: _, ...row }) => ({
+  const services = page.map(({ lastMetadata = {}, copyAge: _, verdict, ...row }) => ({
     ...row,
+    ...verdictBeside(row.status, verdict),
     description: cut(descriptionIn(records.get(row.service)?.metadata ?? lastMetadata), maxDescriptionCharacters),
   }));
   return {
@@ -74,17 +78,18 @@ async function* rowsOf(reader: Reader, query: ServiceListQuery): AsyncGenerator<
   // The registry knows only the problems of its own region.
   if (regionOf(query).datacenter) return yield* otherRows(reader, query, new Map());
   const { problems } = (await reader.run(operations.overview, undefined)).value;
-  const kinds = new Map(problems.map(({ service, kind }) => [service, kind]));
+  const byName = new Map(problems.map((problem) => [problem.service, problem]));
   const after = query.cursor === undefined ? { name: '', id: amongProblems } : parseCursor(query.cursor);
-  if (after?.id !== amongProblems) return yield* otherRows(reader, query, kinds);
-  const names = [...kinds.keys()].filter((name) => name > after.name).sort();
+  if (after?.id !== amongProblems) return yield* otherRows(reader, query, byName);
+  const names = [...byName.keys()].filter((name) => name > after.name).sort();
   for (let begin = 0; begin < names.length; begin += servicesPerPage) {
     const services = names.slice(begin, begin + servicesPerPage);
     for (const row of await rowsOfOwner(reader, services, query.owner)) {
-      if (hasStatus(row.status, query)) yield { ...row, problem: kinds.get(row.service) };
+      const { kind, verdict } = byName.get(row.service) ?? {};
+      if (hasStatus({ ...row, verdict }, query)) yield { ...row, problem: kind, verdict };
     }
   }
-  yield* otherRows(reader, { ...query, cursor: undefined }, kinds);
+  yield* otherRows(reader, { ...query, cursor: undefined }, byName);
 }
 
 /** Returns the rows of those of the services that have the owner. It includes services without instances. */
@@ -102,7 +107,7 @@ async function rowsOfOwner(reader: Reader, services: readonly string[], owner: s
 async function* otherRows(
   reader: Reader,
   query: ServiceListQuery,
-  problems: ReadonlyMap<string, ProblemKind>,
+  problems: ReadonlyMap<string, unknown>,
 ): AsyncGenerator<Row> {
   const conditions: CatalogQuery = {
     ...regionOf(query),
@@ -111,15 +116,18 @@ async function* otherRows(
   for (let cursor: string | null = query.cursor ?? ''; cursor !== null; ) {
     const { value, copy_age } = await reader.run(operations.catalog, { ...conditions, cursor });
     const { services, next } = value;
-    for (const { name, status } of services) {
-      if (!problems.has(name) && hasStatus(status, query)) yield { service: name, status, copyAge: copy_age };
+    for (const { name, status, verdict } of services) {
+      const row = { service: name, status, verdict, copyAge: copy_age };
+      if (!problems.has(name) && hasStatus(row, query)) yield row;
     }
     cursor = next as string | null;
   }
 }
 
-function hasStatus(actual: ServiceHealth, { status }: ServiceListQuery): boolean {
-  return status === undefined || status === actual || (status === 'down' && actual !== 'up');
+function hasStatus(row: Row, { status }: ServiceListQuery): boolean {
+  const isUp = row.verdict ? serves(row.verdict) : row.status === 'up';
+  if (status === 'up' || status === 'down') return isUp === (status === 'up');
+  return status === undefined || status === row.status;
 }
 
 /** An agent often knows a team only as "payments", while the registrations say "team-payments". */

@@ -10,15 +10,17 @@ import { placeOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { serviceName } from '../../model/validation/registration-schemas.ts';
 import { parseWith } from '../../model/validation/validation.ts';
+import { serves, verdictFor, verdictText } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { downMatches } from './down-matches.ts';
-import { notRegistered, ownersOf, unlessUnavailable } from './lookups.ts';
+import { notRegistered, ownersOf, summariesOf, unlessUnavailable } from './lookups.ts';
 import { changeOf, clusterEventOf, explanationOf } from './past.ts';
 import { readProblems } from './problems.ts';
 import type { Reader } from './reader.ts';
 import { copyAgeOf, otherRegions, unsearchedRegions } from './regions.ts';
 import { cutName, listOf, matchOf, maxItems, type Result, serviceOf, type ToolQuery } from './results.ts';
 import { listedStatuses, listServices, servicesPerPage } from './service-list.ts';
+import { verdictBeside } from './verdicts.ts';
 import { waitFor } from './waiting.ts';
 
 export interface AgentTool {
@@ -152,10 +154,12 @@ export const tools: readonly AgentTool[] = [
         service: name,
         owner: ownerOf(name),
         status: own?.status ?? 'missing',
+        ...verdictBeside(own?.status ?? 'missing', (own ?? graph.missing.find((each) => each.name === name))?.verdict),
         instances_up: own?.instances_up ?? 0,
-        ...listOf('dependents', directFirst, ({ name, status, direct }) => ({
+        ...listOf('dependents', directFirst, ({ name, status, verdict, direct }) => ({
           service: name,
           status,
+          ...verdictBeside(status, verdict),
           direct,
           owner: ownerOf(name),
         })),
@@ -255,19 +259,32 @@ export async function readService(
   // The dependency graph has only the local region, so it says nothing about the dependencies of a copy.
   const hasDependencies = records.some((record) => !record.datacenter && record.metadata.dependencies?.length);
   const dependencies = hasDependencies ? await unlessUnavailable(readDependencies(reader, name)) : undefined;
-  return { ...serviceOf(records, toolQuery), ...dependencies, ...copyAgeOf(found), ...elsewhere };
+  const summaries = records.every((record) => record.datacenter)
+    ? undefined
+    : await unlessUnavailable(summariesOf(reader, [name]));
+  const verdict = verdictBeside('up', summaries?.get(name)?.verdict);
+  return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }
 
-/** Returns the status of each direct dependency, and the dependencies at any depth that have no instance that is up. */
+/** Returns the verdict on each direct dependency, and the dependencies at any depth that do not serve. */
 async function readDependencies(reader: Reader, name: string): Promise<Result> {
   const { value: graph } = await reader.run(operations.dependencies, undefined);
-  const found = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
+  const related = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
+  const own = graph.services.find((each) => each.name === name)?.verdict;
+  const found = related.map((each) => ({ ...each, verdict: each.verdict && verdictFor(own, each.verdict) }));
   const direct = found.filter((each) => each.direct).slice(0, maxItems);
-  const down = found.filter(({ status }) => status !== 'up');
+  const down = found.filter(({ status, verdict }) => (verdict ? !serves(verdict) : status !== 'up'));
   return {
-    dependency_status: Object.fromEntries(direct.map((each) => [each.name, each.status])),
+    dependency_status: Object.fromEntries(
+      direct.map((each) => [each.name, each.verdict ? verdictText(each.verdict) : each.status]),
+    ),
     ...(down.length > 0 &&
-      listOf('dependencies_down', down, ({ name, status, direct }) => ({ service: name, status, direct }))),
+      listOf('dependencies_down', down, ({ name, status, verdict, direct }) => ({
+        service: name,
+        status,
+        ...verdictBeside(status, verdict),
+        direct,
+      }))),
   };
 }
 

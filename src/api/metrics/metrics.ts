@@ -2,7 +2,7 @@ import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { ClusterService } from '../../model/service.ts';
+import type { ClusterService, RegistryService } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
 import type { MemberMetrics } from '../../node/context/member-metrics.ts';
 import type { ApiMetrics, Protocol, XdsMetrics } from './api-metrics.ts';
@@ -10,6 +10,7 @@ import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';
 import { addSourceGauges } from './source-gauges.ts';
 import { SuccessWindow } from './success-window.ts';
+import { addVerdictGauges } from './verdict-gauges.ts';
 import { xdsMetricsIn } from './xds-metrics.ts';
 
 /** Returns the current values of gauges, by their names without `manifest_`. It is called at each scrape. */
@@ -150,6 +151,15 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
         gauge.set({ status: 'unknown' }, health.services_unknown);
       },
     });
+  }
+
+  /** Adds a gauge for the services that need attention. It reads the member's own state, and asks no leader. */
+  watchVerdicts(registry: Pick<RegistryService, 'overview'>): void {
+    const options = { consistency: 'stale', timeoutMs: healthTimeoutMs } as const;
+    addVerdictGauges(
+      this.#registry,
+      async () => (await registry.overview(options).catch(nothingWhenUnavailable))?.value,
+    );
   }
 
   /** Adds gauges for the size and the age of each source that `read` returns. */

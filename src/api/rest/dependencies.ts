@@ -2,7 +2,7 @@ import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { findingRelated, type RelatedService } from '../../model/dependencies.ts';
 import { single } from '../../model/queries/queries.ts';
 import { parseName } from '../../model/validation/validation.ts';
-import { serves, type Verdict, verdictIn, verdictsOf } from '../../model/verdict.ts';
+import { serves, type Verdict, verdictFor } from '../../model/verdict.ts';
 import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
 import { operations } from '../operations.ts';
@@ -43,9 +43,6 @@ async function relations(
   });
 }
 
-/** A dependency of a service in production must serve there. Any environment is enough for other services. */
 function isReadyFor(dependent: Verdict | undefined, { status, verdict }: RelatedService): boolean {
-  if (!verdict) return status === 'up';
-  const isInProduction = dependent && verdictsOf(dependent).some(({ environment }) => environment === 'production');
-  return isInProduction ? serves(verdictIn(verdict, 'production')) : verdictsOf(verdict).some(serves);
+  return verdict ? serves(verdictFor(dependent, verdict)) : status === 'up';
 }

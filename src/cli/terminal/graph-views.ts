@@ -1,6 +1,7 @@
-import type { DependencyGraph, ServiceHealth } from '../../model/dependencies.ts';
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import { type Verdict, verdictIn } from '../../model/verdict.ts';
 import { paint, printable } from './output.ts';
-import { colourOfStatus, serviceState } from './records.ts';
+import { colourOfState, type Judged, stateText } from './verdicts.ts';
 
 type Direction = 'dependencies' | 'dependents';
 
@@ -9,13 +10,31 @@ export function partOf(graph: DependencyGraph, name: string, direction: Directio
   const next = neighbours(graph, direction);
   const inside = new Set([name]);
   for (const each of inside) for (const to of next.get(each) ?? []) inside.add(to);
+  return limitedTo(graph, inside);
+}
+
+/** Returns the subgraph of the services of one environment and their direct dependencies, with their verdicts there. */
+export function graphIn(graph: DependencyGraph, environment: string | undefined): DependencyGraph {
+  if (environment === undefined) return graph;
+  const narrowed = <T extends { readonly verdict?: Verdict | undefined }>(node: T): T =>
+    node.verdict ? { ...node, verdict: verdictIn(node.verdict, environment) } : node;
+  const services = graph.services.map(narrowed);
+  const running = new Set(services.flatMap(({ name, verdict }) => (verdict?.state === 'stopped' ? [] : name)));
+  const edges = graph.edges.filter(({ from }) => running.has(from));
+  const missing = graph.missing.map((each) =>
+    narrowed({ ...each, required_by: each.required_by.filter((name) => running.has(name)) }),
+  );
+  return limitedTo({ ...graph, services, edges, missing }, new Set([...running, ...edges.map(({ to }) => to)]));
+}
+
+function limitedTo(graph: DependencyGraph, inside: ReadonlySet<string>): DependencyGraph {
   const within = (names: readonly string[]) => names.filter((each) => inside.has(each));
   return {
     services: graph.services.filter((service) => inside.has(service.name)),
     edges: graph.edges.filter(({ from, to }) => inside.has(from) && inside.has(to)),
     missing: graph.missing
       .filter((missing) => inside.has(missing.name))
-      .map((missing) => ({ name: missing.name, required_by: within(missing.required_by) })),
+      .map((missing) => ({ ...missing, required_by: within(missing.required_by) })),
     cycles: graph.cycles.filter((cycle) => cycle.every((each) => inside.has(each))),
     startup_order: graph.startup_order.map(within).filter((level) => level.length > 0),
   };
@@ -32,7 +51,7 @@ export function renderTree(graph: DependencyGraph, root: string | null, directio
   const lines: string[] = [];
   const label = (name: string, more: string) => {
     const health = status(name);
-    return `${printable(name)} ${paint(printable(serviceState(health)), colourOfStatus(health), colour)}${paint(more, 'dim', colour)}`;
+    return `${printable(name)} ${paint(printable(stateText(health)), colourOfState(health), colour)}${paint(more, 'dim', colour)}`;
   };
   // The traversal uses an explicit stack, because recursion would overflow on a long chain of dependencies.
   const show = (start: string) => {
@@ -72,8 +91,11 @@ function problems(graph: DependencyGraph, colour: boolean): string[] {
   const lines = [
     // A missing service gets no line if no service in this subgraph requires it, as happens when it is the root.
     ...graph.missing
-      .filter(({ required_by }) => required_by.length > 0)
-      .map(({ name, required_by }) => `missing: ${name}, required by ${required_by.join(', ')}`),
+      .filter(({ required_by, verdict }) => required_by.length > 0 && verdict?.needs_attention !== false)
+      .map(
+        ({ name, required_by, verdict }) =>
+          `${stateText({ status: 'missing', verdict })}: ${name}, required by ${required_by.join(', ')}`,
+      ),
     ...graph.cycles.map((cycle) => `cycle: ${[...cycle, cycle[0]].join(' → ')}`),
   ].map((line) => paint(printable(line), 'red', colour));
   return lines.length === 0 ? [] : ['', ...lines];
@@ -84,13 +106,22 @@ export function renderDot(graph: DependencyGraph): string {
   const quoted = (text: string) => JSON.stringify(text);
   const nodes = nodesOf(graph).map(
     ([name, health]) =>
-      `  ${quoted(name)} [label=${quoted(`${name}\n${serviceState(health)}`)}, color=${dotColours[health] ?? 'gray'}];`,
+      `  ${quoted(name)} [label=${quoted(`${name}\n${stateText(health)}`)}, color=${dotColours[classOf(health)] ?? 'gray'}];`,
   );
   const edges = graph.edges.map(({ from, to }) => `  ${quoted(from)} -> ${quoted(to)};`);
   return `${['digraph services {', '  rankdir=LR;', '  node [shape=box];', ...nodes, ...edges, '}'].join('\n')}\n`;
 }
 
-const dotColours: Readonly<Record<ServiceHealth, string>> = {
+/** Returns the name of the style in which a drawing shows a service. */
+function classOf(service: Judged): string {
+  if (!service.verdict) return service.status;
+  const colour = colourOfState(service);
+  if (colour === 'green') return 'up';
+  if (colour === 'yellow') return 'unknown';
+  return service.verdict.state === 'down' ? 'unhealthy' : 'missing';
+}
+
+const dotColours: Readonly<Record<string, string>> = {
   up: 'green',
   unhealthy: 'red',
   unknown: 'orange',
@@ -101,7 +132,9 @@ const dotColours: Readonly<Record<ServiceHealth, string>> = {
 export function renderMermaid(graph: DependencyGraph): string {
   const nodes = nodesOf(graph);
   const ids = new Map(nodes.map(([name], i) => [name, `s${i}`]));
-  const boxes = nodes.map(([name, health]) => `  ${ids.get(name)}["${name}<br/>${serviceState(health)}"]:::${health}`);
+  const boxes = nodes.map(
+    ([name, health]) => `  ${ids.get(name)}["${name}<br/>${stateText(health)}"]:::${classOf(health)}`,
+  );
   const arrows = graph.edges.map(({ from, to }) => `  ${ids.get(from)} --> ${ids.get(to)}`);
   const classes = [
     'classDef up stroke:#2da44e',
@@ -112,16 +145,16 @@ export function renderMermaid(graph: DependencyGraph): string {
   return `${['graph LR', ...boxes, ...arrows, ...classes].join('\n')}\n`;
 }
 
-function nodesOf(graph: DependencyGraph): readonly (readonly [string, ServiceHealth])[] {
+function nodesOf(graph: DependencyGraph): readonly (readonly [string, Judged])[] {
   return [
-    ...graph.services.map(({ name, status }) => [name, status] as const),
-    ...graph.missing.map(({ name }) => [name, 'missing'] as const),
+    ...graph.services.map((service) => [service.name, service] as const),
+    ...graph.missing.map(({ name, verdict }) => [name, { status: 'missing', verdict }] as const),
   ];
 }
 
-function statusOf({ services }: DependencyGraph): (name: string) => ServiceHealth {
-  const known = new Map(services.map(({ name, status }) => [name, status]));
-  return (name) => known.get(name) ?? 'missing';
+function statusOf(graph: DependencyGraph): (name: string) => Judged {
+  const known = new Map(nodesOf(graph));
+  return (name) => known.get(name) ?? { status: 'missing' };
 }
 
 function neighbours({ edges }: DependencyGraph, direction: Direction): Map<string, string[]> {

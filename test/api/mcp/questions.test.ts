@@ -61,22 +61,27 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
 
   test('what is down?', async () => {
     const { problems } = await ask('cluster_status');
-    expect(namesIn(problems).sort()).toEqual(['checkout', 'disk', 'ledger', 'polyglot']);
+    expect(namesIn(problems).sort()).toEqual(['checkout', 'disk', 'ledger', 'polyglot', 'scanner']);
     expect(problems).toContainEqual(
       expect.objectContaining({ service: 'polyglot', kind: 'down', owner: 'team-content', dependents: ['checkout'] }),
     );
-    expect(namesIn((await ask('list_services', { status: 'down' })).services)).toEqual(['disk', 'ledger', 'polyglot']);
+    expect(namesIn((await ask('list_services', { status: 'down' })).services)).toEqual([
+      'disk',
+      'ledger',
+      'polyglot',
+      'scanner',
+    ]);
   });
 
   test('which services exist?', async () => {
     const { services } = await ask('list_services');
-    expect(namesIn(services)).toEqual(['checkout', 'disk', 'ledger', 'polyglot', 'billing', 'glossary']);
+    expect(namesIn(services)).toEqual(['checkout', 'disk', 'ledger', 'polyglot', 'scanner', 'billing', 'glossary']);
   });
 
   test('which services does a team own?', async () => {
     const { similar_owners } = await ask('list_services', { owner: 'payments' });
     expect((await ask('list_services', { owner: similar_owners[0] })).services).toEqual([
-      { service: 'ledger', status: 'missing', problem: 'missing', description: 'Keeps the books' },
+      { service: 'ledger', status: 'missing', verdict: 'down', problem: 'missing', description: 'Keeps the books' },
       { service: 'billing', status: 'up', description: 'Charges cards and refunds payments' },
     ]);
   });
@@ -104,10 +109,15 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
     const result = await ask('get_service', { service: 'checkout' });
     expect(result).toMatchObject({
       dependencies: ['billing', 'polyglot'],
-      dependency_status: { billing: 'up', polyglot: 'unhealthy' },
+      dependency_status: { billing: 'up', polyglot: 'down' },
       instances_omitted: 3,
     });
-    expect(result.dependencies_down).toContainEqual({ service: 'ledger', status: 'missing', direct: false });
+    expect(result.dependencies_down).toContainEqual({
+      service: 'ledger',
+      status: 'missing',
+      verdict: 'down',
+      direct: false,
+    });
     expect(result.instances.at(-1)).toMatchObject({ id: 'c99', status: 'unhealthy' });
   });
 

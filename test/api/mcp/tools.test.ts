@@ -66,7 +66,13 @@ test('lists every service once over several pages, with the problems first', asy
   while (pages.at(-1).next_cursor) pages.push(await ask('list_services', { cursor: pages.at(-1).next_cursor }));
   expect(pages.map(({ services }) => services.length)).toEqual([200, 200, 21]);
   const [first, ...rows] = pages.flatMap(({ services }) => services);
-  expect(first).toEqual({ service: 'billing', status: 'unhealthy', problem: 'down', description: 'Charges cards' });
+  expect(first).toEqual({
+    service: 'billing',
+    status: 'unhealthy',
+    verdict: 'down',
+    problem: 'down',
+    description: 'Charges cards',
+  });
   expect(rows.map(({ service }) => service)).toEqual([...failing, ...healthy]);
   expect(new Set(rows.map(({ description }) => description))).toEqual(new Set([`${'x'.repeat(79)}…`]));
   expect(await ask('cluster_status')).toMatchObject({ problems_omitted: 181 });

@@ -495,20 +495,23 @@ export function restConformance(where: string, start: Start, skipped: readonly s
             changed_at: timestamp,
           };
         });
+        // Only a member gives verdicts, and their own tests check them.
+        const summariesIn = ({ body }: { body: unknown }) =>
+          (body as { verdict?: unknown }[]).map(({ verdict: _, ...rest }) => rest);
         const whole = await ask({ path: '/v1/catalog' });
-        expect([whole.body, whole.headers['x-total-count']]).toEqual([[billing, shipping], '2']);
+        expect([summariesIn(whole), whole.headers['x-total-count']]).toEqual([[billing, shipping], '2']);
         expect(whole.headers.link).toBeUndefined();
         const first = await ask({ path: '/v1/catalog?limit=1' });
-        expect([first.body, first.headers['x-total-count']]).toEqual([[billing], '2']);
+        expect([summariesIn(first), first.headers['x-total-count']]).toEqual([[billing], '2']);
         const [, next = ''] = /^<(.*)>; rel="next"$/.exec(String(first.headers.link)) ?? [];
-        expect((await ask({ path: next })).body).toEqual([shipping]);
-        expect((await ask({ path: '/v1/catalog?name=ship&consistency=stale' })).body).toEqual([shipping]);
-        expect((await ask({ path: '/v1/catalog?service=billing&service=x' })).body).toEqual([billing]);
+        expect(summariesIn(await ask({ path: next }))).toEqual([shipping]);
+        expect(summariesIn(await ask({ path: '/v1/catalog?name=ship&consistency=stale' }))).toEqual([shipping]);
+        expect(summariesIn(await ask({ path: '/v1/catalog?service=billing&service=x' }))).toEqual([billing]);
         for (const filter of ['tag=core', 'owner=payments', 'interface=CLI', 'status=up&limit=10000&tag=core']) {
-          expect((await ask({ path: `/v1/catalog?${filter}` })).body).toEqual([billing]);
+          expect(summariesIn(await ask({ path: `/v1/catalog?${filter}` }))).toEqual([billing]);
         }
         for (const filter of ['status=unhealthy', 'environment=staging', 'version=9.9.9', 'region=nowhere']) {
-          expect((await ask({ path: `/v1/catalog?${filter}` })).body).toEqual([]);
+          expect(summariesIn(await ask({ path: `/v1/catalog?${filter}` }))).toEqual([]);
         }
         const known = { 'if-none-match': whole.headers.etag ?? '' };
         expect((await ask({ path: '/v1/catalog', headers: known })).status).toBe(304);

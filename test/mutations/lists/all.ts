@@ -15,6 +15,7 @@ import { registryMutations } from './registry.ts';
 import { sourceMutations } from './sources.ts';
 import { storageMutations } from './storage.ts';
 import { typescriptClientMutations } from './typescript-client.ts';
+import { verdictMutations } from './verdicts.ts';
 
 const layers = [
   raftMutations,
@@ -30,6 +31,7 @@ const layers = [
   regionMutations,
   registryMutations,
   presumptionMutations,
+  verdictMutations,
   storageMutations,
   typescriptClientMutations,
   pythonClientMutations,

@@ -597,7 +597,7 @@ describe('an answer that takes several turns', () => {
     const { answer, shown } = await whileWriting(world.registry.dependencies(), () =>
       world.machine.state.catalog.nodes(),
     );
-    expect(answer.value.services).toEqual(shown[answer.revision]);
+    expect(answer.value.services.map(({ verdict: _, ...node }) => node)).toEqual(shown[answer.revision]);
     expect(answer.value.edges).toHaveLength(answer.value.services.flatMap(({ dependencies }) => dependencies).length);
     expect(world.machine.state.position.revision).toBeGreaterThan(answer.revision + 2);
   });

@@ -2,9 +2,43 @@
 
 from __future__ import annotations
 
-from typing import List
+from typing import Dict, List
 
 from .typed_dict import TypedDict
+
+
+class _VerdictBase(TypedDict):
+    #: Such as ``up``, ``degraded`` or ``down``. ``docs/verdicts.md`` has all states, and a later release can add more.
+    state: str
+    needs_attention: bool
+    #: The local instances that are up and do not drain.
+    serving: int
+    #: The local instances that are unhealthy, or that crashed or expired in the last hour and were not replaced.
+    failed: int
+
+
+class EnvironmentVerdict(_VerdictBase, total=False):
+    """Whether a service is up in one environment."""
+
+    environment: str
+    #: The ``kind`` of a failure and its ``instance``, and possibly its ``reason`` or ``refused_from``.
+    failure: Dict[str, str]
+    #: The peer region that serves instead, or that has this state.
+    region: str
+    #: The ``interfaces`` that return no instance, and the ``states`` of the instances.
+    unserved: Dict[str, List[str]]
+
+
+class Verdict(EnvironmentVerdict, total=False):
+    """Whether a service is up in the environment that matters most."""
+
+    others: List[EnvironmentVerdict]
+
+
+class Judged(TypedDict, total=False):
+    """Members of earlier releases and the registry for tests give no verdict."""
+
+    verdict: Verdict
 
 
 class _ClusterEventBase(TypedDict):
@@ -95,3 +129,5 @@ class Explanation(_ExplanationBase, total=False):
     ended_at: str
     #: The service's leader in each environment that has candidates. The key is absent without candidates.
     leaders: List[Leadership]
+    #: The present verdict. The key is absent for a question about an earlier time.
+    verdict: Verdict

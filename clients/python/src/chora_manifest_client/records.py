@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Optional
 
-from .causes import ClusterEvent
+from .causes import ClusterEvent, Judged
 from .typed_dict import TypedDict
 
 
@@ -118,7 +118,7 @@ class Maintenance(TypedDict):
     revision: int
 
 
-class ServiceSummary(TypedDict):
+class ServiceSummary(Judged):
     """One service of the catalog. It is ``up`` if one of its instances is. ``versions`` begin with the newest."""
 
     name: str
@@ -169,7 +169,7 @@ class Unserved(TypedDict):
     states: List[str]
 
 
-class _OptionalOfProblem(TypedDict, total=False):
+class _OptionalOfProblem(Judged, total=False):
     #: Present if the service has instances that are not unhealthy, and some interface still has none to return.
     unserved: Unserved
 
@@ -184,7 +184,7 @@ class Problem(_OptionalOfProblem):
     kind: str
     instances: int
     instances_up: int
-    #: Removed in the last hour for missing heartbeats or a failing check, and not replaced.
+    #: Crashed or expired in the last hour, and not replaced.
     instances_expired: int
     #: The same numbers for each environment, production first.
     environments: List[EnvironmentCounts]
@@ -389,7 +389,7 @@ class SearchHit(_SearchHitBase, total=False):
     services: int
 
 
-class ServiceNode(TypedDict):
+class ServiceNode(Judged):
     """A service is ``up`` while one of its instances is. ``dependencies`` are those of all its instances."""
 
     name: str
@@ -404,7 +404,7 @@ class ServiceNode(TypedDict):
 DependencyEdge = TypedDict("DependencyEdge", {"from": str, "to": str})
 
 
-class MissingService(TypedDict):
+class MissingService(Judged):
     """A dependency that is not registered."""
 
     name: str
@@ -425,7 +425,7 @@ class DependencyGraph(TypedDict):
     startup_order: List[List[str]]
 
 
-class RelatedService(TypedDict):
+class RelatedService(Judged):
     """A dependency or a dependent. ``status`` may be ``missing``. ``direct`` is false if it is related only through others."""
 
     name: str
@@ -436,8 +436,8 @@ class RelatedService(TypedDict):
     direct: bool
 
 
-class ServiceDependencies(TypedDict):
-    """The dependencies of a service. ``ready`` is true while all of them are ``up``."""
+class ServiceDependencies(Judged):
+    """The dependencies of a service. ``ready`` is true while all of them serve."""
 
     name: str
     status: str

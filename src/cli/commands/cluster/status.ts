@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
 import { namesWith } from '../../../model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../model/advice/next-step.ts';
-import { unservedText } from '../../../model/advice/unserved.ts';
 import { roleOf } from '../../../model/member-role.ts';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
@@ -18,7 +18,7 @@ import {
   viewsOf,
 } from '../../cluster/member-views.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
-import { durationMsOf } from '../../options/flag-values.ts';
+import { durationMsOf, once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import {
@@ -30,6 +30,11 @@ import {
   renderDuration,
   renderTable,
 } from '../../terminal/output.ts';
+import { colourOfState, problemsIn, problemText } from '../../terminal/verdicts.ts';
+
+interface StatusFlags extends ConnectionFlags {
+  readonly environment?: string;
+}
 
 function colourOf({ role, reachable }: MemberStatus): Colour | null {
   if (!reachable) return 'red';
@@ -94,6 +99,7 @@ function renderStatus(
   overview: Overview | null,
   sources: readonly SourceRecord[],
   colour: boolean,
+  environment: string | undefined,
 ): string {
   const outside = whyOutside(status);
   if (outside !== null) return `${paint(printable(outside), 'red', colour)}\n\n${printable(status.advice ?? '')}\n`;
@@ -108,7 +114,7 @@ function renderStatus(
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
   const problem = problemTextOf(status);
   const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
-  const services = overview ? `\n${renderOverview(overview, colour)}${renderGap(overview)}` : '';
+  const services = overview ? `\n${renderOverview(overview, colour, environment)}${renderGap(overview)}` : '';
   const region =
     status.datacenter && sources.some(({ remote }) => remote) ? `, region ${printable(status.datacenter)}` : '';
   const level = `feature level ${status.feature_level}${region}`;
@@ -152,10 +158,12 @@ function renderSources(sources: readonly SourceRecord[], colour: boolean): strin
   return table(regionColumns, regions) + table(sourceColumns, others);
 }
 
-function renderOverview(overview: Overview, colour: boolean): string {
+export function renderOverview(whole: Overview, colour: boolean, environment?: string): string {
+  const overview = problemsIn(whole, environment);
+  const where = environment === undefined ? '' : ` in ${environment}`;
   const { instances, instances_up, failed_regions, problems, problems_total } = overview;
   const up = `${instances_up} of ${instances} instances up`;
-  if (problems_total === 0) return `${up}, no service needs attention\n`;
+  if (problems_total === 0) return `${up}, no service needs attention${where}\n`;
   const shown = problems.slice(0, maxProblems);
   const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
   const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
@@ -163,7 +171,7 @@ function renderOverview(overview: Overview, colour: boolean): string {
     const state = left === 0 ? 'no instance up' : `${instances} of ${instances + left} instances failed`;
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
-  return `${up}, ${needs}\n${regions.join('')}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
+  return `${up}, ${needs}${where}\n${regions.join('')}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
 }
 
 /**
@@ -179,12 +187,12 @@ function problemColumns({ at }: Overview): readonly Column<Problem>[] {
     { title: 'SERVICE', value: ({ service }) => service },
     {
       title: 'PROBLEM',
-      value: problemOf,
-      colour: ({ kind, instances_up }) => (kind === 'down' || instances_up === 0 ? 'red' : 'yellow'),
+      value: problemText,
+      colour: ({ verdict }) => colourOfState({ status: 'unhealthy', verdict }),
     },
     {
       title: 'UP',
-      // The total includes expired instances: they are no longer registered, but nothing has replaced them.
+      // The total includes crashed and expired instances: they are no longer registered, but nothing has replaced them.
       value: ({ instances, instances_up, instances_expired }) => `${instances_up} of ${instances + instances_expired}`,
     },
     {
@@ -193,12 +201,6 @@ function problemColumns({ at }: Overview): readonly Column<Problem>[] {
     },
     { title: 'NEEDED BY', value: dependentsOf },
   ];
-}
-
-function problemOf({ kind, instances_up, unserved }: Problem): string {
-  const failure = kind === 'down' && instances_up > 0 ? 'down in production' : kind;
-  if (!unserved) return failure;
-  return kind === 'unserved' ? unservedText(unserved) : `${failure}; ${unservedText(unserved)}`;
 }
 
 function dependentsOf({ dependents, dependents_total }: Problem): string {
@@ -216,6 +218,7 @@ export function addStatusCommand(program: Command, io: CommandIo): void {
         'all addresses in --url, shows the response of a member that has a leader, and warns about members that do not respond, ' +
         'report another leader or have a problem of their own. "chora-manifest why NAME" explains why a service is down.',
     )
+    .option('--environment <NAME>', 'list only the services that need attention in this environment', once)
     .addHelpText(
       'after',
       `
@@ -227,10 +230,12 @@ Examples:
 The exit code is 4 if no member in --url has a leader.
 ${exitCodesHelp}`,
     )
-    .action((flags: ConnectionFlags) => showStatus(flags, io));
+    .action((flags: StatusFlags) => showStatus(flags, io));
 }
 
-async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> {
+async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
+  const environment =
+    flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
   const timeoutMs = durationMsOf(flags.timeout, '--timeout');
   const views = await viewsOf(flags, timeoutMs);
   const status = bestOf(views, flags.url);
@@ -239,7 +244,7 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
   // Without a leader the lease clock stops, so the state of services and the age of sources would be misleading.
   const asked = data === null && status.leader !== null ? shown : undefined;
   const [overview, sources] = asked ? await Promise.all([overviewOf(asked), sourcesOf(asked)]) : [null, []];
-  io.write(data ?? renderStatus(status, overview, sources, io.colour));
+  io.write(data ?? renderStatus(status, overview, sources, io.colour, environment));
   const warnings = views.map((view) => differenceOf(view, status) ?? (view.status && reminderOf(view.status)));
   // Several members can have the same reminder, and the reminder of the shown member is already part of its status.
   for (const warning of new Set(warnings)) {

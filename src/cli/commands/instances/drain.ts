@@ -6,6 +6,7 @@ import { defaultWeight } from '../../../model/maintenance.ts';
 import type { MaintenanceResult } from '../../../model/records.ts';
 import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
 import { chosenRecords } from '../../../model/traffic.ts';
+import { type Verdict, verdictIn, verdictsOf } from '../../../model/verdict.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { instanceOf, wholeNumberOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -58,20 +59,41 @@ async function drain(name: string, id: string, flags: DrainFlags, io: CommandIo)
     throw new CommandError(`${error.message} [${error.code}]`, exitCodes.notFound, await idsHint(client, name));
   });
   io.write((await renderData(result, flags.output)) ?? `${name}/${id} ${describe(result)}\n`);
-  if (result.draining) await warnIfLast(client, name, io);
+  if (result.draining) await warnIfLast(client, name, id, io);
 }
 
-async function warnIfLast(client: ManifestClient, name: string, io: CommandIo): Promise<void> {
-  const [instances, { problems }] = await Promise.all([client.getInstances(name), client.overview()]);
-  if (chosenRecords(instances, 'clients')[0]?.draining) {
-    const region = await failoverRegionOf(client, name);
-    const effect = region
-      ? ` in this region, so readers of the nearest region move to ${printable(region)}, and other clients`
-      : ', so clients';
-    io.writeError(`warning: no other instance of ${name} is up${effect} still use this one\n`);
+async function warnIfLast(client: ManifestClient, name: string, id: string, io: CommandIo): Promise<void> {
+  const [{ value: instances }, { problems }] = await Promise.all([
+    client.calls.getInstances(name, {}),
+    client.overview(),
+  ]);
+  const { verdict, unserved } = problems.find(({ service }) => service === name) ?? {};
+  const warnings: (string | null)[] = [];
+  if (verdict) {
+    warnings.push(drainWarningOf(name, verdict, instances.find((each) => each.id === id)?.metadata.environment));
+  } else if (chosenRecords(instances, 'clients')[0]?.draining) {
+    // A member of an earlier release gives no verdict.
+    warnings.push(`no other instance of ${name} is up${effectOf(await failoverRegionOf(client, name))}`);
   }
-  const unserved = problems.find(({ service }) => service === name)?.unserved;
-  if (unserved) io.writeError(`warning: ${name} now has ${printable(unservedText(unserved))}\n`);
+  if (unserved) warnings.push(`${name} now has ${unservedText(unserved)}`);
+  for (const warning of warnings) if (warning !== null) io.writeError(`warning: ${printable(warning)}\n`);
+}
+
+/** Returns the warning for a drain that has left an environment with only draining instances, and otherwise `null`. */
+export function drainWarningOf(name: string, verdict: Verdict, environment = 'production'): string | null {
+  const own = verdictIn(verdict, environment);
+  if (own.state !== 'draining') return null;
+  const serving = verdictsOf(verdict).flatMap((each) => (each.serving > 0 ? (each.environment ?? []) : []));
+  if (serving.length === 0) return `no other instance of ${name} is up${effectOf(own.region)}`;
+  const moved = `clients that name no environment move to ${serving.join(' and ')}`;
+  return `${name} is draining in ${environment}: no other instance is up there, so ${moved}`;
+}
+
+function effectOf(region: string | undefined): string {
+  const who = region
+    ? ` in this region, so readers of the nearest region move to ${region}, and other clients`
+    : ', so clients';
+  return `${who} still use this one`;
 }
 
 /** Returns the other region that readers with `nearest` get. A release without regions refuses the question. */

@@ -1,13 +1,16 @@
 import type { Command } from 'commander';
+import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
 import type { DependencyGraph } from '../../../model/dependencies.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
-import { partOf, renderDot, renderMermaid, renderTree } from '../../terminal/graph-views.ts';
+import { graphIn, partOf, renderDot, renderMermaid, renderTree } from '../../terminal/graph-views.ts';
 import { type OutputFormat, renderData } from '../../terminal/output.ts';
 
 interface GraphFlags extends ConnectionFlags {
   readonly dependents?: boolean;
+  readonly environment?: string;
 }
 
 const formats: readonly OutputFormat[] = ['tree', 'dot', 'json', 'mermaid', 'yaml'];
@@ -18,6 +21,7 @@ export function addGraphCommand(program: Command, io: CommandIo): void {
     .summary('show which services depend on each other')
     .description('Shows which services depend on each other, with their health, missing services and cycles.')
     .option('--dependents', 'show the services that depend on NAME instead')
+    .option('--environment <NAME>', 'show only the services of this environment, with their verdicts there', once)
     .addHelpText(
       'after',
       `
@@ -37,12 +41,18 @@ ${exitCodesHelp}`,
 }
 
 async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo): Promise<void> {
+  const environment =
+    flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
   const client = await clientFor(flags);
-  const whole = await client.dependencies();
+  const whole = graphIn(await client.dependencies(), environment);
   const direction = flags.dependents ? 'dependents' : 'dependencies';
   const graph = name === null ? whole : partOf(whole, name, direction);
   if (name !== null && graph.services.length === 0 && graph.missing.length === 0) {
-    throw new CommandError(`service "${name}" is not registered, and no service depends on it`, exitCodes.notFound);
+    const where = environment === undefined ? '' : ` in ${environment}`;
+    throw new CommandError(
+      `service "${name}" is not registered${where}, and no service depends on it`,
+      exitCodes.notFound,
+    );
   }
   io.write((await renderData(graph, flags.output)) ?? render(graph, name, direction, flags.output, io.colour));
 }

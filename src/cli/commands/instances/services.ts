@@ -9,13 +9,13 @@ import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
-import { colourOfStatus, serviceState } from '../../terminal/records.ts';
+import { colourOfState, stateText } from '../../terminal/verdicts.ts';
 
 interface ServicesFlags extends ConnectionFlags, FilterFlags {}
 
 const columns: readonly Column<ServiceSummary>[] = [
   { title: 'NAME', value: ({ name }) => name },
-  { title: 'STATUS', value: ({ status }) => serviceState(status), colour: ({ status }) => colourOfStatus(status) },
+  { title: 'STATUS', value: stateText, colour: colourOfState },
   { title: 'UP', value: ({ instances_up }) => String(instances_up) },
   { title: 'UNHEALTHY', value: ({ instances_unhealthy }) => String(instances_unhealthy) },
   { title: 'UNKNOWN', value: ({ instances_unknown }) => String(instances_unknown) },
@@ -28,10 +28,10 @@ export function addServicesCommand(program: Command, io: CommandIo): void {
     .command('services')
     .summary('list the services with their versions')
     .description(
-      'Lists all services with the number of instances in each status and their versions, the newest first. A service is up if ' +
-        'at least one instance is up.',
+      'Lists all services with the number of instances in each status and their versions, the newest first. STATUS is the verdict ' +
+        'that "status" and "why" also give.',
     );
-  addFilterOptions(command, serviceFilters).option(
+  addFilterOptions(command, [...serviceFilters, 'environment']).option(
     '--datacenter <NAME>',
     'the name of one region to read instead of the local one',
     once,
@@ -52,22 +52,22 @@ ${exitCodesHelp}`,
 }
 
 async function services(flags: ServicesFlags, io: CommandIo): Promise<void> {
-  const { name, services: names, datacenter } = filterFrom(flags);
+  const { name, services: names, environment, datacenter } = filterFrom(flags);
   const client = await clientFor(flags);
   const found: ServiceSummary[] = [];
   let copyAge: number | undefined;
   for await (const { value, copy_age } of responsesOf((cursor) =>
-    client.calls.catalog({ name, services: names, datacenter, cursor }),
+    client.calls.catalog({ name, services: names, environment, datacenter, cursor }),
   )) {
     found.push(...value.services);
     copyAge = copy_age;
   }
-  io.write((await renderData(found, flags.output)) ?? render(found, flags.output === 'name', io.colour));
+  io.write((await renderData(found, flags.output)) ?? renderServices(found, flags.output === 'name', io.colour));
   noteCopyAge(io, copyAge);
   if (found.length === 0) hint(io, 'No matching services.\n');
 }
 
-function render(found: readonly ServiceSummary[], onlyNames: boolean, colour: boolean): string {
+export function renderServices(found: readonly ServiceSummary[], onlyNames: boolean, colour: boolean): string {
   if (found.length === 0) return '';
   return onlyNames
     ? found.map(({ name }) => `${printable(name)}\n`).join('')

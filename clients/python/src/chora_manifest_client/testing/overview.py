@@ -26,11 +26,12 @@ def problems_of(by_name: Mapping[str, Sequence[Record]], dependents: Mapping[str
 
 
 def _problem(name: str, records: Sequence[Record], dependents: Sequence[str]) -> Record:
-    """A real registry also knows when the problem began, what happened before, and the numbers of each environment."""
+    """A real registry also gives a verdict, the start of the problem, its history, and the numbers of each environment."""
     affected = [record["id"] for record in records if record["status"] == "unhealthy"]
     is_down = len(affected) == len(records)
     unserved = None if is_down else _unserved(records)
-    kind = "missing" if not records else "down" if is_down else "unhealthy" if affected else unserved and "unserved"
+    is_served = not unserved and any(_state_of(record) in ("up", "presumed") for record in records)
+    kind = "missing" if not records else "down" if is_down else "unhealthy" if affected else None if is_served else "unserved"
     return {
         "service": name, "kind": kind, "instances": len(records),
         "instances_up": sum(record["status"] == "up" for record in records), "instances_expired": 0,

@@ -1,0 +1,55 @@
+/** Shows verdicts in the terminal, with the words of `model/verdict.ts`. */
+
+import { unservedText } from '../../model/advice/unserved.ts';
+import type { Overview, Problem } from '../../model/overview.ts';
+import { failureText, serves, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
+import type { Colour } from './output.ts';
+import { colourOfStatus, serviceState } from './records.ts';
+
+/** A service as a response describes it. The copy of another region, and a member of an earlier release, give no verdict. */
+export interface Judged {
+  readonly status: string;
+  readonly verdict?: Verdict | undefined;
+}
+
+export function stateText({ status, verdict }: Judged): string {
+  return verdict ? verdictText(verdict) : serviceState(status);
+}
+
+export function colourOfState({ status, verdict }: Judged): Colour | null {
+  if (!verdict) return colourOfStatus(status);
+  if (!verdict.needs_attention) return serves(verdict) ? 'green' : 'dim';
+  return serves(verdict) || verdict.state === 'unknown' ? 'yellow' : 'red';
+}
+
+/** Returns the verdict on a problem, and the evidence that the counts beside it do not show. */
+export function problemText({ kind, verdict, unserved }: Problem): string {
+  const failure = verdict?.failure;
+  const isTelling = failure?.kind === 'crash' || failure?.refused_from !== undefined;
+  const parts = [
+    verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
+    failure && isTelling && failureText(failure),
+    unserved && unservedText(unserved),
+  ];
+  return parts.filter(Boolean).join('; ');
+}
+
+/** Keeps the problems of one environment, with the verdicts and the counts of that environment. */
+export function problemsIn(overview: Overview, environment: string | undefined): Overview {
+  if (environment === undefined) return overview;
+  const problems = overview.problems.flatMap((problem): Problem | [] => {
+    if (!problem.verdict) return problem;
+    const verdict = verdictIn(problem.verdict, environment);
+    if (!verdict.needs_attention) return [];
+    const counts = problem.environments.find((each) => each.environment === environment);
+    // The start of a problem is that of its first environment.
+    const since = verdict.environment === problem.verdict.environment ? problem.since : null;
+    return { ...problem, ...counts, verdict, since, unserved: verdict.unserved };
+  });
+  // The overview only counts the problems beyond its limit, so they may belong to any environment.
+  return {
+    ...overview,
+    problems,
+    problems_total: overview.problems_total - overview.problems.length + problems.length,
+  };
+}

@@ -1,0 +1,106 @@
+import { beforeEach, expect, test } from 'vitest';
+import { inOneGo } from '../../../src/base/slices.ts';
+import { verdictFor, verdictText } from '../../../src/model/verdict.ts';
+import { findingVerdict } from '../../../src/views/verdict/index.ts';
+import { World } from './world.ts';
+
+const production = { environment: 'production' } as const;
+const db = { service: 'db', ...production } as const;
+const front = { service: 'front', ...production } as const;
+
+let world: World;
+beforeEach(() => {
+  world = new World();
+});
+
+const verdictOf = (service: string) => inOneGo(findingVerdict(world.records, service));
+const said = (service: string) => [verdictText(verdictOf(service)), verdictOf(service).needs_attention];
+
+test('reports a crash for an hour, or until another instance replaces the crashed one', () => {
+  for (const id of ['a', 'b']) world.start(`mail/${id}`);
+  world.wait(100);
+  world.crash('mail/a');
+  expect(said('mail')).toEqual(['partly down', true]);
+  expect(verdictOf('mail').failure).toEqual({ kind: 'crash', instance: 'a', reason: 'exit code 7' });
+  world.wait(1);
+  world.start('mail/c');
+  expect(said('mail')).toEqual(['up', false]);
+  world.wait(100);
+  for (const id of ['b', 'c']) world.crash(`mail/${id}`);
+  world.wait(3_599);
+  expect(said('mail')).toEqual(['down', true]);
+  world.wait(2);
+  expect(said('mail')).toEqual(['not running', false]);
+});
+
+test('reports a clean stop only if another service needs the stopped one', () => {
+  for (const service of ['mail', 'db']) {
+    world.start(service, production);
+    world.stop(service, 'exit code 0');
+  }
+  expect([said('mail'), said('db')]).toEqual([
+    ['not running', false],
+    ['missing', true],
+  ]);
+});
+
+test('names the environment that needs attention, and shows a dependent the verdict on its own environment', () => {
+  world.start('db/a', production);
+  world.start('db/b', { environment: 'staging' });
+  world.drain('db/b');
+  expect(said('db')).toEqual(['draining in staging', true]);
+  expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('up');
+  world.crash('db/a');
+  expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('down in production');
+});
+
+test('follows a dependency in a peer region', () => {
+  world.put('us', db, 'us-a', { status: 'up' });
+  expect(said('db')).toEqual(['up in the region us', false]);
+  world.put('us', db, 'us-a', { status: 'unhealthy' });
+  expect(said('db')).toEqual(['down in the region us', true]);
+  world.put('us', db, 'us-a', { status: 'up' });
+  world.silence('us');
+  expect(said('db')).toEqual(['unknown in the region us', true]);
+  world.put('us', db, 'us-a', { status: 'up' });
+  world.start('db', production);
+  world.crash('db');
+  expect(said('db')).toEqual(['failed over to the region us', true]);
+});
+
+test('does not let a peer region stand in for another environment', () => {
+  world.put('us', { ...db, environment: 'staging' }, 'us-a', { status: 'up' });
+  expect(said('db')).toEqual(['missing', true]);
+});
+
+test('excuses a pod that starts for ten minutes, and a pod that terminates', () => {
+  for (const id of ['k8s-a', 'k8s-b']) world.put('k8s', front, id, { status: 'up' });
+  world.put('k8s', front, 'k8s-b', { status: 'unhealthy', draining: true });
+  world.put('k8s', front, 'k8s-c', { status: 'unhealthy' });
+  world.wait(599);
+  expect(said('front')).toEqual(['up', false]);
+  world.wait(2);
+  expect(verdictOf('front')).toMatchObject({ state: 'degraded', failed: 1, failure: { instance: 'k8s-c' } });
+});
+
+test('counts an instance that is presumed up after a restart as serving', () => {
+  world.start('db', production);
+  world.newTerm(true);
+  expect(world.state.catalog.find('db', 'a')?.status).toBe('unknown');
+  expect(verdictOf('db')).toMatchObject({ state: 'up', serving: 1 });
+});
+
+test('notices each change of a service whose counts it has cached', () => {
+  for (let id = 0; id < 10; id++) world.start(`mail/i${id}`);
+  const serving = [verdictOf('mail').serving];
+  for (const change of [
+    () => world.drain('mail/i0'),
+    () => world.stop('mail/i1'),
+    () => world.newTerm(true),
+    () => world.lapse('mail/i2'),
+  ]) {
+    change();
+    serving.push(verdictOf('mail').serving);
+  }
+  expect(serving).toEqual([10, 9, 8, 8, 7]);
+});
