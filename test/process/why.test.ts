@@ -93,8 +93,11 @@ test('names the cause of six incidents, also after a later restart of all member
     }),
   );
   // One member refuses the heartbeats, and another member knows that.
+  const admin = adminTokenOf(clusterSecret);
+  const { token: deleted } = await send('POST', '/v1/tokens', { name: 'old', write: ['refused'] }, admin);
+  await send('DELETE', '/v1/tokens/old', undefined, admin);
   await register('refused', { ttl: { heartbeat_interval: 1, unhealthy_after: 3, remove_after: 600 } });
-  const headers = { authorization: 'Bearer deleted' };
+  const headers = { authorization: `Bearer ${deleted}` };
   expect((await call(cluster.url(0), 'PUT', '/v1/services/refused/a/heartbeat', undefined, { headers })).status).toBe(
     401,
   );
