@@ -3,6 +3,7 @@ import { nearestName } from '../../base/text/nearest-name.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Explanation } from '../../model/causes/explanation.ts';
 import type { Instance } from '../../model/machine.ts';
+import { conditionOf } from '../../model/traffic.ts';
 import { type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { gapClauseOf, isGap } from './causes.ts';
@@ -52,7 +53,8 @@ export function* explainingNoOutage(
   if (atMs === undefined) {
     const words = verdict ? verdictText(verdict) : '';
     const state = `${service} is ${words}${words.endsWith(where) ? '' : where}`;
-    const waits = verdict?.state === 'unknown' ? ' It waits for the first result of its checks.' : '';
+    const isNew = verdict?.state === 'unknown' && conditionOf(timeline.latest).health === 'unchecked';
+    const waits = isNew ? ' It waits for the first result of its checks.' : '';
     const calm = verdict?.needs_attention ? `.${waits}` : `, and the history shows no outage ${since}.`;
     const rest = hasEarlier ? ' Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
     const recentGap = near.findLast(isGap);
