@@ -1,6 +1,7 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import { leaderLookupOf } from '../model/advice/unserved.ts';
 import { endpointsOf } from '../model/endpoints.ts';
+import { electionOf } from '../model/locks/election-groups.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Unserved } from '../model/overview.ts';
 import {
@@ -72,17 +73,20 @@ function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unse
  */
 function* examiningCandidates(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
   const obstacles = new Map<string, Set<TrafficState>>();
-  const served = new Set<string>();
+  const elections = new Map<string, string>();
+  const served = new Set<string | undefined>();
   for (const { instance } of service.entries()) {
     if (instance.registration.candidate && isIncluded(instance)) {
-      const lookup = leaderLookupOf(instance.registration.metadata.environment);
+      const { environment } = instance.registration.metadata;
+      const lookup = leaderLookupOf(environment);
+      elections.set(lookup, electionOf(environment));
       const { drain, health } = conditionOf(instance);
-      if (instance.leaderToken !== undefined || (instance.status === 'up' && !drain)) served.add(lookup);
+      if (instance.leaderToken !== undefined || (instance.status === 'up' && !drain)) served.add(elections.get(lookup));
       else obstacles.set(lookup, (obstacles.get(lookup) ?? new Set()).add(drain ?? health));
     }
     if (slice.isOver()) yield;
   }
-  const interfaces = [...obstacles.keys()].filter((lookup) => !served.has(lookup)).sort();
+  const interfaces = [...obstacles.keys()].filter((lookup) => !served.has(elections.get(lookup))).sort();
   const states = new Set(interfaces.flatMap((lookup) => [...(obstacles.get(lookup) ?? [])]));
   return interfaces.length > 0 ? { interfaces, states: [...states].sort() } : null;
 }

@@ -110,12 +110,15 @@ test('lists a service while no candidate of an environment can lead, but not dur
   drain('a');
   expect(texts()).toEqual([]);
   drain('b');
-  expect(texts()).toEqual(['no leader in production (draining)']);
+  // The leader without an environment also serves production.
+  expect(texts()).toEqual([]);
   drain('c');
   expect(texts()).toEqual(["no instance in Consul's API, and no leader (draining)"]);
+  machine.deregister('db', 'c');
+  expect(texts()).toEqual(['no leader in production (draining)']);
   machine.pass(120_000);
   machine.register('db', 'plain');
-  for (const id of ['a', 'b', 'c']) machine.deregister('db', id);
+  for (const id of ['a', 'b']) machine.deregister('db', id);
   expect(texts()).toEqual([]);
 });
 

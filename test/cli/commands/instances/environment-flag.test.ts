@@ -6,10 +6,9 @@ import { startTestRegistry } from '../../../../src/testing/index.ts';
 import { run } from '../../command-line.ts';
 
 /** These commands read no services, or they change the instance or the lock that their arguments name. */
-const others = `dev apply update deregister import sources regions mcp xds-bootstrap doctor serve join gateway member
-  snapshot recover secret token whoami audit ca completion sync locks`.split(/\s+/);
-
-const awaited = ['services', 'status', 'graph', 'drain'];
+const others =
+  `dev apply update drain deregister import sources regions mcp xds-bootstrap doctor serve join gateway member
+  snapshot recover secret token whoami audit ca completion sync`.split(/\s+/);
 
 test('each command that reads services accepts --environment', async () => {
   const silent = { write() {}, writeError() {}, watchReader() {}, readInput: () => new Uint8Array() };
@@ -22,7 +21,7 @@ test('each command that reads services accepts --environment', async () => {
   const lacking = commands
     .filter(({ options }) => !options.some(({ long }) => long === '--environment'))
     .map((command) => command.name());
-  expect(lacking.filter((name) => !others.includes(name) && !awaited.includes(name))).toEqual([]);
+  expect(lacking.filter((name) => !others.includes(name))).toEqual([]);
 });
 
 const web = { name: 'web', version: '1.0.0', interfaces: { REST: 'http://10.0.0.1:80' } };
