@@ -91,9 +91,10 @@ function routes(): string {
     ...lockOperations,
     ...sourceOperations,
   });
+  const isForOperators = ({ right }: { readonly right: string }) => right === 'admin' || right === 'backup';
   const rows = Object.keys(groups)
     .flatMap((group) => operations.filter((operation) => operation.group === group))
-    .sort((a, b) => Number(Boolean(a.operation.audit)) - Number(Boolean(b.operation.audit)))
+    .sort((a, b) => Number(isForOperators(a.operation)) - Number(isForOperators(b.operation)))
     .map(({ method, prefixes, path, summary, operation: { right } }) => [
       code(`${method} ${prefixes[0]}${path}`),
       summary,

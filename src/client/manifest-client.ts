@@ -351,13 +351,17 @@ export class ManifestClient {
 
   /**
    * Takes a lock from its holder. The next client gets it when the holder has stopped, or when the holder's ttl is over.
-   * @throws RegistryError `not_found` if nobody holds the lock
+   * @throws RegistryError `not_found` if nobody holds the lock, or if its holder has another `fencingToken`
    */
   async revokeLock(
     name: string,
-    { environment, ...options }: RequestOptions & Pick<LockKey, 'environment'> = {},
+    {
+      environment,
+      fencingToken,
+      ...options
+    }: RequestOptions & Pick<LockKey, 'environment'> & { readonly fencingToken?: number | undefined } = {},
   ): Promise<LockRecord> {
-    return this.calls.locks.revoke({ name, environment }, options);
+    return this.calls.locks.revoke({ name, environment, fencing_token: fencingToken }, options);
   }
 
   /**

@@ -98,10 +98,10 @@ test('an agent learns that another region has a service, and how old its copy is
 
 test("an agent can use the name of its own region, and is told the region's name and no false similar service", async () => {
   const { registry, client } = await abroad();
-  await client.register({ ...billing('home'), name: 'shop', metadata: { dependencies: ['billing'] } });
+  await client.register({ ...billing('home'), name: 'shop', metadata: { dependencies: ['billing', 'ledger'] } });
   const { ask } = await connectAgent(`${registry.url}/mcp`);
   const missing = await ask('list_services', { status: 'missing' });
-  expect(missing.services).toMatchObject([{ service: 'billing' }]);
+  expect(missing.services).toMatchObject([{ service: 'ledger' }]);
   expect.soft(await ask('list_services', { status: 'missing', datacenter: 'dc1' })).toEqual(missing);
   const shop = { service: 'shop', datacenter: 'us' };
   expect.soft((await ask('get_service', shop)).message).toContain('is registered in the region us.');

@@ -46,7 +46,7 @@ const areas = [
 ];
 
 /** Consul's paths that have only one segment. */
-const shortPaths = [
+export const shortPaths: readonly string[] = [
   'config',
   'exported-services',
   'imported-services',

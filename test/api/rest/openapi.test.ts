@@ -1,6 +1,7 @@
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { shortPaths } from '../../../src/api/consul/routes.ts';
 import { errorTable } from '../../../src/api/error-table.ts';
 import { examples } from '../../../src/api/rest/contract/examples.ts';
 import type { OpenApiParameter } from '../../../src/api/rest/contract/openapi.ts';
@@ -85,7 +86,8 @@ test('has every route of the server, and the server every operation of it', asyn
   const app = createRestServer({ registry: fake, cluster: fake, authToken: null, passTokenOn: false, logger });
   await app.ready();
   const isOfWebUi = (route: string) => / \/(ui.*|sign-in.*)?$/.test(route);
-  const isOfConsul = (route: string) => /(\*|\/v1\/query|\/v1\/txn)$/.test(route);
+  const isOfConsul = (route: string) =>
+    route.endsWith('*') || shortPaths.some((path) => route.endsWith(` /v1/${path}`));
   const isOfMcp = (route: string) => / \/(mcp$|v0\.1\/|\.well-known\/)/.test(route);
   const all = routesIn(app.printRoutes({ commonPrefix: false }));
   const routes = all.filter((route) => !isOfWebUi(route) && !isOfConsul(route) && !isOfMcp(route));

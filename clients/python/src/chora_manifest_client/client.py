@@ -237,9 +237,11 @@ class ManifestClient(SyncManifestClient):
         """See ``list_locks``."""
         return await self._in_thread(lambda: self.list_locks(name=name, environment=environment, consistency=consistency))
 
-    async def revoke_lock_async(self, name: str, *, environment: Optional[str] = None) -> LockRecord:
+    async def revoke_lock_async(
+        self, name: str, *, environment: Optional[str] = None, fencing_token: Optional[int] = None
+    ) -> LockRecord:
         """See ``revoke_lock``."""
-        return await self._in_thread(lambda: self.revoke_lock(name, environment=environment))
+        return await self._in_thread(lambda: self.revoke_lock(name, environment=environment, fencing_token=fencing_token))
 
     async def get_service_async(
         self,
