@@ -93,7 +93,11 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
   const outage = await explainOutage(means, focused, investigation, present);
   const budget = { left: budgets.leaders };
   const leaders = await findLeaders(reader, inquiry, investigation.past, state, budget);
-  const explanation = { ...outage, ...(leaders.length > 0 && { leaders }) };
+  const explanation = {
+    ...outage,
+    ...(present && { verdict: present.verdict }),
+    ...(leaders.length > 0 && { leaders }),
+  };
   if (!isFuture) return explanation;
   const note = `${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
   return { ...explanation, summary: `${note} ${explanation.summary}` };

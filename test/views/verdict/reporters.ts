@@ -119,8 +119,12 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
     return nodeOf(question) ? [shown && verdictIn(shown, question.environment), question.verdict] : null;
   },
   async why({ world, service, environment, verdict }) {
-    const [sentence] = (await whyOf(world, service, environment)).summary.split('. ');
-    return [sentence, expect.stringContaining(` ${verdictText(verdict)}`)];
+    const explanation = await whyOf(world, service, environment);
+    const [sentence] = explanation.summary.split('. ');
+    return [
+      [explanation.verdict, sentence],
+      [verdict, expect.stringContaining(` ${verdictText(verdict)}`)],
+    ];
   },
   'the dependencies of a service': ({ graph, service, environment, verdict }) =>
     service === 'db' && !environment ? [related(graph, 'web', 'dependencies', false)[0]?.verdict, verdict] : null,
