@@ -1,5 +1,8 @@
 import { defineConfig } from 'vite';
 
+const sharedModules =
+  /\/src\/ui\/(main|parts\/(copy|field-name|instance-id|sources|frame\/page-title|lists\/natural-order)|access\/use-response)\.tsx?$/;
+
 export default defineConfig({
   root: import.meta.dirname,
   // The paths are relative, so that a reverse proxy can serve the UI under any path.
@@ -15,6 +18,9 @@ export default defineConfig({
     rolldownOptions: {
       input: ['index.html', 'docs.css'].map((file) => `${import.meta.dirname}/${file}`),
       output: {
+        // One file of everything that the first page needs anyway, and of the small parts that most pages share,
+        // compresses better than a file for each part.
+        codeSplitting: { groups: [{ name: 'index', test: sharedModules }] },
         // docs.css gets no hash in its name, because the page of the API reference links to it by that name.
         assetFileNames: ({ names }) => (names.includes('docs.css') ? 'docs.css' : 'assets/[name]-[hash][extname]'),
       },
