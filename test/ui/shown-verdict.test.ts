@@ -36,7 +36,7 @@ test('shows a state of a later release as a warning if it needs attention', () =
 
 test.each([
   ['production', true],
-  [undefined, true],
+  [undefined, false],
   ['staging', false],
 ] as const)('says whether an outage in production breaks a dependent in the environment %s', (environment, breaks) => {
   expect(breaksDependent(downInProduction, { ...verdictWith('up'), environment })).toBe(breaks);

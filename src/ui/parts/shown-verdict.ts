@@ -10,7 +10,7 @@ import {
   serves,
   type Verdict,
   type VerdictState,
-  verdictIn,
+  verdictFor,
   verdictStates,
   verdictsOf,
   verdictText,
@@ -80,13 +80,9 @@ export function breaksCallers(verdict: EnvironmentVerdict): boolean {
   return verdict.needs_attention && !serves(verdict) && verdict.state !== 'unknown';
 }
 
-/** Returns whether a dependency fails in an environment in which its dependent runs. */
+/** Returns whether a dependency fails for this dependent, which may run in another environment. */
 export function breaksDependent(dependency: Verdict, dependent: Verdict): boolean {
-  return verdictsOf(dependent).some(({ environment }) => {
-    const there = verdictIn(dependency, environment ?? 'production');
-    // A dependent without an environment calls the other environments if production does not have the dependency.
-    return breaksCallers(environment === undefined && there.state === 'stopped' ? dependency : there);
-  });
+  return breaksCallers(verdictFor(dependent, dependency));
 }
 
 /** Returns whether a headline names a problem. A dependency without any instance may be a system outside the registry. */

@@ -18,6 +18,8 @@ import { related } from '../../../src/model/dependencies.ts';
 import { GraphMaker } from '../../../src/model/dependency-graph.ts';
 import type { RegistryService } from '../../../src/model/service.ts';
 import { type Verdict, verdictIn, verdictsOf, verdictText } from '../../../src/model/verdict.ts';
+import { servicesOf, withMissing } from '../../../src/ui/graph/shown-graph.ts';
+import { shownVerdict, verdictOfProblem, verdictOfService, worstOutages } from '../../../src/ui/parts/shown-verdict.ts';
 import { makingGraph } from '../../../src/views/graph.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { addingVerdicts } from '../../../src/views/verdict/index.ts';
@@ -149,6 +151,25 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
     const found = overview.problems.find((each) => each.service === service)?.verdict;
     if (!environment) return null;
     return [Boolean(found && drainWarningOf(service, found, environment)), verdict.state === 'draining'];
+  },
+  'the headline of a service and the list in the web UI'({ catalog, overview, service, environment, verdict }) {
+    const summary = catalog(environment).find(({ name }) => name === service);
+    const problem = overview.problems.find((each) => each.service === service);
+    const shown = summary ? verdictOfService(summary, problem) : problem && verdictOfProblem(problem);
+    return shown ? [shownVerdict(verdictIn(shown, environment)).text, verdictText(verdict)] : null;
+  },
+  'the headline of the overview in the web UI'({ overview, service, environment, verdict }) {
+    if (environment) return null;
+    const { services, text } = worstOutages(overview.problems);
+    // The headline names only the worst outages, but it must name some outage while this service is down.
+    if (!services.includes(service)) return verdict.state === 'down' ? [services.length > 0, true] : null;
+    return [text, verdictText(verdict)];
+  },
+  'the graph in the web UI'({ graph, overview: { problems }, service, environment, verdict }) {
+    const shown = servicesOf(withMissing(graph, problems), problems).get(service);
+    if (environment || !shown) return null;
+    // The state ends with the counts, which stand alone if the service is up.
+    return [shown.state.replace(/(^|, )\d+ of \d+ up$/, '') || 'up', verdictText(verdict)];
   },
   async 'the metrics'({ overview, service, environment, verdict }) {
     if (environment) return null;
