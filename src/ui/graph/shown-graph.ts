@@ -3,7 +3,7 @@ import { type DependencyGraph, type RelatedService, related } from '../../model/
 import { GraphMaker } from '../../model/dependency-graph.ts';
 import type { Problem } from '../../model/overview.ts';
 import type { WatchedRecord } from '../../model/records.ts';
-import type { IconName } from '../parts/icon.tsx';
+import type { IconName } from '../parts/icon-shapes.ts';
 import { isOutage, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
 

@@ -15,7 +15,7 @@ import {
   verdictsOf,
   verdictText,
 } from '../../model/verdict.ts';
-import type { IconName } from './icon.tsx';
+import type { IconName } from './icon-shapes.ts';
 
 export interface ShownVerdict {
   /** The words that follow "billing is". */
