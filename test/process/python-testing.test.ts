@@ -152,7 +152,7 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
     }
     await send(url, { method: 'PATCH', path: '/v1/services/billing/production/maintenance', json: { draining: true } });
     expect((await send(url, { path: '/v1/overview' })).body).toMatchObject({
-      problems: [{ kind: 'unserved', unserved: { interfaces: ['leader.production'], states: ['draining'] } }],
+      problems: [{ kind: 'unserved', unserved: { interfaces: ['consul', 'leader.production'], states: ['draining'] } }],
     });
   });
 

@@ -16,6 +16,6 @@ export const verdictMutations: readonly Mutation[] = [
     file: 'src/views/verdict/tally.ts',
     search: ' || (outside > 0 && outside < size)',
     replacement: '',
-    caughtBy: [{ test: 'test/views/verdict/histories.test.ts' }],
+    caughtBy: [{ test: 'test/views/verdict/states.test.ts' }],
   },
 ];

@@ -2,6 +2,8 @@ import { beforeEach, expect, test } from 'vitest';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { verdictFor, verdictText } from '../../../src/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
+import { registration } from '../../registry/machine-driver.ts';
+import { readsOf } from './reporters.ts';
 import { World } from './world.ts';
 
 const production = { environment: 'production' } as const;
@@ -45,10 +47,13 @@ test('reports a clean stop only if another service needs the stopped one', () =>
 });
 
 test('names the environment that needs attention, and shows a dependent the verdict on its own environment', () => {
-  world.start('db/a', production);
+  // An instance with a port lets the overview skip a service that has only one environment.
+  const withPort = { ...registration('db', 'a', production), interfaces: { REST: 'http://10.0.0.1:80' } };
+  world.apply({ type: 'register', registration: withPort, validateDependencies: false });
   world.start('db/b', { environment: 'staging' });
   world.drain('db/b');
   expect(said('db')).toEqual(['draining in staging', true]);
+  expect(readsOf(world).overview.problems).toMatchObject([{ service: 'db', verdict: verdictOf('db') }]);
   expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('up');
   world.crash('db/a');
   expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('down in production');

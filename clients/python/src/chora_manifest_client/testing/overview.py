@@ -29,7 +29,7 @@ def _problem(name: str, records: Sequence[Record], dependents: Sequence[str]) ->
     """A real registry also gives a verdict, the start of the problem, its history, and the numbers of each environment."""
     affected = [record["id"] for record in records if record["status"] == "unhealthy"]
     is_down = len(affected) == len(records)
-    unserved = None if is_down else _unserved(records)
+    unserved = None if is_down else _unserved_anywhere(records)
     is_served = not unserved and any(_state_of(record) in ("up", "presumed") for record in records)
     kind = "missing" if not records else "down" if is_down else "unhealthy" if affected else None if is_served else "unserved"
     return {
@@ -39,6 +39,18 @@ def _problem(name: str, records: Sequence[Record], dependents: Sequence[str]) ->
         "dependents": dependents[:10], "dependents_total": len(dependents), "last_seen": None, "up_history": [],
         **({"unserved": unserved} if unserved else {}),
     }  # fmt: skip
+
+
+def _unserved_anywhere(records: Sequence[Record]) -> Optional[Record]:
+    """Examines each environment by itself. An instance without an environment counts as production."""
+    groups: Dict[str, List[Record]] = {"production": [], "staging": [], "development": []}
+    for record in records:
+        groups[record["metadata"].get("environment", "production")].append(record)
+    alive = [group for group in groups.values() if any(_health_of(record) != "unhealthy" for record in group)]
+    found = [each for each in map(_unserved, alive) if each]
+    interfaces = list(dict.fromkeys(name for each in found for name in each["interfaces"]))
+    states = sorted({state for each in found for state in each["states"]})
+    return {"interfaces": interfaces, "states": states} if found else None
 
 
 def _unserved(records: Sequence[Record]) -> Optional[Record]:
