@@ -160,8 +160,7 @@ test('only counts most missing services if a few registrations name many', () =>
     machine.register('web', `a-${i}`, { dependencies });
   }
   const { slices, value } = inSlices();
-  // The verdicts on all 30,000 would take more than 100 slices.
-  expect(slices).toBeLessThan(50);
+  expect(slices).toBeLessThan(27);
   expect(value).toMatchObject({ services_missing: 30_000, problems_total: 30_000 });
 });
 

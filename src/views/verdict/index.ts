@@ -17,7 +17,7 @@ import { findingLostDependents, type LostDependents } from '../lost-dependents.t
 import { findingFailuresOf, type RecentFailures, unhealthySince } from '../service-past.ts';
 import { failingCheckOf } from '../why/losses.ts';
 import { type FailingServices, findingFailures } from './failing-services.ts';
-import { type Environments, findingNeeds, isOutsideProduction, productionFirst } from './needs.ts';
+import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds, productionFirst } from './needs.ts';
 import { findingStarting } from './rollouts.ts';
 import { type Abroad, stateOf } from './states.ts';
 import { emptyTally, environmentOf, type Tallies, tallying } from './tally.ts';
@@ -67,6 +67,8 @@ export class Verdicts {
   readonly failing: FailingServices;
   readonly #records: Records;
   #lost: LostDependents | undefined;
+  /** The verdicts on services of which only the needs are known. A few registrations can name thousands of them. */
+  readonly #byNeeds = new Map<string, Verdict>();
 
   static *preparing(records: Records): Sliced<Verdicts> {
     return new Verdicts(records, yield* findingFailures(records.history, records.nowMs));
@@ -91,6 +93,22 @@ export class Verdicts {
 
   /** @param known the result of `findingFailuresOf`, if the caller has it already */
   *judging(service: string, known?: RecentFailures): Sliced<Verdict> {
+    const key = this.#isOnlyNeeded(service) ? keyOfNeeds(this.#records.catalog, service) : null;
+    if (key === null) return yield* this.#judging(service, known);
+    const verdict = this.#byNeeds.get(key) ?? (yield* this.#judging(service, known));
+    // The service may have registered between two slices.
+    if (this.#isOnlyNeeded(service)) this.#byNeeds.set(key, verdict);
+    return verdict;
+  }
+
+  #isOnlyNeeded(service: string): boolean {
+    const { catalog, copies } = this.#records;
+    if (catalog.has(service) || this.failing.has(service) || !this.#lost || this.#lost.has(service)) return false;
+    for (const [, copied] of copies?.all() ?? []) if (copied.has(service)) return false;
+    return true;
+  }
+
+  *#judging(service: string, known?: RecentFailures): Sliced<Verdict> {
     const { catalog, history, nowMs } = this.#records;
     const failures = known ?? (yield* this.findingFailuresOf(service));
     const listed = catalog.service(service);

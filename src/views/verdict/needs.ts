@@ -10,6 +10,8 @@ export type Environments = Set<Environment | undefined>;
 
 export const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
 
+const maxKeyedDependents = 4;
+
 /** Returns the environments of the listed instances that depend on a service. */
 export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
   const needs: Environments = new Set();
@@ -23,6 +25,23 @@ export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<En
     else if (known || dependent.node().dependencies.includes(name)) yield* addingNeedsOf(dependent, name, needs);
   }
   return needs;
+}
+
+/**
+ * Returns a text that is equal for services with equal needs. It returns `null` if the needs cannot be told without reading
+ * instances, because the service has many dependents, or one that runs in several environments.
+ */
+export function keyOfNeeds(catalog: ReadonlyCatalog, name: string): string | null {
+  const known = catalog.dependents.of(name);
+  if (!known || known.length > maxKeyedDependents) return null;
+  let key = '';
+  for (const each of known) {
+    const dependent = catalog.service(each);
+    const environments = dependent ? environmentsOf(dependent) : [];
+    if (environments.length !== 1) return null;
+    key += `${environments[0]} `;
+  }
+  return key;
 }
 
 /** Each instance is read, because only those in staging may have the dependency, for example for a new feature. */
