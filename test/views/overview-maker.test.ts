@@ -110,8 +110,10 @@ test('lists a service while no candidate of an environment can lead, but not dur
   drain('a');
   expect(texts()).toEqual([]);
   drain('b');
-  // The leader without an environment also serves production.
-  expect(texts()).toEqual([]);
+  // The leader without an environment also leads production, but the instances that name production all drain.
+  expect(overview().problems.map(({ verdict, unserved }) => [verdict?.state, unserved])).toEqual([
+    ['draining', undefined],
+  ]);
   drain('c');
   expect(texts()).toEqual(["no instance in Consul's API, and no leader (draining)"]);
   machine.deregister('db', 'c');

@@ -22,10 +22,13 @@ export interface Evidence {
 export function stateOf(evidence: Evidence): { readonly state: VerdictState; readonly region?: string | undefined } {
   const { tally, failed, flapping, abroad, isNeeded } = evidence;
   if (tally.serving > 0) {
+    // Clients that are set to production do not use instances without an environment while any instance names production.
+    const servesOnlyUnnamed = tally.isNamed && tally.named.serving === 0;
+    if (servesOnlyUnnamed && tally.named.draining > 0) return { state: 'draining' };
     // A flapping instance does not count as failed, or the state would change with each of its restarts.
     if (failed.some((id) => !flapping.has(id))) return { state: 'degraded' };
     if (flapping.size > 0) return { state: 'flapping' };
-    return { state: tally.unserved ? 'unserved' : 'up' };
+    return { state: tally.unserved || servesOnlyUnnamed ? 'unserved' : 'up' };
   }
   const region = abroad?.state === 'up' ? abroad.region : undefined;
   if (tally.draining > 0) return { state: 'draining', region };

@@ -16,6 +16,8 @@ export interface Tally {
   serving: number;
   /** The instances that are up, and drain. */
   draining: number;
+  /** The part of `serving` and `draining` that names the environment. Clients that are set to it use no other instance. */
+  readonly named: { serving: number; draining: number };
   unknown: number;
   /** The instances that no longer serve because their source ends them. */
   terminating: number;
@@ -33,7 +35,8 @@ const leastCachedSize = 8;
 const cache = new WeakMap<ListedService, { revision: number; size: number; tallies: Tallies }>();
 
 export function emptyTally(): Tally {
-  return { isNamed: false, serving: 0, draining: 0, unknown: 0, terminating: 0, unhealthy: [], unserved: null };
+  const named = { serving: 0, draining: 0 };
+  return { isNamed: false, serving: 0, draining: 0, named, unknown: 0, terminating: 0, unhealthy: [], unserved: null };
 }
 
 /** An instance without an environment may serve production, so it counts as production. */
@@ -47,8 +50,8 @@ export function environmentOf({ registration }: Instance): Environment {
  */
 export function isPlainlyUp(service: ListedService): boolean {
   const { size, counts } = service;
-  const outside = Math.max(service.sizeIn('staging'), service.sizeIn('development'));
-  if (counts.up < size || service.hasCandidates || (outside > 0 && outside < size)) return false;
+  const largest = Math.max(service.sizeIn('production'), service.sizeIn('staging'), service.sizeIn('development'));
+  if (counts.up < size || service.hasCandidates || (largest > 0 && largest < size)) return false;
   for (const { instance } of service.entries()) return isReturnedEverywhere(instance, size);
   return false;
 }
@@ -82,14 +85,17 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
 function count(instance: Instance, tally: Tally): void {
   const { name, id, metadata } = instance.registration;
   if (metadata.environment !== undefined) tally.isNamed = true;
+  const add = (kind: 'serving' | 'draining') => {
+    tally[kind]++;
+    if (metadata.environment !== undefined) tally.named[kind]++;
+  };
   const isUp = isTakenAsUp(instance);
   if (!isUp && conditionOf(instance).health === 'unhealthy') {
     if (isTerminating(instance)) tally.terminating++;
     else tally.unhealthy.push(id);
   } else if (name === membersService) {
     // The status of the cluster reports the members that drain or have restarted.
-    tally.serving++;
+    add('serving');
   } else if (!isUp) tally.unknown++;
-  else if (instance.maintenance?.draining) tally.draining++;
-  else tally.serving++;
+  else add(instance.maintenance?.draining ? 'draining' : 'serving');
 }

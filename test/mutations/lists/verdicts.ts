@@ -14,7 +14,7 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'The overview misses a service that drains in one environment and is up in another',
     file: 'src/views/verdict/tally.ts',
-    search: ' || (outside > 0 && outside < size)',
+    search: ' || (largest > 0 && largest < size)',
     replacement: '',
     caughtBy: [{ test: 'test/views/verdict/states.test.ts' }],
   },

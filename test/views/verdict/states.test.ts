@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { inOneGo } from '../../../src/base/slices.ts';
+import { drainWarningOf } from '../../../src/cli/commands/instances/drain.ts';
 import { verdictFor, verdictText } from '../../../src/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
 import { registration } from '../../registry/machine-driver.ts';
@@ -57,6 +58,24 @@ test('names the environment that needs attention, and shows a dependent the verd
   expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('up');
   world.crash('db/a');
   expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('down in production');
+});
+
+test('does not let an instance without an environment stand in for those that name production', async () => {
+  const withPort = { ...registration('mail', 'a-old'), interfaces: { REST: 'http://10.0.0.1:80' } };
+  world.apply({ type: 'register', registration: withPort, validateDependencies: false });
+  world.start('mail/new', production);
+  expect(said('mail')).toEqual(['up', false]);
+  world.drain('mail/new');
+  expect(said('mail')).toEqual(['draining', true]);
+  expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('mail');
+  expect(drainWarningOf('mail', verdictOf('mail'))).toContain('clients that are set to production');
+  expect((await world.why('mail')).summary).toMatch(/^mail is draining.* was drained/);
+  world.drain('mail/new', false);
+  world.lapse('mail/new');
+  expect(said('mail')).toEqual(['partly down', true]);
+  world.stop('mail/new');
+  world.start('mail/starting', { ...production, version: '2.0.0', hasCheck: true });
+  expect(said('mail')).toEqual(['partly served', true]);
 });
 
 test('follows a dependency in a peer region', () => {

@@ -83,6 +83,8 @@ async function warnIfLast(client: ManifestClient, name: string, id: string, io: 
 export function drainWarningOf(name: string, verdict: Verdict, environment = 'production'): string | null {
   const own = verdictIn(verdict, environment);
   if (own.state !== 'draining') return null;
+  if (own.serving > 0)
+    return `${name} is draining in ${environment}: only instances without an environment serve, so clients that are set to ${environment} still use a draining instance`;
   const serving = verdictsOf(verdict).flatMap((each) => (each.serving > 0 ? (each.environment ?? []) : []));
   if (serving.length === 0) return `no other instance of ${name} is up${effectOf(own.region)}`;
   const moved = `clients that name no environment move to ${serving.join(' and ')}`;
