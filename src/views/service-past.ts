@@ -121,11 +121,18 @@ function isStop(event: RegistryEvent): boolean {
   const { type, instance, previous } = event;
   if (previous?.status !== 'up' || isTerminating(instance)) return false;
   // A short-lived member is no crash, because a member deregisters only when an operator stops or drains it.
-  if (type === 'deregistered') return instance.registration.name !== membersService && isShortLife(event);
+  if (type === 'deregistered')
+    return instance.registration.name !== membersService && isShortLife(event) && !hasSucceeded(event);
   const isSameVersion = instance.registration.version === previous.registration.version;
   // A permanent instance gets a new lease only when somebody changes its registration.
   const isRestart = instance.leaseId !== previous.leaseId && isSameVersion && !instance.registration.permanent;
   return instance.status === 'unhealthy' || isRestart;
+}
+
+/** Returns whether the process ended with exit code 0, as a short job does. */
+function hasSucceeded(deregistration: RegistryEvent): boolean {
+  const reason = readReason(deregistration.reason);
+  return reason?.kind === 'exit' && !isCrashReason(reason);
 }
 
 function isShortLife(event: RegistryEvent): boolean {

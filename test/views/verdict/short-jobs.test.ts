@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { inOneGo } from '../../../src/base/slices.ts';
+import { findingVerdict } from '../../../src/views/verdict/index.ts';
+import { World } from './world.ts';
+
+test.each([
+  ['exit code 0', 'stopped'],
+  [undefined, 'flapping'],
+])('a job that ends four times with the reason %s is %s', (reason, state) => {
+  const world = new World();
+  for (let run = 0; run < 4; run++) {
+    world.start(`job/run-${run}`);
+    world.wait(1);
+    world.stop(`job/run-${run}`, reason);
+    world.wait(1);
+  }
+  expect(inOneGo(findingVerdict(world.records, 'job')).state).toBe(state);
+});
