@@ -1,4 +1,5 @@
 import type { Cause } from '../../model/causes/explanation.ts';
+import { verdictStates } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { FailedDependency } from './dependencies.ts';
@@ -116,6 +117,12 @@ function periodOf({ service, outage, lasts, words, searchedMs }: Story): string 
   if (words !== undefined) return `${service} has been ${words} since ${from}`;
   // The verdict has the word for the present, so this sentence only states the fact.
   if (lasts) return `${isPartial ? 'Not every' : 'No'} local instance has served${where} since ${from}`;
-  const down = isPassing(loss) ? 'unknown' : 'down';
+  const down = verdictStates[isPassing(loss) ? 'unknown' : isOnlyDrain(outage) ? 'draining' : 'down'].word;
   return `${service} was ${isPartial ? `partly ${down}` : down}${where} from ${from}${end ? ` to ${timeOf(end.atMs)}` : ' on'}`;
+}
+
+/** Returns whether a drained instance stayed registered, and did not fail, until the outage ended. */
+function isOnlyDrain({ loss: { kind, removal }, end, laterFailure }: Outage): boolean {
+  const hasStayed = !removal || (end !== undefined && removal.revision > end.revision);
+  return kind === 'drain' && hasStayed && !laterFailure;
 }

@@ -258,7 +258,7 @@ describe('questions', () => {
     stage.drain('api', false);
     stage.wait(60);
     stage.crash('api');
-    await expectWhy('api', 'drain', 'was down from', { at: drained });
+    await expectWhy('api', 'drain', 'was draining from', { at: drained });
     await expectWhy('api', undefined, `A later outage began at ${drained}`, { at: calm });
     await expectWhy('api', undefined, 'does not reach back to 2001', { at: '2001-01-01T00:00:00Z' });
     await expectWhy('api', 'crash', 'is after the end of the history', { at: '2101-01-01T00:00:00Z' });
