@@ -122,6 +122,20 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
       expect(idsOf(await client.getInstances('web', { leader: true }))).toEqual(leaders);
     }
   });
+
+  test('a client in staging uses a leader without an environment only while staging has no instance', async () => {
+    const { connect, writer, put } = await start();
+    await writer.register({ ...web, id: 'a', candidate: true });
+    const client = connect({ environment: 'staging' });
+    using view = await client.follow().ready();
+    expect(view.leader('web')?.id).toBe('a');
+    expect(idsOf(await client.getInstances('web', { leader: true }))).toEqual(['a']);
+    expect(view.leader('web', 'staging')).toBeNull();
+    expect(await client.getInstances('web', { leader: true, environment: 'staging' })).toEqual([]);
+    await put({ id: 's', environment: 'staging' });
+    await expect.poll(() => view.leader('web')).toBeNull();
+    expect(await client.getInstances('web', { leader: true })).toEqual([]);
+  });
 });
 
 test('after a loss of data, an instance of staging does not replace the last known instances of production', () => {

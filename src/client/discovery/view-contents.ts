@@ -86,7 +86,8 @@ export class ViewContents {
       throw new RegistryError('invalid_parameter', message, { field: 'environment' });
     }
     // An instance without an environment can lead production, even while the view hides that instance.
-    return own === electionOf(undefined) ? leaderAmong(this.#held.get(name), own) : leaderAmong(this.held.get(name));
+    if (own === electionOf(undefined)) return leaderAmong(this.#held.get(name), own);
+    return leaderAmong(this.held.get(name), asked);
   }
 
   /** Call this when the result of `hasHidden` may have changed for a service. */
