@@ -163,7 +163,7 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
   const where = environment === undefined ? '' : ` in ${environment}`;
   const { instances, instances_up, failed_regions, problems, problems_total } = overview;
   const up = `${instances_up} of ${instances} instances up`;
-  if (problems_total === 0) return `${up}, no service needs attention${where}\n`;
+  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n`;
   const shown = problems.slice(0, maxProblems);
   const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
   const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
@@ -172,6 +172,12 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
   return `${up}, ${needs}${where}\n${regions.join('')}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
+}
+
+/** Explains why services are up although their instances are not, as after a restart of the registry. */
+function renderUnknown({ instances_unknown: unknown, problems_total }: Overview): string {
+  if (!unknown || problems_total > 0) return '';
+  return `, ${unknown} ${unknown === 1 ? 'is unknown and waits for its' : 'are unknown and wait for their'} next heartbeat or check`;
 }
 
 /**

@@ -326,6 +326,10 @@ describe('status', () => {
     expect((await linesOf()).join('\n')).toContain("no instance in DNS or Consul's API (in maintenance)");
     shown = { ...overview, instances_up: 3, problems: [], problems_total: 0 };
     expect((await linesOf()).at(-3)).toBe('3 of 3 instances up, no service needs attention');
+    shown = { ...shown, instances_up: 1, instances_unknown: 2 };
+    expect((await linesOf()).at(-3)).toBe(
+      '1 of 3 instances up, 2 are unknown and wait for their next heartbeat or check, no service needs attention',
+    );
     shown = { ...shown, failures_known_since: '2026-01-01T12:00:00.000Z' };
     expect((await linesOf()).at(-3)).toMatch(/^Failures before 2026-01-01T12:00:00.000Z can be missing/);
   });
