@@ -1,7 +1,10 @@
 import type { Command } from 'commander';
 import { responsesOf } from '../../../client/calls/pages.ts';
+import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { namesWith } from '../../../model/advice/advice-text.ts';
+import { RegistryError } from '../../../model/errors.ts';
 import { serviceFilters } from '../../../model/queries/query-parameters.ts';
-import type { ServiceSummary } from '../../../model/service.ts';
+import type { InstanceFilter, ServiceSummary } from '../../../model/service.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { once } from '../../options/flag-values.ts';
@@ -9,9 +12,12 @@ import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
-import { colourOfState, stateText } from '../../terminal/verdicts.ts';
+import { colourOfState, problemsIn, stateText } from '../../terminal/verdicts.ts';
 
 interface ServicesFlags extends ConnectionFlags, FilterFlags {}
+
+/** The closing note names at most this many services. */
+const maxNamed = 10;
 
 const columns: readonly Column<ServiceSummary>[] = [
   { title: 'NAME', value: ({ name }) => name },
@@ -65,6 +71,29 @@ async function services(flags: ServicesFlags, io: CommandIo): Promise<void> {
   io.write((await renderData(found, flags.output)) ?? renderServices(found, flags.output === 'name', io.colour));
   noteCopyAge(io, copyAge);
   if (found.length === 0) hint(io, 'No matching services.\n');
+  // The overview covers only the local region.
+  if (flags.output !== 'table' || datacenter !== undefined) return;
+  const absent = await absentServicesOf(client, { name, services: names, environment });
+  if (absent.length > 0) io.writeError(renderAbsent(absent));
+}
+
+/** Returns the services that need attention and have no instance. The table stays valid if the overview fails. */
+async function absentServicesOf(client: ManifestClient, filter: InstanceFilter): Promise<readonly string[]> {
+  try {
+    return problemsIn(await client.overview(), filter.environment)
+      .problems.filter(({ instances }) => instances === 0)
+      .map(({ service }) => service)
+      .filter((service) => service.startsWith(filter.name ?? '') && (filter.services?.includes(service) ?? true));
+  } catch (error) {
+    if (error instanceof RegistryError) return [];
+    throw error;
+  }
+}
+
+function renderAbsent(absent: readonly string[]): string {
+  const named = namesWith(absent.slice(0, maxNamed), 'needs attention and has', 'need attention and have');
+  const more = absent.length > maxNamed ? `, like ${absent.length - maxNamed} more` : '';
+  return `note: ${printable(named)} no instance${more}; run "chora-manifest status" for details\n`;
 }
 
 export function renderServices(found: readonly ServiceSummary[], onlyNames: boolean, colour: boolean): string {

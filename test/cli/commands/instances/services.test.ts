@@ -18,17 +18,21 @@ const billing = {
   instances_draining: 1,
 };
 
+/** Starts a member with this catalog, and with these problems in its overview. */
+const start = (catalog: readonly object[], problems: readonly object[] = []) =>
+  ScriptedMember.start(({ url }) => ({ body: url.pathname === '/v1/catalog' ? catalog : { problems } }));
+
 describe('services', () => {
   it('shows each service with its versions and the number of instances in each status', async () => {
-    member = await ScriptedMember.start(() => ({ body: [billing] }));
+    member = await start([billing]);
     const list = (...args: string[]) => run(['services', ...args, '--url', member.url]);
     expect(await list('--name', 'bill', '--service', 'billing', '--service', 'x')).toEqual({
       code: 0,
       out: 'NAME     STATUS  UP  UNHEALTHY  UNKNOWN  DRAINING  VERSIONS\nbilling  up      2   1          0        1         2.1.0,2.0.3\n',
       err: '',
     });
-    expect(member.last.url.pathname).toBe('/v1/catalog');
-    expect([...member.last.url.searchParams]).toEqual(
+    const request = member.requests.find(({ url }) => url.pathname === '/v1/catalog');
+    expect([...(request?.url.searchParams ?? [])]).toEqual(
       expect.arrayContaining([
         ['name', 'bill'],
         ['service', 'billing'],
@@ -40,8 +44,23 @@ describe('services', () => {
     expect(parse((await list('-o', 'yaml')).out)).toEqual([billing]);
   });
 
+  it('names the matching services that need attention and have no instance, but only after a table', async () => {
+    const problems = Object.entries({ billing: 3, mail: 0, search: 0 }).map(([service, instances]) => ({
+      service,
+      instances,
+    }));
+    member = await start([billing], problems);
+    const noteOf = async (...args: string[]) => (await run(['services', ...args, '--url', member.url])).err;
+    expect(await noteOf()).toBe(
+      'note: mail and search need attention and have no instance; run "chora-manifest status" for details\n',
+    );
+    expect(await noteOf('--name', 'se')).toContain('note: search needs attention and has no instance');
+    expect(await noteOf('--service', 'billing')).toBe('');
+    for (const format of ['json', 'yaml', 'name']) expect(await noteOf('-o', format)).toBe('');
+  });
+
   it('prints nothing if no service matches, and a hint to a terminal', async () => {
-    member = await ScriptedMember.start(() => ({ body: [] }));
+    member = await start([]);
     const result = await run(['services', '--url', member.url], { isTerminal: true });
     expect(result).toEqual({ code: 0, out: '', err: 'No matching services.\n' });
   });
