@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { filesBelow, read } from './imports.ts';
 
-const folders = ['cli', 'ui'];
+const folders = ['cli', 'ui', 'views'];
 
 /** An expression whose value is a message or a reason. */
 const text = String.raw`(?:\b(?:message|reason|advice)|\berrorText\(\w+\))`;
@@ -14,7 +14,7 @@ const comparisons = [
 
 const compares = (line: string) => comparisons.some((pattern) => pattern.test(line));
 
-test('no command and no page compares a message with a text, because better wording must not change behaviour', () => {
+test('no command, page or view compares a message with a text, because better wording must not change behaviour', () => {
   const files = folders.flatMap((folder) => filesBelow(`src/${folder}`).map((file) => `src/${folder}/${file}`));
   const found = files.flatMap((file) =>
     read(file)
