@@ -165,7 +165,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
       expect.stringContaining('Consul has ACLs'),
     ]);
     expect(err).toMatch(/Would copy keys \(6\): "config\/a", .*"config\/e", …/);
-    expect((await call(cluster.url(0), 'GET', '/v1/kv/?keys')).status).toBe(404);
+    expect((await call(cluster.url(0), 'GET', '/v1/kv/?keys')).body).toEqual([]);
     expect(err).not.toMatch(new RegExp(`a-secret|${token}`));
     expect((await importing(['--dry-run'], consul.url, '')).err).toContain('did not list its ACL tokens (status 403)');
   });
