@@ -75,7 +75,7 @@ test('the command gives the same answers as a member', async () => {
   for (const [tool, input, expected] of [
     ['list_services', { owner: 'team-shop' }, { services: [{ service: 'shop' }] }],
     ['find_capability', { task: 'stock' }, { down: [{ service: 'stock', reason: 'exit code 1' }] }],
-    ['get_service', { service: 'shop' }, { dependency_status: { stock: 'missing' } }],
+    ['get_service', { service: 'shop' }, { dependency_status: { stock: 'down' } }],
     ['what_breaks', { service: 'stock' }, { dependents: [{ owner: 'team-shop' }] }],
     ['why', { service: 'stock' }, { cause: 'crash' }],
   ] as const) {
