@@ -116,7 +116,9 @@ test('real members answer as their description says: well, badly, and without a 
     const isOwn = /\/(livez|whoami|cluster|figures|watchers|metrics|docs|openapi\.json)$/.test(request.path);
     // Each member keeps its own invitations, so it lists and revokes them without a majority.
     const isListing = request.method === 'GET' && request.path.endsWith('/invitations');
-    const expected = isOwn || isListing ? 200 : expect.toSatisfy((code) => code >= 503);
+    // Prometheus's discovery falls back to a stale read, so that the monitoring works during an outage.
+    const isDiscovery = request.path.startsWith('/v1/sd/prometheus');
+    const expected = isOwn || isListing || isDiscovery ? 200 : expect.toSatisfy((code) => code >= 503);
     const isForOther = /\/(drained|invitations)\//.test(request.path);
     expect([request.path, status]).toEqual([request.path, isForOther ? 404 : expected]);
   }
