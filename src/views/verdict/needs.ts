@@ -16,9 +16,11 @@ const maxKeyedDependents = 4;
 export function* findingNeeds(catalog: ReadonlyCatalog, name: string): Sliced<Environments> {
   const needs: Environments = new Set();
   const known = catalog.dependents.of(name);
-  for (const dependent of known?.map((each) => catalog.service(each)) ?? catalog.allServices()) {
+  // Small dependents come first. They often show all needs, so that the instances of a large dependent are not read.
+  const smallFirst = known?.flatMap((each) => catalog.service(each) ?? []).sort((one, other) => one.size - other.size);
+  for (const dependent of smallFirst ?? catalog.allServices()) {
     if (slice.isOver()) yield;
-    if (!dependent || dependent.name === name) continue;
+    if (dependent.name === name) continue;
     const environments = environmentsOf(dependent);
     if (environments.every((each) => needs.has(each))) continue;
     if (known && environments.length === 1) needs.add(environments[0]);
@@ -44,11 +46,13 @@ export function keyOfNeeds(catalog: ReadonlyCatalog, name: string): string | nul
   return key;
 }
 
-/** Each instance is read, because only those in staging may have the dependency, for example for a new feature. */
+/** The instances are read, because only those in staging may have the dependency, for example for a new feature. */
 function* addingNeedsOf(dependent: ListedService, name: string, needs: Environments): Sliced<void> {
+  const open = new Set(environmentsOf(dependent).filter((each) => !needs.has(each)));
   for (const { instance } of dependent.entries()) {
     const { environment, dependencies = [] } = instance.registration.metadata;
-    if (!needs.has(environment) && dependencies.includes(name)) needs.add(environment);
+    if (dependencies.includes(name) && open.delete(environment)) needs.add(environment);
+    if (open.size === 0) return;
     if (slice.isOver(1 + dependencies.length)) yield;
   }
 }
