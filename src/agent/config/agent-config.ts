@@ -1,0 +1,87 @@
+/** What the host agent takes from the configuration files of a Consul agent. */
+
+export interface AgentConfig {
+  /** The files that were read, in the order in which they were merged. */
+  readonly files: readonly string[];
+  /** `node_name`, or the host name. */
+  readonly nodeName: string;
+  readonly nodeMeta: Readonly<Record<string, string>>;
+  /**
+   * The IP address at which other machines reach this one: `advertise_addr`, `bind_addr` or a private address of the
+   * machine. It is 127.0.0.1 if the machine has no other address.
+   */
+  readonly address: string;
+  /** The IP addresses on which HTTP listens: `addresses.http`, `client_addr` or 127.0.0.1. */
+  readonly httpAddresses: readonly string[];
+  /** The IP addresses on which DNS listens: `addresses.dns`, `client_addr` or 127.0.0.1. */
+  readonly dnsAddresses: readonly string[];
+  /** `null` turns the listener off. */
+  readonly httpPort: number | null;
+  readonly dnsPort: number | null;
+  /** The DNS servers for names outside `domain`. */
+  readonly recursors: readonly { readonly host: string; readonly port: number }[];
+  /** `null` if the files name none. */
+  readonly datacenter: string | null;
+  /** In lower case and without a final dot. The default is `consul`. */
+  readonly domain: string;
+  /** Consul's `data_dir`. It belongs to Consul's user, and has Consul's data. */
+  readonly dataDir: string | null;
+  /** `default` is for requests without a token, and `agent` for the agent's own requests. */
+  readonly tokens: { readonly default?: string; readonly agent?: string };
+  /** If this is false, no check has `Args`, because such a file is refused. */
+  readonly allowsScripts: boolean;
+  readonly services: readonly ConfiguredService[];
+  /** The checks of the node, and the checks whose `ServiceID` no file defines. All other checks are in their service. */
+  readonly checks: readonly ConfiguredCheck[];
+  readonly watches: readonly ConfiguredWatch[];
+  /** The names of the settings that have no purpose with Manifest, such as `retry_join`. */
+  readonly notNeeded: readonly string[];
+  /** What would not work as it does with Consul. No service, check or watch above has such a problem. */
+  readonly notSupported: readonly Remark[];
+  /** What works, but may not be what the user wants. */
+  readonly warnings: readonly Remark[];
+}
+
+export interface Place {
+  readonly file: string;
+  readonly line: number;
+}
+
+export interface Remark extends Place {
+  /** Whole sentences. They can contain names from the file, but no secret. */
+  readonly text: string;
+}
+
+export type Body = Readonly<Record<string, unknown>>;
+
+export interface ConfiguredService extends Place {
+  readonly id: string;
+  readonly name: string;
+  readonly token?: string;
+  /**
+   * A valid body for `agent/service/register`. All checks are in `Checks`, and each has its `CheckID`. A script check has
+   * `Args`. Other keys keep the spelling of the file, so read them with `Fields`.
+   */
+  readonly body: Body;
+}
+
+export interface ConfiguredCheck extends Place {
+  readonly id: string;
+  readonly token?: string;
+  /** A valid body for `agent/check/register`, with `CheckID` and `Name`. A check of the node has no `ServiceID`. */
+  readonly body: Body;
+}
+
+export interface ConfiguredWatch extends Place {
+  readonly type: 'service' | 'services' | 'key' | 'keyprefix';
+  /** The path and the query of the read, such as `/v1/health/service/web?passing=1`. */
+  readonly path: string;
+  readonly token?: string;
+  /** The program and its arguments. */
+  readonly args: readonly string[];
+}
+
+/** The message names the file, and the line if there is one. */
+export class ConfigError extends Error {
+  override readonly name = 'ConfigError';
+}
