@@ -1,0 +1,48 @@
+/** The types of `PUT /v1/agent/hosted`, with which a host agent says how one of its instances should be. */
+
+import type { HostNode } from './nodes.ts';
+
+export const hostedPath = '/v1/agent/hosted';
+
+/** The limit for the checks of one service together with the checks of its node. */
+export const maxHostedChecks = 31;
+
+export const hostedCheckKinds = ['http', 'tcp', 'grpc', 'script', 'ttl'] as const;
+
+export type HostedCheckKind = (typeof hostedCheckKinds)[number];
+
+/** A check that the agent runs, with its current result. */
+export interface HostedCheck {
+  readonly id: string;
+  readonly name: string;
+  readonly notes: string;
+  readonly kind: HostedCheckKind;
+  readonly status: 'passing' | 'warning' | 'critical';
+  /** The member keeps the first `maxOutputBytes` of the output. */
+  readonly output: string;
+  /** The agent sends a check of the node with each instance of the node, including the node's own. */
+  readonly of_node: boolean;
+  /** The instance is removed when the check has been critical for so many seconds. A check of the node ignores it. */
+  readonly remove_after?: number | undefined;
+}
+
+export interface HostedInstance {
+  readonly node: HostNode;
+  /** The body of `agent/service/register` without checks, or `null` for the node's own instance. */
+  readonly service: Readonly<Record<string, unknown>> | null;
+  /** The member adds the check `serfHealth`. */
+  readonly checks: readonly HostedCheck[];
+  /** The reason of the maintenance of the service or of its node, or `null` if there is none. */
+  readonly maintenance: string | null;
+}
+
+/**
+ * Names the instance for heartbeats and for Manifest's own API. If a heartbeat for it fails with `service_not_found`,
+ * `service_gone` or `lease_mismatch`, the agent sends the `HostedInstance` again. While another machine has the node's
+ * name, that request fails with 409 and `lease_mismatch`.
+ */
+export interface HostedResult {
+  readonly name: string;
+  readonly id: string;
+  readonly lease_id: number;
+}

@@ -1,0 +1,69 @@
+/**
+ * A node is a machine with a host agent. It needs no record of its own: the agent registers itself as an instance of
+ * `agentService`, and every instance that it registers has the node's name in its metadata.
+ */
+
+import type { InstanceRecord, Metadata, Status } from '../records.ts';
+
+/** The service whose instances stand for the nodes. Consul's clients do not see it as a service. */
+export const agentService = 'manifest-agent';
+
+/** The key of the metadata that has the name of the node, in every instance that a host agent has registered. */
+export const nodeKey = 'manifest_node';
+
+/** The id of the `ttl` check that the heartbeats of the agent keep passing, in each of its instances. */
+export const agentCheckId = 'serfHealth';
+
+/** What a host agent says about its machine. */
+export interface HostNode {
+  /** The only identity of a node. Two names that differ only in letter case are the same node. */
+  readonly name: string;
+  readonly address: string;
+  readonly meta: Readonly<Record<string, string>>;
+  /** The release of the agent, as a semantic version. */
+  readonly version: string;
+}
+
+export interface NodeRecord extends HostNode {
+  /** A node is `unhealthy` if the heartbeats of its agent are missing, or if a check of the node is critical. */
+  readonly status: Status;
+  /** Whether the heartbeats of the agent are missing. */
+  readonly isSilent: boolean;
+  readonly maintenance: boolean;
+}
+
+/** Returns the name of the node whose agent has registered the instance, or `undefined` if no agent has. */
+export function nodeNameOf({ metadata }: { readonly metadata: Metadata }): string | undefined {
+  const name = metadata[nodeKey];
+  return typeof name === 'string' ? name : undefined;
+}
+
+/** Whether the instance stands for a node, and so is no service that a client could call. */
+export function isNodeInstance(instance: { readonly name: string; readonly metadata: Metadata }): boolean {
+  return instance.name === agentService && nodeNameOf(instance) !== undefined;
+}
+
+/** Returns the metadata of a node's own instance, from which `nodeOfRecord` reads the node. */
+export function metadataOfNode({ name, address, meta }: Omit<HostNode, 'version'>): Metadata {
+  return { [nodeKey]: name, node_address: address, node_meta: meta };
+}
+
+/** Reads a node from the record of its own instance. Returns `null` for any other record. */
+export function nodeOfRecord(
+  record: Pick<InstanceRecord, 'name' | 'version' | 'metadata' | 'status' | 'checks' | 'maintenance'>,
+): NodeRecord | null {
+  const name = nodeNameOf(record);
+  if (name === undefined || record.name !== agentService) return null;
+  const { node_address: address, node_meta: meta } = record.metadata;
+  // An update through Manifest's own API can put any JSON under these keys.
+  const texts = Object.entries(typeof meta === 'object' ? (meta ?? {}) : {}).filter(([, v]) => typeof v === 'string');
+  return {
+    name,
+    address: typeof address === 'string' ? address : '',
+    meta: Object.fromEntries(texts),
+    version: record.version,
+    status: record.status,
+    isSilent: record.checks?.some(({ id, status }) => id === agentCheckId && status === 'critical') ?? false,
+    maintenance: record.maintenance === true,
+  };
+}
