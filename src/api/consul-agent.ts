@@ -1,6 +1,7 @@
 import { crossingOf, outsideEnvironments } from '../model/access/environments.ts';
 import { type CheckResult, maxChecks } from '../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
+import { unknown } from '../model/consul/agent-api.ts';
 import { copyView } from '../model/consul/copy-view.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
@@ -203,11 +204,6 @@ export class ConsulAgent {
 function withChecks(service: ServiceDefinition, more: readonly CheckDefinition[]): ServiceDefinition {
   const byId = new Map([...service.checks, ...more].map((each) => [each.check.id, each]));
   return { ...service, checks: [...byId.values()] };
-}
-
-export function unknown(kind: 'service' | 'check', id: string): RegistryError {
-  const message = `Unknown ${kind} ID ${quoted(id)}. Ensure that the ${kind} ID is passed, not the ${kind} name.`;
-  return new RegistryError('service_not_found', message);
 }
 
 /** The request names only an id, so the caller may not know that the id belongs to another service. */

@@ -1,5 +1,4 @@
 import { connect, type IncomingHttpHeaders } from 'node:http2';
-import protobuf from 'protobufjs';
 import type { Check, CheckResult } from '../model/checks/checks.ts';
 import { endpointText } from '../model/endpoints.ts';
 import type { Attempt } from './attempt.ts';
@@ -47,11 +46,20 @@ export function probeGrpc({ target, tls = false }: Check, attempt: Attempt): Pro
       session.destroy();
     });
     const service = target.replace(/^[^/]*\/?/, '');
-    const message = protobuf.Writer.create().uint32(0x0a).string(service).finish();
+    const message = requestFor(service);
     const prefix = Buffer.alloc(prefixBytes);
     prefix.writeUInt32BE(message.length, 1);
     call.end(Buffer.concat([prefix, message]));
   });
+}
+
+/** The service's name is the only field of the request, with the tag 0x0a. A protobuf library would cost megabytes of memory. */
+function requestFor(service: string): Buffer {
+  const name = Buffer.from(service);
+  const head = [0x0a];
+  let rest = name.length;
+  for (; rest > 0x7f; rest >>>= 7) head.push((rest & 0x7f) | 0x80);
+  return Buffer.concat([Buffer.from([...head, rest]), name]);
 }
 
 function resultOf(code: string, response: Buffer): CheckResult {

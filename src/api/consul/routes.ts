@@ -2,6 +2,7 @@ import { posix } from 'node:path';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import type { CheckResult } from '../../model/checks/checks.ts';
 import { consulKey, type ListingScope } from '../../model/compat.ts';
+import { consulVersion, defaultReason, unknown } from '../../model/consul/agent-api.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../model/consul/definitions.ts';
 import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { endpointOf, endpointText } from '../../model/endpoints.ts';
@@ -9,7 +10,6 @@ import { RegistryError } from '../../model/errors.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { MemberStatus } from '../../model/service.ts';
 import type { CompatOptions } from '../api-options.ts';
-import { unknown } from '../consul-agent.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { type Operation, operations } from '../operations.ts';
 import { sendAgentHealth } from './agent-health.ts';
@@ -60,12 +60,6 @@ export const shortPaths: readonly string[] = [
 ];
 
 const methods = ['GET', 'PUT', 'POST', 'DELETE'] as const;
-
-/** `agent/self` reports this version. The tests compare Manifest's responses with those of this release of Consul. */
-const consulVersion = '1.7.3';
-
-const defaultReason =
-  'Maintenance mode is enabled for this service, but no reason was provided. This is a default message.';
 
 /** The fast path serves a read only if it has no other query parameters than these. */
 const readParameters = ['index', 'wait', 'passing', 'tag', 'stale', 'consistent', 'cached', 'near', 'dc', 'filter'];

@@ -1,5 +1,11 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
+import {
+  checkShape as check,
+  sharedServiceShape as ofService,
+  serviceShape as service,
+} from '../../model/consul/agent-api.ts';
+import { parseFilter, type Shape } from '../../model/consul/filter.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
@@ -20,7 +26,6 @@ import {
   toService,
   toServiceChecks,
 } from './entries.ts';
-import { parseFilter, type Shape } from './filter.ts';
 import type { OwnNode } from './own-node.ts';
 
 /** The path and the query parameters of a read, which select its instances. */
@@ -67,27 +72,6 @@ const node = {
   Datacenter: 'text',
   Meta: 'map',
   TaggedAddresses: 'map',
-} as const;
-
-const ofService = {
-  ID: 'text',
-  Tags: 'texts',
-  Address: 'text',
-  Port: 'number',
-  Meta: 'map',
-  Weights: { Passing: 'number', Warning: 'number' },
-  EnableTagOverride: 'flag',
-} as const;
-
-const service = { ...ofService, Service: 'text', Kind: 'text' } as const;
-
-const check = {
-  ...Object.fromEntries(
-    ['Node', 'CheckID', 'Name', 'Status', 'Notes', 'Output', 'Type'].map((field) => [field, 'text' as const]),
-  ),
-  ServiceID: 'text',
-  ServiceName: 'text',
-  ServiceTags: 'texts',
 } as const;
 
 const { Meta: NodeMeta, ...ofNode } = node;

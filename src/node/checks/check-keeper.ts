@@ -23,6 +23,7 @@
  */
 
 import { type Check, type CheckResult, type CheckState, isProbed } from '../../model/checks/checks.ts';
+import { Streak } from '../../model/checks/thresholds.ts';
 import type { Endpoint } from '../../model/endpoints.ts';
 import type { CheckReport, Instance } from '../../model/machine.ts';
 import type { InstanceUpdate, Registration } from '../../model/records.ts';
@@ -37,7 +38,6 @@ import type { CheckPlace, Confirmations } from './confirmations.ts';
 import type { Duty } from './duty.ts';
 import { nobodyProbes, type Observation, ProbeRunner } from './probe-runner.ts';
 import { Probers, type WorkingMember } from './probers.ts';
-import { Streak } from './thresholds.ts';
 import { McpFindingsWriter } from './tools-update.ts';
 
 /** Probes that are due begin together in rounds, because waking the probe process for each would cost more than the probe. */

@@ -1,6 +1,6 @@
 import type { Check, CheckOrigin } from '../../model/checks/checks.ts';
+import type { Streak } from '../../model/checks/thresholds.ts';
 import type { CheckPlace } from './confirmations.ts';
-import type { Streak } from './thresholds.ts';
 
 /** One check that this member is in charge of. Its times are on the clock of the `CheckKeeper`. */
 export interface Duty extends CheckPlace {

@@ -1,4 +1,4 @@
-import { RegistryError } from '../../model/errors.ts';
+import { RegistryError } from '../errors.ts';
 
 /** Describes the fields that a filter can select in an object. `[Shape]` is an array whose elements have that shape. */
 export type Shape =

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseFilter, type Shape } from '../../../src/api/consul/filter.ts';
+import { parseFilter, type Shape } from '../../../src/model/consul/filter.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { SimulatedRandom } from '../../simulation/random.ts';
 
