@@ -29,6 +29,8 @@ export interface HclDocument {
   readonly text: string;
   /** Has every object below `root`. */
   readonly blocks: ReadonlyMap<unknown, HclBlock>;
+  /** The offset of each key, for `root` and for every object in braces. A repeated key has its last offset. */
+  readonly keys: ReadonlyMap<unknown, ReadonlyMap<string, number>>;
 }
 
 /** Each block, label and list counts as one level of nesting. */
@@ -42,11 +44,12 @@ export function parseHcl(saved: string): HclDocument {
   }
   const text = saved.replace(/^\uFEFF/, '').replaceAll('\r\n', '\n');
   const parser = new Parser(text);
-  return { root: parser.entries(0), text, blocks: parser.blocks };
+  return { root: parser.entries(0), text, blocks: parser.blocks, keys: parser.keys };
 }
 
 class Parser {
   readonly blocks = new Map<HclObject, HclBlock>();
+  readonly keys = new Map<HclObject, ReadonlyMap<string, number>>();
   readonly #scanner: Scanner;
   /** The first token that is not consumed yet. */
   #token: Token;
@@ -60,6 +63,7 @@ class Parser {
   entries(depth: number, opening?: Token): HclObject {
     // In a map, a key such as `__proto__` is only data. `Object.fromEntries` keeps it so.
     const entries = new Map<string, HclValue>();
+    const positions = new Map<string, number>();
     while (!this.#skip(opening ? '}' : 'end')) {
       const key = this.#advance();
       if (opening && key.kind === 'end') throw this.#error(opening, 'this { is never closed; add a }');
@@ -70,9 +74,12 @@ class Parser {
       const isAttribute = this.#skip('=');
       const value = isAttribute && this.#token.kind !== '{' ? this.#value(depth) : [this.#block(key, depth + 1)];
       entries.set(key.value, this.#joined(entries.get(key.value), value, key));
+      positions.set(key.value, key.position);
       this.#skip(',');
     }
-    return Object.fromEntries(entries);
+    const object = Object.fromEntries(entries);
+    this.keys.set(object, positions);
+    return object;
   }
 
   /** Reads the labels and the body that follow `key`. */

@@ -1,0 +1,146 @@
+import { readFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { hostname, networkInterfaces } from 'node:os';
+import { inNetworks } from '../../base/networks.ts';
+import type { AgentConfig, Place, Remark } from './agent-config.ts';
+import { errorAt } from './config-file.ts';
+import type { ReadSetting } from './setting-table.ts';
+import type { Settings } from './settings.ts';
+
+/** Turns the settings with addresses into IP addresses. Each function throws `ConfigError`. */
+
+/** What the defaults and the address templates need to know about the machine. */
+export interface Machine {
+  readonly hostname: string;
+  /** The addresses of the interface with the default route come first. */
+  readonly addresses: readonly { readonly interface: string; readonly address: string }[];
+}
+
+export async function thisMachine(): Promise<Machine> {
+  const routes = await readFile('/proc/net/route', 'utf8').catch(() => '');
+  const byDefault = /^(\S+)\t00000000\t/m.exec(routes)?.[1];
+  const addresses = Object.entries(networkInterfaces())
+    .flatMap(([name, all = []]) => all.map(({ address }) => ({ interface: name, address })))
+    .sort((a, b) => Number(b.interface === byDefault) - Number(a.interface === byDefault));
+  return { hostname: hostname(), addresses };
+}
+
+const isPrivate = inNetworks([
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  '192.0.0.0/24',
+  '192.0.2.0/24',
+  '198.18.0.0/15',
+  'fc00::/7',
+]);
+const isLinkLocal = inNetworks(['169.254.0.0/16', 'fe80::/10']);
+const isLoopbackAddress = inNetworks(['127.0.0.0/8', '::1']);
+const isWildcard = (address: string): boolean => address === '0.0.0.0' || address === '::';
+
+/** Returns the address at which other machines reach this one. */
+export function advertisedAddress(settings: Settings, machine: Machine): string {
+  for (const name of ['advertise_addr', 'bind_addr'] as const) {
+    const [address, second] = ipAddresses(settings, name, machine);
+    if (second) throw settings.error(name, `${name} has several addresses. Keep only one.`);
+    if (address && !isWildcard(address)) return address;
+    if (address && name === 'advertise_addr') {
+      throw settings.error(
+        name,
+        `advertise_addr cannot be ${address}. Use the address at which other machines reach this one.`,
+      );
+    }
+  }
+  const usable = usableAddresses(machine).filter((address) => !isLoopbackAddress(address));
+  return usable.find(isPrivate) ?? usable[0] ?? '127.0.0.1';
+}
+
+/** Returns the addresses of one listener. The list is empty if the files name only Unix sockets. */
+export function listenAddresses(
+  settings: Settings,
+  own: ReadSetting,
+  machine: Machine,
+  notSupported: Remark[],
+): readonly string[] {
+  const name = settings.text(own) ? own : 'client_addr';
+  const text = settings.text(name);
+  if (!text) return ['127.0.0.1'];
+  if (text.includes('unix://')) {
+    const remark = `The agent does not listen on the Unix socket in ${name}. Let the programs use 127.0.0.1, and add that address.`;
+    notSupported.push({ ...settings.placeOf(name), text: remark });
+  }
+  const addresses = [...new Set(ipAddresses(settings, name, machine))];
+  // A second listener on the same port would fail.
+  return addresses.includes('::')
+    ? ['::']
+    : addresses.filter((each) => !addresses.includes('0.0.0.0') || each === '0.0.0.0' || isIP(each) === 6);
+}
+
+export function recursorsOf(settings: Settings, machine: Machine): AgentConfig['recursors'] {
+  const recursors = settings.texts('recursors').map(([written, place]) => {
+    const text = withoutTemplates(written, 'recursors', place, machine).trim();
+    const [, host = '', port = '53'] = isIP(text)
+      ? [text, text]
+      : (/^\[(.+)\](?::(\d+))?$/.exec(text) ?? /^([\w.-]+)(?::(\d+))?$/.exec(text) ?? []);
+    if (host !== '' && Number(port) >= 1 && Number(port) <= 65_535) return { host, port: Number(port) };
+    throw errorAt(place, 'Each of the recursors must be an address such as "10.0.0.2" or "10.0.0.2:53".');
+  });
+  return [...new Map(recursors.map((each) => [`${each.host} ${each.port}`, each])).values()];
+}
+
+function ipAddresses(settings: Settings, name: ReadSetting, machine: Machine): readonly string[] {
+  const text = settings.text(name);
+  if (!text) return [];
+  const words = withoutTemplates(text, name, settings.placeOf(name), machine).match(/\S+/g) ?? [];
+  const isListener = name.startsWith('addresses.');
+  const addresses = words
+    .filter((word) => !(isListener && word.startsWith('unix://')))
+    .map((word) => word.replace(/^\[(.*)\]$/, '$1'));
+  if (words.length > 0 && addresses.every((address) => isIP(address) !== 0)) return addresses;
+  throw settings.error(
+    name,
+    `${name} must be an IP address without a port, such as "10.0.0.7". A host name does not work here.`,
+  );
+}
+
+/** Evaluates the two most common templates of go-sockaddr, the library that Consul uses. */
+function withoutTemplates(text: string, name: string, place: Place, machine: Machine): string {
+  return text.replace(/\{\{([^{}]*)\}\}/g, (_, inside: string) => {
+    const template = inside.replace(/^-|-$/g, '').trim();
+    const wanted = /^GetInterfaceIP\s+["`]([^"`]+)["`]$/.exec(template)?.[1];
+    if (template !== 'GetPrivateIP' && wanted === undefined) {
+      throw errorAt(
+        place,
+        `${name} has a template that the agent does not support. Use {{ GetPrivateIP }}, {{ GetInterfaceIP "eth0" }} or the address itself.`,
+      );
+    }
+    const address =
+      wanted === undefined ? usableAddresses(machine).find(isPrivate) : addressOfInterface(wanted, machine);
+    if (address) return address;
+    const names = [...new Set(machine.addresses.map((each) => each.interface))].join(', ');
+    const missing = wanted === undefined ? 'a private address' : `the address of the interface "${wanted}"`;
+    throw errorAt(
+      place,
+      `${name} asks for ${missing}, but this machine has none. The interfaces that are up are ${names}.`,
+    );
+  });
+}
+
+/** The name is a regular expression for go-sockaddr, as in `GetInterfaceIP "^en"`. */
+function addressOfInterface(wanted: string, machine: Machine): string | undefined {
+  const matches = (name: string) => {
+    try {
+      return new RegExp(wanted).test(name);
+    } catch {
+      return false;
+    }
+  };
+  return usableAddresses(machine, (name) => name === wanted)[0] ?? usableAddresses(machine, matches)[0];
+}
+
+/** IPv4 addresses come first. */
+function usableAddresses(machine: Machine, isWanted = (_name: string) => true): readonly string[] {
+  const addresses = machine.addresses.filter((each) => isWanted(each.interface)).map(({ address }) => address);
+  return addresses.filter((address) => !isLinkLocal(address)).sort((a, b) => isIP(a) - isIP(b));
+}

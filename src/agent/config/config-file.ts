@@ -1,0 +1,126 @@
+import { errorText } from '../../base/text/error-text.ts';
+import { parseJsonText } from '../../base/text/json-text.ts';
+import { printable } from '../../base/text/printable.ts';
+import { placeIn } from '../../base/text/saved-text.ts';
+import { isObject, type Mistake, plain, refuseWrongBlocks, type Written } from '../../model/consul/file-definitions.ts';
+import { type HclDocument, hclLimits, parseHcl } from '../../model/hcl/parser.ts';
+import { ConfigError, type Place, type Remark } from './agent-config.ts';
+
+/** One parsed file, which knows the line of each of its objects and keys. */
+export interface ConfigFile {
+  readonly root: Written;
+  /** Returns the place of the key in any spelling, or else the place of the object. */
+  placeOf(object: Written, key?: string): Place;
+  readonly mistake: Mistake;
+  readonly warnings: readonly Remark[];
+}
+
+type Positions = Pick<HclDocument, 'keys'> & { readonly blocks: ReadonlyMap<unknown, { readonly position: number }> };
+
+interface Parsed extends Positions {
+  readonly root: Written;
+  /** The keys that replace an earlier value of the same object. */
+  readonly repeated?: readonly (readonly [key: string, position: number])[];
+}
+
+/** @param text the result of `decodeSavedText` @throws ConfigError */
+export function parseConfigFile(file: string, text: string): ConfigFile {
+  // The text also decides, because Consul reads JSON from a file whose name ends with .hcl too.
+  const hcl = file.endsWith('.json') || /^\s*\{/.test(text) ? null : inFile(file, () => parseHcl(text));
+  const { root, blocks, keys, repeated = [] }: Parsed = hcl ?? inFile(file, () => parseJson(text));
+  const lineAt = linesOf(text);
+  const placeOf = (object: Written, key?: string): Place => {
+    const own = keys.get(object) ?? new Map<string, number>();
+    const ofKey =
+      key === undefined ? undefined : (own.get(key) ?? [...own].find(([each]) => plain(each) === plain(key))?.[1]);
+    return { file, line: lineAt(ofKey ?? blocks.get(object)?.position ?? 0) };
+  };
+  const mistake: Mistake = (problem, object, key) => errorAt(placeOf(object, key), `${problem}.`);
+  if (hcl) refuseWrongBlocks(root, hcl, mistake);
+  const warnings = repeated.map(([key, position]) => ({
+    file,
+    line: lineAt(position),
+    text: `"${key}" occurs twice in one object, and only this value counts. Remove one of the two.`,
+  }));
+  return { root, placeOf, mistake, warnings };
+}
+
+export function placeText({ file, line }: Place): string {
+  return `${file}, line ${line}`;
+}
+
+export function errorAt(place: Place, text: string): ConfigError {
+  return new ConfigError(printable(`${placeText(place)}: ${text}`));
+}
+
+/** Adds the name of the file to the error of a parser or decoder, which names the line itself. */
+export function inFile<T>(file: string, parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    const problem = errorText(error);
+    throw new ConfigError(printable(`${file}${problem.startsWith('line ') ? ',' : ':'} ${problem}.`));
+  }
+}
+
+/** JSON has the same limits as HCL. An empty file has no settings, as in Consul. */
+function parseJson(text: string): Parsed {
+  if (text.length > hclLimits.characters) throw new Error(tooLarge);
+  try {
+    JSON.parse(text.trim() === '' ? '{}' : text);
+  } catch {
+    // This throws the error that names the place and the likely cause.
+    parseJsonText(text, () => {});
+  }
+  const tokens = text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\]]|[^\s{}[\]:,]+/g);
+  const next = (): RegExpExecArray | undefined => tokens.next().value;
+  const blocks = new Map<unknown, { position: number }>();
+  const keys = new Map<unknown, Map<string, number>>();
+  const repeated: [string, number][] = [];
+
+  function valueAt(token: RegExpExecArray | undefined, depth: number): unknown {
+    if (!token) return {};
+    if (token[0] !== '{' && token[0] !== '[') return JSON.parse(token[0]);
+    if (depth > hclLimits.nesting) {
+      throw new Error(
+        `${placeIn(text, token.index)}: objects and lists can nest at most ${hclLimits.nesting} levels deep`,
+      );
+    }
+    if (token[0] === '[') {
+      const values: unknown[] = [];
+      for (let each = next(); each && each[0] !== ']'; each = next()) values.push(valueAt(each, depth + 1));
+      return values;
+    }
+    const [entries, positions] = [new Map<string, unknown>(), new Map<string, number>()];
+    for (let each = next(); each && each[0] !== '}'; each = next()) {
+      const key: string = JSON.parse(each[0]);
+      if (entries.has(key)) repeated.push([key, each.index]);
+      entries.set(key, valueAt(next(), depth + 1));
+      positions.set(key, each.index);
+    }
+    const object = Object.fromEntries(entries);
+    blocks.set(object, { position: token.index });
+    keys.set(object, positions);
+    return object;
+  }
+
+  const root = valueAt(next(), 0) ?? {};
+  if (isObject(root)) return { root, blocks, keys, repeated };
+  throw new Error('line 1: the file must have one JSON object, such as {"services": [...]}');
+}
+
+export const tooLarge = `a file can have at most ${hclLimits.characters.toLocaleString('en-US')} characters; split the file`;
+
+/** Returns a function that finds the line of an offset, by binary search. */
+function linesOf(text: string): (position: number) => number {
+  const ends = Array.from(text.matchAll(/\n/g), ({ index }) => index);
+  return (position) => {
+    let [low, high] = [0, ends.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((ends[middle] ?? 0) < position) low = middle + 1;
+      else high = middle;
+    }
+    return low + 1;
+  };
+}

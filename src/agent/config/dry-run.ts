@@ -1,0 +1,77 @@
+import { basename } from 'node:path';
+import { isLoopback } from '../../base/loopback.ts';
+import { printable } from '../../base/text/printable.ts';
+import { isObject, listIn, textIn } from '../../model/consul/file-definitions.ts';
+import { endpointText } from '../../model/endpoints.ts';
+import type { AgentConfig, Remark } from './agent-config.ts';
+import { placeText } from './config-file.ts';
+import { kindOfCheck } from './definitions.ts';
+
+/** Describes a configuration for people. No text has a token, or the value of a setting that the agent does not read. */
+
+export interface ReportOptions {
+  /** Whether the agent has a token from its own options, which it adds to requests. */
+  readonly hasToken?: boolean;
+}
+
+/** Returns whether everything in the files works with the agent. This decides the exit code of a dry run. */
+export function worksCompletely(config: AgentConfig): boolean {
+  return config.notSupported.length === 0;
+}
+
+/** Returns the report of `--dry-run`, which ends with a line break. */
+export function dryRunText(config: AgentConfig, options: ReportOptions = {}): string {
+  const api = listenerText('API', config.httpAddresses, config.httpPort);
+  const dns = listenerText('DNS', config.dnsAddresses, config.dnsPort);
+  const lines = [
+    `node ${config.nodeName} at ${config.address}, ${api}, ${dns}`,
+    ...serviceLines(config),
+    ...config.checks.map(({ id, file, body }) => {
+      const owner = textIn(body, 'serviceid') || 'the node';
+      return `Check of ${owner}: ${id} (${kindOfCheck(body)}) in ${basename(file)}`;
+    }),
+    ...config.watches.map(({ path, args, file }) => `Watch: ${path} runs ${args[0]}, in ${basename(file)}`),
+    ...(config.notNeeded.length > 0 ? [`Not needed: ${config.notNeeded.join(', ')}.`] : []),
+    ...problemLines(config, options),
+  ];
+  return lines.map((line) => `${printable(line)}\n`).join('');
+}
+
+/** Returns a line for each warning, and for each thing that does not work. A running agent logs these lines. */
+export function problemLines(config: AgentConfig, { hasToken = false }: ReportOptions = {}): readonly string[] {
+  const withPlace = (remark: Remark) => `${placeText(remark)}: ${remark.text}`;
+  const warnings = config.warnings.map(withPlace);
+  const exposed = config.httpPort === null ? [] : config.httpAddresses.filter((address) => !isLoopback(address));
+  if (exposed.length > 0 && (hasToken || config.tokens.default)) {
+    warnings.push(
+      `The API listens on ${exposed.join(' and ')}, and the agent adds its token to requests that have none. So everybody who can reach that address gets the rights of the token. Set client_addr = "127.0.0.1" unless you want that.`,
+    );
+  }
+  const owners = [...config.services, ...config.checks, ...config.watches];
+  if (config.tokens.default || config.tokens.agent || owners.some(({ token }) => token)) {
+    warnings.push(
+      'The files have tokens. If the members require tokens, replace each token of Consul with one of Manifest.',
+    );
+  }
+  return [
+    ...warnings.map((text) => `Warning: ${text}`),
+    ...config.notSupported.map((remark) => `Not supported: ${withPlace(remark)}`),
+  ].map(printable);
+}
+
+function listenerText(name: string, addresses: readonly string[], port: number | null): string {
+  return port === null
+    ? `no ${name}`
+    : `${name} on ${addresses.map((host) => endpointText({ host, port })).join(' and ')}`;
+}
+
+function serviceLines({ services }: AgentConfig): readonly string[] {
+  if (services.length === 0) return ['The files define no service that the agent can register.'];
+  const rows = services.map(({ name, id, file, body }) => {
+    const kinds = listIn(body, 'checks').filter(isObject).map(kindOfCheck);
+    return [name, id, basename(file), kinds.join(', ') || 'none'];
+  });
+  const table = [['SERVICE', 'ID', 'FILE', 'CHECKS'], ...rows];
+  const widths = [0, 1, 2].map((column) => table.reduce((most, row) => Math.max(most, row[column]?.length ?? 0), 0));
+  return table.map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join('  '));
+}

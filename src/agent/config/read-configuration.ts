@@ -1,0 +1,126 @@
+import { resolve } from 'node:path';
+import { advertisedAddress, listenAddresses, type Machine, recursorsOf, thisMachine } from './addresses.ts';
+import type { AgentConfig, Remark } from './agent-config.ts';
+import { type ConfigFile, errorAt, parseConfigFile } from './config-file.ts';
+import { Definitions, isToken, tokenRule } from './definitions.ts';
+import { filesAt, textOfFile } from './saved-files.ts';
+import type { ReadSetting } from './setting-table.ts';
+import { Settings } from './settings.ts';
+import { watchesIn } from './watch-definitions.ts';
+
+/** The directories are merged first and the files after them, each in the given order. */
+export interface ConfigSources {
+  readonly directories?: readonly string[];
+  readonly files?: readonly string[];
+}
+
+/**
+ * Reads the configuration files of a Consul agent. It changes nothing, so a reload can keep the earlier configuration
+ * after an error.
+ * @throws ConfigError
+ */
+export async function readConfiguration(
+  { directories = [], files = [] }: ConfigSources,
+  machine?: Machine,
+): Promise<AgentConfig> {
+  const warnings: Remark[] = [];
+  // A file that is named twice is read once, so that its watches do not run twice.
+  const paths = new Map<string, string>();
+  for (const source of [...directories, ...files]) {
+    for (const path of await filesAt(source, warnings)) {
+      paths.delete(resolve(path));
+      paths.set(resolve(path), path);
+    }
+  }
+  const parsed: ConfigFile[] = [];
+  for (const path of paths.values()) parsed.push(parseConfigFile(path, await textOfFile(path)));
+  const config = merged(parsed, machine ?? (await thisMachine()));
+  return { ...config, files: [...paths.values()], warnings: [...warnings, ...config.warnings] };
+}
+
+function merged(files: readonly ConfigFile[], machine: Machine): Omit<AgentConfig, 'files'> {
+  const settings = new Settings(files);
+  if (settings.flag('server')) {
+    throw settings.error(
+      'server',
+      "server = true is for Consul's servers, which the members of Manifest replace. Run chora-manifest serve for a member. To run a host agent on this machine too, remove the setting.",
+    );
+  }
+  const allowsScripts = [settings.flag('enable_local_script_checks'), settings.flag('enable_script_checks')].includes(
+    true,
+  );
+  const definitions = new Definitions(files, allowsScripts);
+  const notSupported = [...settings.notSupported, ...definitions.notSupported];
+  const httpAddresses = listenAddresses(settings, 'addresses.http', machine, notSupported);
+  const dnsAddresses = listenAddresses(settings, 'addresses.dns', machine, notSupported);
+  const watches = files.flatMap((file) => watchesIn(file, notSupported));
+  const dataDir = settings.text('data_dir') ?? null;
+  return {
+    nodeName:
+      matching(
+        settings,
+        'node_name',
+        /^[^\p{Cc}\p{Bidi_Control}]{1,253}$/u,
+        'at most 253 characters, and no control characters',
+      ) ?? machine.hostname,
+    nodeMeta: nodeMetaOf(settings),
+    address: advertisedAddress(settings, machine),
+    httpAddresses,
+    dnsAddresses,
+    httpPort: httpAddresses.length > 0 ? settings.port('ports.http', 8500) : null,
+    dnsPort: dnsAddresses.length > 0 ? settings.port('ports.dns', 8600) : null,
+    recursors: recursorsOf(settings, machine),
+    datacenter:
+      matching(settings, 'datacenter', /^[\w-]+$/, 'only letters, digits, "_" and "-"')?.toLowerCase() ?? null,
+    domain:
+      matching(settings, 'domain', /^[\w-]+(\.[\w-]+)*\.?$/, 'a DNS name such as "consul"')
+        ?.toLowerCase()
+        .replace(/\.$/, '') ?? 'consul',
+    dataDir,
+    tokens: tokensOf(settings),
+    allowsScripts,
+    services: definitions.services,
+    checks: definitions.checks,
+    watches,
+    notNeeded: [...settings.notNeeded, ...(dataDir === null ? [] : ['data_dir'])],
+    notSupported,
+    warnings: [...files.flatMap((file) => file.warnings), ...definitions.warnings, ...scriptWarnings(settings)],
+  };
+}
+
+function matching(settings: Settings, name: ReadSetting, pattern: RegExp, rule: string): string | undefined {
+  const text = settings.text(name);
+  if (text === undefined || pattern.test(text)) return text;
+  throw settings.error(name, `${name} must have ${rule}.`);
+}
+
+/** These are Consul's limits. */
+function nodeMetaOf(settings: Settings): AgentConfig['nodeMeta'] {
+  const meta = new Map<string, string>();
+  for (const [key, value, place] of settings.textMap('node_meta')) {
+    meta.set(key, value);
+    if (/^(?!consul-|__proto__$)[\w-]{1,128}$/.test(key) && value.length <= 512 && meta.size <= 64) continue;
+    throw errorAt(
+      place,
+      `node_meta cannot have "${key}". It can have 64 keys of letters, digits, "_" and "-" that do not begin with "consul-". A key can have 128 characters, and a value 512.`,
+    );
+  }
+  return Object.fromEntries(meta);
+}
+
+function tokensOf(settings: Settings): AgentConfig['tokens'] {
+  const first = (...names: readonly ReadSetting[]) => {
+    const wrong = names.find((name) => !isToken(settings.text(name) ?? ''));
+    if (wrong) throw settings.error(wrong, `${wrong} ${tokenRule}.`);
+    return names.map((name) => settings.text(name)).find(Boolean);
+  };
+  const [byDefault, agent] = [first('acl.tokens.default', 'acl_token'), first('acl.tokens.agent', 'acl_agent_token')];
+  return { ...(byDefault && { default: byDefault }), ...(agent && { agent }) };
+}
+
+function scriptWarnings(settings: Settings): readonly Remark[] {
+  if (!settings.flag('enable_script_checks')) return [];
+  const text =
+    'enable_script_checks allows only the scripts in files. The agent refuses a script check that a program registers over HTTP.';
+  return [{ ...settings.placeOf('enable_script_checks'), text }];
+}

@@ -1,0 +1,95 @@
+/** Sorts the settings of all releases of Consul by what the host agent does with them. A dot separates a block from its key. */
+
+const names = (...lines: readonly string[]): readonly string[] => lines.flatMap((line) => line.split(' '));
+
+/** Each key of these blocks is a setting of its own. */
+export const settingBlocks = names('ports addresses acl acl.tokens dns_config http_config');
+
+export const readSettings = [
+  'service',
+  'services',
+  'check',
+  'checks',
+  'watches',
+  'server',
+  'node_name',
+  'node_meta',
+  'datacenter',
+  'domain',
+  'recursors',
+  'advertise_addr',
+  'bind_addr',
+  'client_addr',
+  'addresses.http',
+  'addresses.dns',
+  'ports.http',
+  'ports.dns',
+  'enable_script_checks',
+  'enable_local_script_checks',
+  'acl.tokens.default',
+  'acl.tokens.agent',
+  'acl_token',
+  'acl_agent_token',
+  'data_dir',
+] as const;
+
+export type ReadSetting = (typeof readSettings)[number];
+
+/** These settings control parts of Consul that Manifest does not have, or that only the members decide. A `*` matches any end. */
+export const notNeededSettings = names(
+  // Gossip and joining
+  'encrypt encrypt_verify_* disable_keyring_file gossip_lan gossip_wan serf_* retry_join* retry_interval* retry_max*',
+  'start_join* rejoin_after_leave reconnect_timeout* advertise_reconnect_timeout advertise_addr_wan* protocol',
+  'disable_coordinates node_id disable_host_node_id skip_leave_on_interrupt ports.serf_* ports.server',
+  // Consul's servers
+  'bootstrap bootstrap_expect autopilot raft_* performance primary_datacenter primary_gateways* non_voting_server',
+  'read_replica session_ttl_min server_rejoin_age_max rpc limits cache use_streaming_backend discovery_max_stale',
+  'default_query_time max_query_time license_path reporting peering xds',
+  // The members decide what a token may do.
+  'acl.* acl_* enable_acl_replication',
+  // The agent takes its CA from its own options.
+  'tls tls_* ca_file ca_path cert_file key_file verify_* server_name auto_encrypt addresses.https addresses.grpc*',
+  // The process and its log
+  'log_* enable_syslog syslog_facility pid_file enable_debug disable_update_check disable_anonymous_signature',
+  'disable_remote_exec disable_http_unprintable_char_filter unix_sockets check_update_interval check_output_max_size',
+  'discard_check_output ui ui_* enable_central_service_config ports.sidecar_* ports.expose_* experiments',
+  'dns_config.* http_config.use_cache http_config.max_header_bytes',
+);
+
+const noMesh = 'Manifest has no service mesh.';
+const oneAddress = 'A node has one address. Set it with advertise_addr.';
+const membersDns = 'The members build the DNS responses, so their options decide.';
+const noEnterprise = 'Manifest does not have this feature of Consul Enterprise.';
+const noRestriction = 'The agent does not restrict its endpoints. Use tokens with fewer rights.';
+
+/** A setting that is turned off, such as `ports.https = -1`, counts as not needed. These names win over a `*` above. */
+export const unsupportedSettings: ReadonlyMap<string, string> = new Map([
+  ['ports.https', 'The agent serves only plain HTTP. Let the programs of this host use ports.http.'],
+  ['ports.grpc', noMesh],
+  ['ports.grpc_tls', noMesh],
+  ['connect', noMesh],
+  ['config_entries', noMesh],
+  ['alt_domain', 'The agent has only one DNS domain. Set it with domain.'],
+  ['dns_config.only_passing', membersDns],
+  ['dns_config.service_ttl', membersDns],
+  ['dns_config.node_ttl', membersDns],
+  ['dns_config.a_record_limit', membersDns],
+  ['http_config.block_endpoints', noRestriction],
+  ['http_config.allow_write_http_from', noRestriction],
+  ['http_config.response_headers', 'The agent adds no headers to responses.'],
+  ['tagged_addresses', oneAddress],
+  ['translate_wan_addrs', oneAddress],
+  ['advertise_addr_ipv4', oneAddress],
+  ['advertise_addr_ipv6', oneAddress],
+  ['leave_on_terminate', 'A stopped agent deregisters nothing. To remove the node, run consul leave.'],
+  ['auto_reload_config', 'The agent reads its files again only on SIGHUP and on consul reload.'],
+  ['auto_config', 'The agent takes its settings only from its files and options.'],
+  ['enable_agent_tls_for_checks', 'Checks present no client certificate.'],
+  ['telemetry', "The agent does not send Consul's metrics. Scrape /metrics of the members."],
+  ['locality', 'A node has no locality. Use node_meta.'],
+  ['cloud', "The agent does not connect to HashiCorp's cloud."],
+  ['audit', noEnterprise],
+  ['partition', noEnterprise],
+  ['segment', noEnterprise],
+  ['segments', noEnterprise],
+]);

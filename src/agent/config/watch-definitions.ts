@@ -1,0 +1,78 @@
+import { Fields, invalid } from '../../model/consul/fields.ts';
+import { isObject, listIn, textIn, valueIn, type Written } from '../../model/consul/file-definitions.ts';
+import { checkJson } from '../../model/validation/json-values.ts';
+import type { ConfiguredWatch, Remark } from './agent-config.ts';
+import type { ConfigFile } from './config-file.ts';
+import { located, tokenIn } from './definitions.ts';
+
+const commonFields = ['type', 'args', 'handler', 'handler_type', 'token', 'datacenter', 'stale'];
+
+const fieldsOfType: Readonly<Record<ConfiguredWatch['type'], readonly string[]>> = {
+  service: ['service', 'tag', 'passingonly', 'filter'],
+  services: ['filter'],
+  key: ['key'],
+  keyprefix: ['prefix'],
+};
+
+const unsupportedTypes = ['nodes', 'checks', 'event', 'connect_roots', 'connect_leaf', 'agent_service'];
+
+/** Returns the watches of a file that the agent can run, and adds the others to `notSupported`. @throws ConfigError */
+export function watchesIn(file: ConfigFile, notSupported: Remark[]): readonly ConfiguredWatch[] {
+  return listIn(file.root, 'watches').flatMap((written) => {
+    if (!isObject(written)) throw file.mistake('watches must be a list of objects', file.root, 'watches');
+    const [type, place] = [textIn(written, 'type'), file.placeOf(written)];
+    const skipped = (reason: string) => {
+      notSupported.push({ ...place, text: `This watch is not run. ${reason}` });
+      return [];
+    };
+    const types = 'service, services, key or keyprefix';
+    if (unsupportedTypes.includes(type)) return skipped(`Its type is ${type}, and not ${types}.`);
+    if (!isWatchType(type)) throw file.mistake(`The type of a watch must be ${types}`, written, 'type');
+    if (textIn(written, 'handlertype') === 'http')
+      return skipped('The agent has no HTTP handlers. Use args with curl.');
+    return located(file, written, () => {
+      checkJson(written);
+      const fields = new Fields(written, [...commonFields, ...fieldsOfType[type]]);
+      return { ...place, type, path: pathOf(type, fields, written), args: argsOf(fields), ...tokenIn(file, written) };
+    });
+  });
+}
+
+function isWatchType(type: string): type is ConfiguredWatch['type'] {
+  return Object.hasOwn(fieldsOfType, type);
+}
+
+/** `handler` is the older form, which is a command for the shell. */
+function argsOf(fields: Fields): readonly string[] {
+  if (fields.has('handler') === fields.has('args')) {
+    throw invalid('A watch needs either args or handler. Write args = ["PROGRAM", "ARGUMENT"].');
+  }
+  return fields.has('args') ? fields.texts('args') : ['/bin/sh', '-c', fields.text('handler')];
+}
+
+function pathOf(type: ConfiguredWatch['type'], fields: Fields, written: Written): string {
+  const required = (name: string) => {
+    if (!fields.has(name)) throw invalid(`This watch needs the field ${name}.`);
+    return fields
+      .text(name)
+      .replace(/^\//, '')
+      .split('/')
+      .map((part) => encodeURIComponent(part))
+      .join('/');
+  };
+  const path = {
+    service: () => `/v1/health/service/${required('service')}`,
+    services: () => '/v1/catalog/services',
+    key: () => `/v1/kv/${required('key')}`,
+    keyprefix: () => `/v1/kv/${required('prefix')}`,
+  }[type]();
+  const query = new URLSearchParams();
+  if (type === 'keyprefix') query.set('recurse', '');
+  const tags = typeof valueIn(written, 'tag') === 'string' ? [fields.text('tag')] : fields.texts('tag');
+  for (const tag of tags) if (tag !== '') query.append('tag', tag);
+  if (fields.flag('passingonly')) query.set('passing', '1');
+  if (fields.flag('stale')) query.set('stale', '');
+  if (fields.has('filter')) query.set('filter', fields.text('filter'));
+  if (fields.has('datacenter')) query.set('dc', fields.text('datacenter'));
+  return query.size > 0 ? `${path}?${query}` : path;
+}

@@ -1,0 +1,128 @@
+import { get, type IncomingMessage } from 'node:http';
+import { runInProcessGroup } from '../../base/runtime/process-group.ts';
+import { errorText } from '../../base/text/error-text.ts';
+import { shortLine } from '../../base/text/printable.ts';
+import { type Environment, sleep, systemEnvironment } from '../../client/calls/environment.ts';
+import type { ConfiguredWatch } from '../config/agent-config.ts';
+
+/**
+ * Runs the `watches` of Consul's files. Each watch repeats a blocking query, and runs its program for the first result and
+ * for each different result. The next query waits until the program has ended, so a program never runs twice at once.
+ */
+
+export interface WatchOptions {
+  readonly logger: { warn(fields: object, message: string): void };
+  readonly environment?: Environment;
+}
+
+export interface RunningWatches {
+  /** Kills the programs that are running, with their children. Resolves when they have ended. */
+  stop(): Promise<void>;
+}
+
+const waitSeconds = 300;
+/** A member adds up to a sixteenth to the wait. */
+const readTimeoutMs = 1.25 * waitSeconds * 1_000;
+const firstBackoffMs = 500;
+const longestBackoffMs = 15_000;
+/** This keeps a watch from spinning if responses arrive at once without a change. */
+const leastRepeatMs = 250;
+
+interface Result {
+  /** The text of `X-Consul-Index`. */
+  readonly index: string;
+  /** The JSON that the program gets. */
+  readonly json: string;
+}
+
+/**
+ * For a reload, await `stop()` and start the new watches.
+ * @param agentUrl the agent's own HTTP address, such as `http://127.0.0.1:8500`
+ */
+export function startWatches(
+  watches: readonly ConfiguredWatch[],
+  agentUrl: string,
+  options: WatchOptions,
+): RunningWatches {
+  const running = watches.map((watch) => {
+    const stopping = new AbortController();
+    return { stopping, ended: follow(watch, new URL(agentUrl), options, stopping.signal) };
+  });
+  return {
+    async stop() {
+      for (const { stopping } of running) stopping.abort();
+      await Promise.all(running.map(({ ended }) => ended));
+    },
+  };
+}
+
+async function follow(watch: ConfiguredWatch, agent: URL, options: WatchOptions, signal: AbortSignal): Promise<void> {
+  const { logger, environment = systemEnvironment } = options;
+  const fields = { file: watch.file, line: watch.line };
+  let handled: string | undefined;
+  let index = '';
+  let failures = 0;
+  while (!signal.aborted) {
+    const startedMs = environment.monotonicMs();
+    let result: Result;
+    try {
+      result = await read(watch, agent, index, environment, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      if (failures === 0) logger.warn({ ...fields, cause: errorText(error) }, 'a watch cannot read, and keeps trying');
+      // The cluster may return with lower indexes, so the next read must not wait for the old index.
+      index = '';
+      const backoffMs = Math.min(longestBackoffMs, firstBackoffMs * 2 ** failures++);
+      await sleep(environment, (backoffMs * (1 + environment.random())) / 2, signal);
+      continue;
+    }
+    failures = 0;
+    index = result.index;
+    if (result.json === handled) {
+      const restMs = startedMs + leastRepeatMs - environment.monotonicMs();
+      if (restMs > 0) await sleep(environment, restMs, signal);
+      continue;
+    }
+    handled = result.json;
+    const { exitCode, problem, output } = await runInProcessGroup(watch.args, {
+      signal,
+      input: `${handled}\n`,
+      env: { CONSUL_INDEX: index },
+    });
+    if (exitCode !== 0 && !signal.aborted) {
+      logger.warn(
+        { ...fields, exitCode, problem, output },
+        'the program of a watch failed, and runs again at the next change',
+      );
+    }
+  }
+}
+
+async function read(
+  watch: ConfiguredWatch,
+  agent: URL,
+  index: string,
+  environment: Environment,
+  signal: AbortSignal,
+): Promise<Result> {
+  const blocking = index === '' ? '' : `${watch.path.includes('?') ? '&' : '?'}index=${index}&wait=${waitSeconds}s`;
+  const headers = watch.token ? { 'X-Consul-Token': watch.token } : {};
+  const request = get(agent, { path: watch.path + blocking, headers, signal, agent: false });
+  const cancel = environment.after(readTimeoutMs, () => request.destroy(new Error('the agent did not respond')));
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) =>
+      request.on('response', resolve).on('error', reject),
+    );
+    const body = Buffer.concat(await response.toArray()).toString();
+    const newIndex = String(response.headers['x-consul-index']);
+    const isMissingKey = response.statusCode === 404 && (watch.type === 'key' || watch.type === 'keyprefix');
+    if (!(response.statusCode === 200 || isMissingKey) || !/^\d+$/.test(newIndex)) {
+      throw new Error(`the response has the status ${response.statusCode}: ${shortLine(body, 300)}`);
+    }
+    // The text is passed on without parsing it, because the flags of a key can exceed JavaScript's integers.
+    const json = watch.type === 'key' ? body.trim().slice(1, -1) : body.trim();
+    return { index: newIndex, json: isMissingKey ? 'null' : json };
+  } finally {
+    cancel();
+  }
+}
