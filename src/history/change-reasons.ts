@@ -1,6 +1,7 @@
 import { writeReason } from '../model/causes/recorded-reasons.ts';
 import { type CheckState, isProbed } from '../model/checks/checks.ts';
 import type { RegistryEvent } from '../model/machine.ts';
+import { agentCheckId, nodeNameOf } from '../model/nodes/nodes.ts';
 import { heartbeatsMissing, noResult } from '../registry/check-states.ts';
 
 const noHeartbeat = writeReason({ kind: 'no-heartbeat' });
@@ -40,6 +41,8 @@ function failingCheck(
     const position = checks.findIndex((state) => state.status === status && isSelected(state));
     const [check, state] = [registration.checks?.[position], checks[position]];
     if (!check || !state) continue;
+    const node = check.id === agentCheckId && status === 'critical' ? nodeNameOf(registration) : undefined;
+    if (node !== undefined) return writeReason({ kind: 'agent-silent', node });
     if (!isProbed(check) && state.output === heartbeatsMissing.output) return noHeartbeat;
     return writeReason({ kind, check: check.id, output: withOutput ? state.output : '' });
   }

@@ -48,13 +48,19 @@ export class RefusalRecord implements Refusals {
     let whenDue: RefusedHeartbeats | undefined;
     for (const refusals of this.#addresses.values()) {
       const [named, batch] = [refusals.get(key), refusals.get(unnamed)];
-      if (named && fits(named)) return named;
-      if (!batch || !fits(batch)) continue;
+      if (named && !named.isRival && fits(named)) return named;
+      if (!batch || batch.isRival || !fits(batch)) continue;
       const delayMs = batch.firstMs - lastHeartbeatMs;
       if (runsAt(instance, batch.address)) fromItsHost = batch;
       else if (delayMs >= 0 && delayMs <= 2_000 * registration.ttl.heartbeat_interval) whenDue = batch;
     }
     return fromItsHost ?? whenDue;
+  }
+
+  rivalsSince(sinceMs: number): readonly RefusedHeartbeats[] {
+    return [...this.#addresses.values()].flatMap((refusals) =>
+      [...refusals.values()].filter(({ isRival, lastMs }) => isRival && lastMs > sinceMs),
+    );
   }
 
   #merge(given: RefusedHeartbeats): { before: RefusedHeartbeats | undefined; after: RefusedHeartbeats } {

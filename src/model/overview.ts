@@ -1,3 +1,4 @@
+import type { NodeProblem } from './nodes/node-problems.ts';
 import type { Environment, Status } from './records.ts';
 import type { Verdict } from './verdict.ts';
 
@@ -108,6 +109,12 @@ export interface Overview {
   readonly instances_unknown: number;
   /** At most 10 failed regions. The region with the most failed instances comes first. */
   readonly failed_regions: readonly FailedRegion[];
+  /**
+   * At most 10 nodes that need attention. The node on which the most services lost an instance comes first. This field
+   * and the total are absent while no node needs attention.
+   */
+  readonly node_problems?: readonly NodeProblem[] | undefined;
+  readonly node_problems_total?: number | undefined;
   /**
    * At most 10,000 problems. The 100 worst come first, sorted by severity. The others have only their kind and their
    * counts.

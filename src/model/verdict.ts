@@ -57,6 +57,8 @@ export interface Failure {
    * heartbeat, so this is evidence, and never changes the state.
    */
   readonly refused_from?: string | undefined;
+  /** The node of the instance, if the missing heartbeats are those of its agent, or the check is a check of the node. */
+  readonly node?: string | undefined;
 }
 
 /** The verdict on a service in one environment. */
@@ -132,7 +134,8 @@ export function verdictText({ state, environment, region, others = [] }: Verdict
 }
 
 /** Returns a failure in a few words, such as "billing-2 crashed (exit code 7)". The reason is a client's text. */
-export function failureText({ kind, instance, reason, refused_from }: Failure): string {
+export function failureText({ kind, instance, reason, refused_from, node }: Failure): string {
+  if (node !== undefined) return `${instance} failed with its node ${node}`;
   const what = {
     crash: `crashed (${reason})`,
     check: 'failed a check',
@@ -140,6 +143,11 @@ export function failureText({ kind, instance, reason, refused_from }: Failure): 
     source: 'failed in its source',
   };
   return `${instance} ${what[kind] ?? 'failed'}`;
+}
+
+/** Returns whether a failure says more than the counts and the checks that a report shows beside it. */
+export function isTelling({ kind, refused_from, node }: Failure): boolean {
+  return kind === 'crash' || refused_from !== undefined || node !== undefined;
 }
 
 function rowOf(state: string): StateRow | undefined {

@@ -165,6 +165,7 @@ interface ReportedRefusal {
   readonly name: string;
   readonly id: string;
   readonly lacksRight: boolean;
+  readonly isRival?: boolean | undefined;
   readonly firstMs: number;
   readonly lastMs: number;
 }

@@ -103,7 +103,7 @@ function ignoredParameters({ page, subject, query }: Route): readonly string[] {
   if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor', 'session']);
   if (page === 'keys') return unknownParameters(query, ['folder', 'key', 'new']);
   if (page === 'graph') return unknownParameters(query, ['show']);
-  if (page === 'cluster') return unknownParameters(query, ['member']);
+  if (page === 'cluster') return unknownParameters(query, ['member', 'node']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
 }
 

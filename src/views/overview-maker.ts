@@ -13,6 +13,7 @@ import { countsOfEnvironments } from './environments.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
+import { findingNodeProblems } from './nodes.ts';
 import {
   expiredMs as failuresCountMs,
   findingFirstStop,
@@ -127,6 +128,7 @@ export function* makingOverview(
     if (candidate.summary.kind === 'missing') missing++;
   }
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
+  const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];
@@ -214,6 +216,7 @@ export function* makingOverview(
     instances_unhealthy: unhealthy,
     instances_unknown: unknown,
     failed_regions,
+    ...nodes,
     problems,
     problems_total: worst.total + others,
     failures_known_since: hasGap ? timestampOf(history.startMs, wallMs) : null,

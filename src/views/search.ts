@@ -1,5 +1,6 @@
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import type { Instance } from '../model/machine.ts';
+import { agentService, isNodeInstance, nodeNameOf } from '../model/nodes/nodes.ts';
 import type { SearchHit } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
@@ -68,7 +69,7 @@ class TextSearch {
     return this.#hits.length >= this.#limit;
   }
 
-  /** Finds services, tags, owners and regions, and instances with exactly this id. */
+  /** Finds services, tags, owners, regions, nodes, and instances with exactly this id. */
   *inServices(services: Iterable<ListedService>): Sliced<void> {
     const counts = {
       tag: new Map<string, number>(),
@@ -80,6 +81,7 @@ class TextSearch {
       if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
       const entry = service.find(this.#text);
       if (entry) this.#addInstance(entry.instance);
+      if (name === agentService) yield* this.#inNodes(service);
       if (slice.isOver()) yield;
       for (const kind of sharedKinds) {
         for (const value of service.valuesOf(kind)) {
@@ -115,7 +117,19 @@ class TextSearch {
     }
   }
 
+  /** The hit for a node is its own instance, with the node's name as the match. */
+  *#inNodes(agents: ListedService): Sliced<void> {
+    for (const { instance } of agents.entries()) {
+      const { registration, status } = instance;
+      const match = nodeNameOf(registration);
+      if (match !== undefined && this.#isIn(match))
+        this.#add({ kind: 'instance', service: agentService, instance: registration.id, match, status });
+      if (slice.isOver(this.#step)) yield;
+    }
+  }
+
   #addInstance(instance: Instance): void {
+    if (isNodeInstance(instance.registration)) return;
     const { name: service, id } = instance.registration;
     const match = this.#textOf(instance);
     if (match !== undefined) this.#add({ kind: 'instance', service, instance: id, match, status: instance.status });

@@ -3,6 +3,7 @@ import type { LocalEvents } from '../history/local-events.ts';
 import { isCrashReason, readReason } from '../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { membersService } from '../model/members-service.ts';
+import { isNodeInstance } from '../model/nodes/nodes.ts';
 import type { Problem } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
@@ -55,6 +56,7 @@ function isLoss({ type, reason }: RegistryEvent): boolean {
 
 /** Returns until when an event can make its service a problem, or `null` if it is no failure. */
 export function countsUntilMs(event: RegistryEvent): number | null {
+  if (isNodeInstance(event.instance.registration)) return null;
   if (isLoss(event)) return event.atMs + expiredMs;
   return isStop(event) ? event.atMs + flappingMs : null;
 }

@@ -27,6 +27,7 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
     problems: problems.map((problem) => problemOf(problem, owners?.get(problem.service))),
     ...(omitted > 0 && { problems_omitted: omitted }),
     ...(regions.length > 0 && { failed_regions: regions }),
+    ...(value.node_problems && { node_problems: value.node_problems }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),
   };
 }

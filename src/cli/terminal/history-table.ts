@@ -2,8 +2,9 @@ import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import { readReason } from '../../model/causes/recorded-reasons.ts';
 import { commonDifferences } from '../../model/differences.ts';
 import type { PastChange } from '../../model/history.ts';
+import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
 import { localDatacenter } from '../../model/regions/datacenters.ts';
-import { checkProblem } from './checks.ts';
+import { checkReason } from './checks.ts';
 import { type CommandIo, widthOf } from './command-io.ts';
 import { type Column, localTime, renderTable } from './output.ts';
 import { colourOfStatus, instanceState, interfacesIn } from './records.ts';
@@ -82,7 +83,9 @@ function whatChanged({ count, instances, record }: PastChange): string {
 function changesIn(change: PastChange): string {
   const { version, interfaces } = change.record;
   if (change.before === null) return change.count === 1 ? `${version} ${interfacesIn(interfaces)}` : version;
-  const differences = commonDifferences(change);
+  // The status and the reason already say what the check of a node's agent would show.
+  const ofAgent = nodeNameOf(change.record) !== undefined && change.type === 'status' && `checks.${agentCheckId}`;
+  const differences = commonDifferences(change).filter(({ field }) => field !== ofAgent);
   const parts = differences.map(({ field, before, after }) => {
     const [earlier, later] = [before || '-', after || '-'].map((text) =>
       field === 'status' ? instanceState(text) : text,
@@ -107,6 +110,6 @@ function reasonOf({ reason, type, count, record }: PastChange): string {
   const isGroup = count > 1;
   // The instances of a group can have different outputs of the same check.
   if (reason) return isGroup && record.checks && checkIn(reason) ? `latest: ${reason}` : reason;
-  const problem = type === 'expired' || (isGroup && record.changed?.includes('checks')) ? checkProblem(record) : '';
-  return problem && `${isGroup ? 'latest: ' : ''}check ${problem}`;
+  const problem = type === 'expired' || (isGroup && record.changed?.includes('checks')) ? checkReason(record) : '';
+  return problem && `${isGroup ? 'latest: ' : ''}${problem}`;
 }

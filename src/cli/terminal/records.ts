@@ -1,5 +1,6 @@
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { localDatacenter } from '../../model/regions/datacenters.ts';
 import { checkProblem } from './checks.ts';
@@ -77,6 +78,11 @@ const electionColumn: Column<InstanceRecord> = {
   colour: ({ leader }) => (leader ? 'bold' : null),
 };
 
+const nodeColumn: Column<InstanceRecord> = { title: 'NODE', value: (record) => nodeOf(record) ?? '' };
+
+/** A read with `fields` can omit the metadata. */
+const nodeOf = ({ metadata = {} }: InstanceRecord): string | undefined => nodeNameOf({ metadata });
+
 const sourceColumn: Column<InstanceRecord> = { title: 'SOURCE', value: ({ source }) => source ?? '' };
 
 /** The column `REGION` shows `metadata.region`, so the column for the cluster of an instance has the name of its filter. */
@@ -86,7 +92,7 @@ const datacenterColumn: Column<InstanceRecord> = {
 };
 
 /**
- * The columns for `permanent`, copies, sources, candidates and checks appear only if an instance has a value for them.
+ * The columns for `permanent`, copies, sources, nodes, candidates and checks appear only if an instance has a value for them.
  * The source of a copy does not count, because it equals the region.
  */
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
@@ -95,6 +101,7 @@ function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readon
     ...(isWide && records.some(({ permanent }) => permanent) ? [permanentColumn] : []),
     ...(records.some(({ datacenter }) => datacenter) ? [datacenterColumn] : []),
     ...(records.some(({ source, datacenter }) => source && !datacenter) ? [sourceColumn] : []),
+    ...(records.some((record) => nodeOf(record) !== undefined) ? [nodeColumn] : []),
     ...(records.some(({ candidate }) => candidate) ? [electionColumn] : []),
     ...(records.some(({ checks }) => checks) ? [checksColumn] : []),
   ];

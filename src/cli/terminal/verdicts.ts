@@ -2,7 +2,7 @@
 
 import { unservedText } from '../../model/advice/unserved.ts';
 import type { Overview, Problem } from '../../model/overview.ts';
-import { failureText, serves, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
+import { failureText, isTelling, serves, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 
@@ -25,10 +25,9 @@ export function colourOfState({ status, verdict }: Judged): Colour | null {
 /** Returns the verdict on a problem, and the evidence that the counts beside it do not show. */
 export function problemText({ kind, verdict, unserved }: Problem): string {
   const failure = verdict?.failure;
-  const isTelling = failure?.kind === 'crash' || failure?.refused_from !== undefined;
   const parts = [
     verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
-    failure && isTelling && failureText(failure),
+    failure && isTelling(failure) && failureText(failure),
     unserved && unservedText(unserved),
   ];
   return parts.filter(Boolean).join('; ');

@@ -21,6 +21,7 @@ export interface WhyQuery {
  * - `heartbeats`: the heartbeats stopped.
  * - `registry`: the registry itself restarted, was restored, or had no leader.
  * - `source`: the source of the instances reported them as unhealthy, removed them, or was not renewed.
+ * - `node`: the agent of the instances' node stopped sending heartbeats, or a check of that node failed.
  */
 export const causes = [
   'crash',
@@ -32,6 +33,7 @@ export const causes = [
   'heartbeats',
   'registry',
   'source',
+  'node',
 ] as const;
 
 export type Cause = (typeof causes)[number];

@@ -3,6 +3,8 @@
  * reason as text, so a change of a text needs a new feature level. Other code uses the kinds, and never the texts.
  */
 
+import { silenceText } from '../nodes/node-problems.ts';
+
 /** The ways in which the leader of a service loses its place, each with the words that follow its id. */
 const leaderLosses = {
   resigned: 'resigned',
@@ -30,6 +32,7 @@ interface Fields {
   /** The process was asked to end. */
   stopped: { signal: string };
   'no-heartbeat': object;
+  'agent-silent': { node: string };
   'check-failed': CheckFields;
   'check-without-result': CheckFields;
   'check-warning': CheckFields;
@@ -93,6 +96,7 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   exception: worded(({ name }) => `exception ${name}`, /^exception (?<name>\S+)$/),
   stopped: worded(({ signal }) => `stopped by ${signal}`, /^stopped by (?<signal>SIG[A-Z0-9]+)$/),
   'no-heartbeat': fixed('no heartbeat'),
+  'agent-silent': worded(({ node }) => silenceText(node), /^the agent of (?<node>.+) stopped sending heartbeats$/),
   'check-failed': ofCheck('failed'),
   'check-without-result': ofCheck('has no result'),
   'check-warning': ofCheck('has a warning'),

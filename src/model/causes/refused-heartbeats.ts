@@ -11,6 +11,11 @@ export interface RefusedHeartbeats {
   readonly id: string;
   /** True if the token was valid but lacked the right, and false if it was missing, unknown, deleted or expired. */
   readonly lacksRight: boolean;
+  /**
+   * True if the member refused no heartbeat, but a host agent at `address` that asked for the name of another node. The
+   * instance is then the one that stands for that node.
+   */
+  readonly isRival?: boolean | undefined;
   /** The times of the first and the latest refusal, by the wall clock. */
   readonly firstMs: number;
   readonly lastMs: number;
@@ -23,6 +28,8 @@ export interface Refusals {
    * @param noticedMs refusals that began after this time are omitted, because they do not explain a silence until then
    */
   of(instance: Instance, noticedMs?: number): RefusedHeartbeats | undefined;
+  /** Returns the host agents that were refused after a time, because another machine had their node's name. */
+  rivalsSince(sinceMs: number): readonly RefusedHeartbeats[];
 }
 
-export const noRefusals: Refusals = { of: () => undefined };
+export const noRefusals: Refusals = { of: () => undefined, rivalsSince: () => [] };

@@ -1,5 +1,6 @@
 import { type CheckRecord, type CheckStatus, isProbed } from '../../model/checks/checks.ts';
 import { resultText } from '../../model/differences.ts';
+import { silenceText, silentNodeOf } from '../../model/nodes/node-problems.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { exactDuration } from './time.tsx';
 
@@ -18,11 +19,20 @@ export function worstCheck({ checks }: Checked): CheckRecord | undefined {
   return checks?.toSorted((one, other) => ranks[one.status] - ranks[other.status])[0];
 }
 
+interface CheckTextProps {
+  readonly check: CheckRecord;
+  /** The instance that has the check. */
+  readonly of: Pick<InstanceRecord, 'metadata'>;
+  readonly isPast?: boolean;
+}
+
 /**
  * Describes a check, for example as "check http fails: HTTP 503". The id and the output are isolated with <bdi>,
  * because they can contain a character that reverses all text after it.
  */
-export function CheckText({ check, isPast = false }: { readonly check: CheckRecord; readonly isPast?: boolean }) {
+export function CheckText({ check, of, isPast = false }: CheckTextProps) {
+  const node = silentNodeOf({ ...of, checks: [check] });
+  if (node !== undefined) return <bdi>{silenceText(node)}</bdi>;
   const { id, status, output } = check;
   return (
     <>

@@ -14,6 +14,7 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
+import { failedNodeOf } from '../nodes.ts';
 import { findingFailuresOf, type RecentFailures, unhealthySince } from '../service-past.ts';
 import { failingCheckOf } from '../why/losses.ts';
 import { type FailingServices, findingFailures } from './failing-services.ts';
@@ -214,9 +215,11 @@ export class Verdicts {
     const { id, source } = instance.registration;
     if (lowest === null && loss?.type === 'deregistered') return { kind: 'crash', instance: id, reason: loss.reason };
     if (source !== undefined) return { kind: 'source', instance: id };
-    if (failingCheckOf(instance)) return { kind: 'check', instance: id };
+    const node = failedNodeOf(this.#records.catalog, instance);
+    const failed = { instance: id, ...(node !== undefined && { node }) };
+    if (failingCheckOf(instance)) return { kind: 'check', ...failed };
     const refused_from = this.#records.refusals?.of(instance, unhealthySince(instance))?.address;
-    return { kind: 'heartbeats', instance: id, ...(refused_from !== undefined && { refused_from }) };
+    return { kind: 'heartbeats', ...(refused_from === undefined ? failed : { instance: id, refused_from }) };
   }
 }
 

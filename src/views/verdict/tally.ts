@@ -3,6 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
+import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Unserved } from '../../model/overview.ts';
 import type { Environment } from '../../model/records.ts';
 import { conditionOf, isTakenAsUp } from '../../model/traffic.ts';
@@ -70,7 +71,11 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
       tallies.set(environment, tally);
       if (!service.hasCandidates && isReturnedEverywhere(instance, size)) plain.add(tally);
     }
-    count(instance, tally);
+    // A node needs attention as a node (`views/nodes.ts`), so its own instance never counts against its service.
+    if (isNodeInstance(instance.registration)) {
+      plain.add(tally);
+      if (isTakenAsUp(instance)) tally.serving++;
+    } else count(instance, tally);
     if (slice.isOver()) yield;
   }
   for (const [environment, tally] of tallies) {

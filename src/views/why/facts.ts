@@ -3,9 +3,11 @@ import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Fact } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, isRemoval, type Loss } from './losses.ts';
+import { nodeClauseOf } from './node-cause.ts';
 import { findingLast, type Outage } from './outages.ts';
 import {
   clauseOf,
@@ -31,6 +33,7 @@ export interface Findings {
   readonly affected: readonly Loss[];
   readonly clusterEvents: readonly ClusterEvent[];
   readonly refusal: RefusedHeartbeats | undefined;
+  readonly catalog: ReadonlyCatalog;
 }
 
 /** Selects the facts that explain an outage, oldest first. */
@@ -41,6 +44,7 @@ export function* collectingFacts({
   affected,
   clusterEvents,
   refusal,
+  catalog,
 }: Findings): Sliced<readonly Fact[]> {
   const facts = new Map<RegistryEvent, Fact>();
   const add = (kind: Fact['kind'], event: RegistryEvent | undefined, clause: string) => {
@@ -50,8 +54,13 @@ export function* collectingFacts({
     const text = sentence(service === outage.loss.instance.registration.name ? clause : `in ${service}, ${clause}`);
     facts.set(event, { kind, at: formatTimestamp(atMs), service, ...(actor && { actor }), text });
   };
-  const addLoss = (kind: Fact['kind'], loss: Loss) =>
-    add(kind, loss.event, loss === outage.loss && refusal ? silenceClauseOf(loss.instance) : clauseOf(loss));
+  const addLoss = (kind: Fact['kind'], loss: Loss) => {
+    const ofNode = nodeClauseOf(catalog, loss);
+    const clause = ofNode
+      ? `instance ${loss.instance.registration.id} stopped serving, because ${ofNode}`
+      : clauseOf(loss);
+    add(kind, loss.event, loss === outage.loss && refusal ? silenceClauseOf(loss.instance) : clause);
+  };
   const { loss, losses, loop, end, timeline } = outage;
   const [first = loss] = losses;
   addLoss('evidence', first);

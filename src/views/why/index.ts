@@ -11,10 +11,12 @@ import type { Sliced } from '../../base/slices.ts';
 import type { History } from '../../history/history.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../model/causes/refused-heartbeats.ts';
+import { agentService, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
 import { type Verdict, verdictIn, verdictStates, verdictText } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { findingNodeProblems } from '../nodes.ts';
 import { type Records, Verdicts } from '../verdict/index.ts';
 import { ownCauseOf, registryClauseOf } from './causes.ts';
 import { describingDependencies, findFailedDependencies } from './dependencies.ts';
@@ -23,6 +25,7 @@ import { collectingFacts } from './facts.ts';
 import { type Inquiry, type Investigation, investigate } from './investigation.ts';
 import { findLeaders } from './leaders.ts';
 import { explainingNoOutage } from './no-outage.ts';
+import { findNodeCause, summaryOfNodes } from './node-cause.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { describingPresent, isStateOf } from './present.ts';
 import { timeOf } from './sentences.ts';
@@ -30,7 +33,7 @@ import { summaryOf } from './summary.ts';
 import { findSurroundings } from './surroundings.ts';
 
 /** How much each step may read from the archive. `Budget` explains the unit. */
-const budgets = { service: 120, dependencies: 150, surroundings: 100, leaders: 50 } as const;
+const budgets = { service: 120, dependencies: 150, surroundings: 100, node: 50, leaders: 50 } as const;
 
 /** The state's clock advances only with entries of the log, so a time this far after it is not yet the future. */
 const clockLagMs = 60_000;
@@ -86,6 +89,11 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
   const { catalog, copies } = state;
   const records = { catalog, copies, refusals, history: history.recent, nowMs };
   const present = inquiry.atMs === undefined ? await reader.run(findingPresent(records, inquiry)) : undefined;
+  const [first] = service === agentService ? (catalog.service(service)?.entries() ?? []) : [];
+  if (first && isNodeInstance(first.instance.registration)) {
+    const summary = summaryOfNodes(await reader.run(findingNodeProblems(catalog, refusals, nowMs)));
+    return { service, summary, ...(present && { verdict: present.verdict }), facts: [], affected: [] };
+  }
   // If one of several environments needs attention, the explanation is about that environment.
   const { needs_attention, others, environment } = present?.verdict ?? {};
   const focused = needs_attention && others ? { ...inquiry, environment } : inquiry;
@@ -123,7 +131,7 @@ async function explainOutage(
   const { service, nowMs } = inquiry;
   const { catalog, copies } = state;
   const sources = { catalog, reader, copies, servedAbroad: new Map<string, string>() };
-  const registry = { clusterEvents: state.clusterEvents(), refusals };
+  const registry = { clusterEvents: state.clusterEvents(), refusals, catalog };
   const { clusterEvents } = registry;
   const { timeline, past, searchedMs, hasLater } = investigation;
   const verdict = present?.verdict;
@@ -136,14 +144,21 @@ async function explainOutage(
     const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents, verdict));
     return { ...calm, summary: [calm.summary, ...evidence, ...warnings].join(' ') };
   }
-  const own = ownCauseOf(outage, registry);
-  const { refusal } = own;
-  const chain = refusal ? [] : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
+  const recorded = ownCauseOf(outage, registry);
+  const { refusal } = recorded;
+  const mayBeNode = recorded.cause === 'node' || recorded.cause === 'drain';
+  const node = mayBeNode ? await findNodeCause(sources, outage.loss, { left: budgets.node }) : undefined;
+  const own = node ? { ...recorded, clause: node.clause } : recorded;
+  // A dependency that failed at the same time was probably on the same node, and is no cause.
+  const chain =
+    refusal || node ? [] : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
   const { affected, region } = await findSurroundings(sources, outage, { left: budgets.surroundings });
   const { begin, end } = outage;
-  const words = lasts ? wordsFor(outage, verdict, inquiry) : undefined;
+  const outOf =
+    node && lasts && outage.isPartial && verdict?.state === 'degraded' ? verdict.serving + verdict.failed : undefined;
+  const words = lasts && outOf === undefined ? wordsFor(outage, verdict, inquiry) : undefined;
   const { cause, sentences } = summaryOf(
-    { service, outage, lasts, words, searchedMs, chain, region, ...registry },
+    { service, outage, lasts, words, searchedMs, chain, region: node ? undefined : region, node, outOf, ...registry },
     own,
   );
   const latest = timeline.downtimes.at(-1);
@@ -167,7 +182,9 @@ async function explainOutage(
     ...(begin && { began_at: formatTimestamp(begin.atMs) }),
     ...(end && { ended_at: formatTimestamp(end.atMs) }),
     ...(cause && { cause }),
-    facts: await reader.run(collectingFacts({ outage, events: past.events, chain, affected, clusterEvents, refusal })),
+    facts: await reader.run(
+      collectingFacts({ outage, events: past.events, chain, affected, clusterEvents, refusal, catalog }),
+    ),
     affected: affected.map(({ instance }) => instance.registration.name).sort(),
   };
 }

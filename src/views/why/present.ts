@@ -12,6 +12,7 @@ import type { RegistryState } from '../../registry/registry-state.ts';
 import { environmentOf, tallying } from '../verdict/tally.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { isRemoval } from './losses.ts';
+import { maintenanceClauseOf } from './node-cause.ts';
 import { findingLast, type Outage } from './outages.ts';
 import { clauseOf, counted, listOf, quoted, sentence, timeOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
@@ -48,7 +49,11 @@ export function* describingPresent(
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
   const drain = timeline.losses[yield* findingLast(timeline.losses, ({ kind, end }) => kind === 'drain' && !end)];
-  if (drain && !drain.removal && verdict.serving > 0 && !isExplained) sentences.push(sentence(clauseOf(drain)));
+  if (drain && !drain.removal && verdict.serving > 0 && !isExplained) {
+    const ofNode = maintenanceClauseOf(catalog, drain.instance);
+    const { id } = drain.instance.registration;
+    sentences.push(sentence(ofNode ? `instance ${id} was drained, because ${ofNode}` : clauseOf(drain)));
+  }
   for (const other of verdictsOf(verdict).slice(1)) {
     if (other.needs_attention) sentences.push(`In ${other.environment}, it is ${verdictText(other)}.`);
   }

@@ -3,6 +3,7 @@ import { readReason } from '../../model/causes/recorded-reasons.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
@@ -48,7 +49,12 @@ export function clauseOf({ kind, instance, event }: Loss): string {
     case 'crash':
       return `${subject} crashed with ${shortLine(event?.reason ?? '', maxQuotedCharacters)}`;
     case 'check': {
-      const { type, target, output } = failingCheckOf(instance) ?? {};
+      const { id = '', type, target, output } = failingCheckOf(instance) ?? {};
+      const node = nodeNameOf(instance.registration);
+      if (node !== undefined) {
+        const result = output ? ` with ${quoted(output)}` : '';
+        return `the check ${shortLine(id, maxQuotedCharacters)} of ${subject} on ${node} failed${result}`;
+      }
       // A check of Consul's API is critical until its first report.
       if (type === 'ttl' && !output && event?.type === 'registered') return `${subject} had not reported its ttl check`;
       const where = target ? ` (${shortLine(target, maxQuotedCharacters)})` : '';

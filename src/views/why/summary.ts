@@ -1,9 +1,11 @@
 import type { Cause } from '../../model/causes/explanation.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { verdictStates } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { FailedDependency } from './dependencies.ts';
-import { earliestMsOf, isCrash, isFailureKind } from './losses.ts';
+import { earliestMsOf, isCrash, isFailureKind, type Loss } from './losses.ts';
+import type { NodeCause } from './node-cause.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { clauseOf, counted, listOf, quoted, refusalClauseOf, removalClauseOf, sentence, timeOf } from './sentences.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -19,6 +21,9 @@ export interface Story extends RegistryFacts {
   readonly searchedMs: number;
   readonly chain: readonly FailedDependency[];
   readonly region: Surroundings['region'];
+  readonly node: NodeCause | undefined;
+  /** The number of the service's instances, if it has lost only some of them with a node, and still lacks them. */
+  readonly outOf: number | undefined;
 }
 
 /** States when an outage was and what was recorded. A cause that follows only from the order in time comes second. */
@@ -26,7 +31,7 @@ export function summaryOf(
   story: Story,
   own: OwnCause,
 ): { readonly cause: Cause | undefined; readonly sentences: readonly string[] } {
-  const { outage, chain, region, clusterEvents } = story;
+  const { outage, chain, region, node, clusterEvents } = story;
   const { loss, losses, loop, begin } = outage;
   const { refusal } = own;
   const root = chain.at(-1);
@@ -80,7 +85,11 @@ export function summaryOf(
     sentences.push(
       `It failed ${loop.failures} times in a row, most recently at ${timeOf(loop.latest.event?.atMs ?? 0)}.`,
     );
-  const others = losses.filter((each) => each.instance.registration.id !== loss.instance.registration.id).length;
+  if (node && node.others > 0)
+    sentences.push(`${counted(node.others, 'other service')} lost an instance on ${node.node} too.`);
+  const others = losses.filter(
+    (each) => each.instance.registration.id !== loss.instance.registration.id && !isCounted(each, story),
+  ).length;
   if (others > 0) sentences.push(`${counted(others, 'other instance')} did not serve either.`);
   if (region)
     sentences.push(
@@ -110,10 +119,20 @@ function sentencesOnDependency(story: Story, root: FailedDependency): readonly s
   ];
 }
 
-function periodOf({ service, outage, lasts, words, searchedMs }: Story): string {
+/** Returns whether a loss is one of those that `periodOf` counts for the node. */
+function isCounted({ instance }: Loss, { node, outOf }: Story): boolean {
+  return outOf !== undefined && nodeNameOf(instance.registration) === node?.node;
+}
+
+function periodOf(story: Story): string {
+  const { service, outage, lasts, words, searchedMs, outOf } = story;
   const { isPartial, environment, begin, end, loss } = outage;
   const where = environment ? ` in ${environment}` : '';
   const from = begin ? timeOf(begin.atMs) : `before ${timeOf(searchedMs)}`;
+  if (outOf !== undefined) {
+    const lost = outage.losses.filter((each) => isCounted(each, story)).length;
+    return `${service} lost ${lost} of ${outOf} instances${where} ${begin ? 'at ' : ''}${from}`;
+  }
   if (words !== undefined) return `${service} has been ${words} since ${from}`;
   // The verdict has the word for the present, so this sentence only states the fact.
   if (lasts) return `${isPartial ? 'Not every' : 'No'} local instance has served${where} since ${from}`;

@@ -1,5 +1,6 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
+import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { Budget, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
@@ -103,6 +104,7 @@ async function readFailures({ reader }: Sources, walk: Walk, isEnough: (failure:
 /** Returns the failure with which an event takes an instance out of service, if it does. */
 function failureOf(event: RegistryEvent): Loss[] {
   const { instance, previous } = event;
+  if (isNodeInstance(instance.registration)) return [];
   // An instance that is `unknown` after a restart may have failed long before, and its removal says nothing new.
   if (previous?.status === 'unhealthy' || (previous?.status === 'unknown' && event.type === 'expired')) return [];
   const kind = kindOfChange(event);

@@ -20,6 +20,7 @@ const samples: { readonly [Kind in ReasonKind]: Sample<Kind> } = {
   exception: ['exception ValueError', { name: 'ValueError' }],
   stopped: ['stopped by SIGTERM', { signal: 'SIGTERM' }],
   'no-heartbeat': ['no heartbeat'],
+  'agent-silent': ['the agent of web-4 stopped sending heartbeats', { node: 'web-4' }],
   'check-failed': ['check web failed: HTTP 503', { check: 'web', output: 'HTTP 503' }],
   'check-without-result': ['check web has no result', { check: 'web' }],
   'check-warning': ['check web has a warning: slow', { check: 'web', output: 'slow' }],

@@ -21,7 +21,7 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     """Whether a service is up in one environment."""
 
     environment: str
-    #: The ``kind`` of a failure and its ``instance``, and possibly its ``reason`` or ``refused_from``.
+    #: The ``kind`` of a failure and its ``instance``, and possibly its ``reason``, ``refused_from`` or ``node``.
     failure: Dict[str, str]
     #: The peer region that serves instead, or that has this state.
     region: str
@@ -118,7 +118,7 @@ class Explanation(_ExplanationBase, total=False):
     """Explains an outage of a service from the history.
 
     ``cause`` is ``crash``, ``release``, ``check``, ``dependency``, ``drain``, ``deregistration``, ``heartbeats``,
-    ``source`` or ``registry``. A later release can add causes.
+    ``source``, ``node`` or ``registry``. A later release can add causes.
     """
 
     #: The cause is absent if there was no outage, or if the history has no cause.

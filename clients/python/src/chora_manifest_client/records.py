@@ -218,7 +218,13 @@ class FailedRegion(TypedDict):
     since: Optional[str]
 
 
-class Overview(TypedDict):
+class _OptionalOfOverview(TypedDict, total=False):
+    #: At most 10 nodes that need attention, each with its ``node``, ``address``, ``kind``, ``services`` and ``since``.
+    node_problems: List[Dict[str, Any]]
+    node_problems_total: int
+
+
+class Overview(_OptionalOfOverview):
     """What is registered, and what needs attention."""
 
     at: str

@@ -17,6 +17,7 @@ const failure = fieldsOf<Failure>()({
   instance: instanceId,
   reason: z.string().optional().describe('The reason of a crash, such as exit code 7.'),
   refused_from: z.string().optional().describe('The address from which this member has refused its heartbeats.'),
+  node: z.string().optional().describe('The node of the instance, if the instance failed through its node.'),
 });
 
 const inOneEnvironment = {

@@ -4,6 +4,7 @@ import { namesWith } from '../../../model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../model/advice/next-step.ts';
 import { roleOf } from '../../../model/member-role.ts';
+import { nodeProblemText } from '../../../model/nodes/node-problems.ts';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
@@ -163,7 +164,8 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
   const where = environment === undefined ? '' : ` in ${environment}`;
   const { instances, instances_up, failed_regions, problems, problems_total } = overview;
   const up = `${instances_up} of ${instances} instances up`;
-  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n`;
+  const nodes = renderNodeProblems(whole, colour);
+  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n${nodes}`;
   const shown = problems.slice(0, maxProblems);
   const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
   const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
@@ -171,7 +173,19 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
     const state = left === 0 ? 'no instance up' : `${instances} of ${instances + left} instances failed`;
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
-  return `${up}, ${needs}${where}\n${regions.join('')}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
+  return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
+}
+
+function renderNodeProblems(
+  { node_problems: shown = [], node_problems_total: total = 0 }: Overview,
+  colour: boolean,
+): string {
+  const lines = shown.map((problem) => {
+    const node = paint(printable(`node ${problem.node} at ${problem.address}`), 'red', colour);
+    return `${node}: ${printable(nodeProblemText(problem))}\n`;
+  });
+  const more = total > shown.length ? `and ${total - shown.length} more; run "chora-manifest nodes"\n` : '';
+  return lines.join('') + more;
 }
 
 /** Explains why services are up although their instances are not, as after a restart of the registry. */
@@ -219,7 +233,7 @@ export function addStatusCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('status'))
     .summary('show the members of the cluster and the services that need attention')
     .description(
-      'Shows the members of the cluster, its leader, how far each member has replicated the log, the services that need ' +
+      'Shows the members of the cluster, its leader, how far each member has replicated the log, the services and nodes that need ' +
         'attention, the size and lag of each peer region, and the size and age of each source. JSON and YAML output has only the status of the cluster. Sends the request to ' +
         'all addresses in --url, shows the response of a member that has a leader, and warns about members that do not respond, ' +
         'report another leader or have a problem of their own. "chora-manifest why NAME" explains why a service is down.',

@@ -1,9 +1,12 @@
 import type { Command } from 'commander';
+import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { instanceOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
-import { renderData } from '../../terminal/output.ts';
+import { printable, renderData } from '../../terminal/output.ts';
 
 interface DeregisterFlags extends ConnectionFlags {
   readonly reason?: string;
@@ -15,7 +18,8 @@ export function addDeregisterCommand(program: Command, io: CommandIo): void {
     .argument('[ID]', 'id of the instance (required without NAME/ID)')
     .summary('remove an instance from the registry')
     .description(
-      'Removes an instance from the registry. A service that sends heartbeats registers again with its next heartbeat. ' +
+      'Removes an instance from the registry. A service that sends heartbeats registers again with its next heartbeat, ' +
+        'and so does the host agent that owns an instance. ' +
         'To take it out of use, stop it, or see "chora-manifest drain".',
     )
     .option('--reason <TEXT>', 'why you do this, in at most 200 characters; "history" and "why" show it')
@@ -36,4 +40,17 @@ async function deregister(name: string, id: string, flags: DeregisterFlags, io: 
   const client = await clientFor(flags);
   await client.deregister({ name, id, reason: flags.reason });
   io.write((await renderData({ name, id, deregistered: true }, flags.output)) ?? `deregistered ${name}/${id}\n`);
+  const advice = await adviceAfter(client, name, id);
+  if (advice !== null) io.writeError(`warning: ${printable(advice)}\n`);
+}
+
+/** The history still has the removed record. The deregistration has succeeded, so a failed read only omits the advice. */
+async function adviceAfter(client: ManifestClient, name: string, id: string): Promise<string | null> {
+  try {
+    const { changes } = await client.history({ services: [name], instance_id: id, limit: 1 });
+    return changes[0] ? ownerAdviceOf(changes[0].record) : null;
+  } catch (error) {
+    if (error instanceof RegistryError) return null;
+    throw error;
+  }
 }

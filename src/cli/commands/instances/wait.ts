@@ -7,7 +7,7 @@ import { isTakenAsUp } from '../../../model/traffic.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { durationMsOf, wholeNumberOf } from '../../options/flag-values.ts';
-import { checkProblem } from '../../terminal/checks.ts';
+import { checkReason } from '../../terminal/checks.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { printable } from '../../terminal/output.ts';
@@ -127,8 +127,8 @@ function timedOut(
     if (instances.length === 0) return `  ${name}: no matching instance is registered`;
     const others = instances.filter((record) => !isTakenAsUp(record));
     const named = others.slice(0, maxNamed).map((record) => {
-      const problem = checkProblem(record);
-      return `, ${record.id} is ${record.status}${problem && ` because check ${printable(problem)}`}`;
+      const problem = checkReason(record);
+      return `, ${record.id} is ${record.status}${problem && ` because ${printable(problem)}`}`;
     });
     const more = others.length > maxNamed ? `, and ${others.length - maxNamed} more` : '';
     return `  ${name}: ${instances.length - others.length} up${named.join('')}${more}`;

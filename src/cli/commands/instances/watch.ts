@@ -3,7 +3,7 @@ import type { AnyWatchEvent, WatchedRecord } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../../options/filter-options.ts';
 import { wholeNumberOf } from '../../options/flag-values.ts';
-import { checkProblem } from '../../terminal/checks.ts';
+import { checkReason } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Colour, paint, printable, toJson } from '../../terminal/output.ts';
@@ -118,8 +118,7 @@ function plainLine(event: AnyWatchEvent): string {
 
 /** Describes the failing check. The result is empty if all checks pass, and for a deregistration, which no check causes. */
 function reasonIn({ type, record }: Extract<AnyWatchEvent, { record: unknown }>): string {
-  const problem = type === 'deregistered' ? '' : checkProblem(record);
-  return problem && `check ${problem}`;
+  return type === 'deregistered' ? '' : checkReason(record);
 }
 
 const eventColours: Readonly<Record<AnyWatchEvent['type'], Colour | null>> = {

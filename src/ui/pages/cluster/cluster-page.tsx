@@ -23,6 +23,7 @@ import type { Page } from '../page.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
 import { memberCommands } from './member-commands.ts';
+import { Nodes } from './nodes.tsx';
 import { OtherMembers } from './other-members.tsx';
 import { Sources } from './sources.tsx';
 import './cluster.css';
@@ -44,6 +45,7 @@ const Cluster: Page = ({ query }) => {
       <div class="members">
         <Members members={status.members} />
       </div>
+      <Nodes selected={query.node} />
       <Sources datacenter={status.datacenter} />
       {figures && (
         <section class="load">

@@ -20,6 +20,11 @@ interface Action {
  */
 export function actionFor(problem: Problem, failing = problem.affected): Action {
   const { service, kind, instances, instances_up: up, affected_total: total } = problem;
+  const node = problem.verdict?.failure?.node;
+  if (node !== undefined) {
+    const advice = `The node ${node} has failed, so look at that machine and its agent. Its instances return by themselves when the node works again.`;
+    return { title: 'Find out why', advice, commands: [command('why', [service]), command('nodes', [])] };
+  }
   if (instances === 0 || kind === 'down') {
     // The command names the environment, because otherwise an instance in another environment would end the wait.
     const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;

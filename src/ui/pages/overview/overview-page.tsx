@@ -133,6 +133,14 @@ function Statement({ status, overview }: HeadlineProps) {
   if (writeBlockers(status).length > 0) return <WritesFail />;
   if (showsOutages(overview)) return <Outages problems={overview.problems} />;
   if (problems > 0) return <NeedAttention services={problems} />;
+  const nodes = overview.node_problems_total;
+  if (nodes) {
+    return (
+      <a class="warn" href={linkTo('cluster')}>
+        {counted(nodes, 'node')} {nodes === 1 ? 'needs' : 'need'} attention.
+      </a>
+    );
+  }
   if (unknown > 0) return 'Some instances have not reported yet.';
   if (hasAdvice(status)) return <ClusterAttention />;
   // After a new cluster began, or with a short history, the registry can have missed failures.

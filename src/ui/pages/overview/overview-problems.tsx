@@ -2,9 +2,10 @@ import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
+import { type NodeProblem, nodeProblemText } from '../../../model/nodes/node-problems.ts';
 import type { FailedRegion, Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
-import { failureText } from '../../../model/verdict.ts';
+import { failureText, isTelling } from '../../../model/verdict.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';
@@ -40,7 +41,7 @@ interface ProblemsProps {
 
 /** Lists what needs attention, with the worst problem first. */
 export function Problems({ status, overview }: ProblemsProps) {
-  const { problems, problems_total: total, instances_unknown: unknown } = overview;
+  const { problems, problems_total: total, instances_unknown: unknown, node_problems: nodes = [] } = overview;
   const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const hasClusterProblem = hasProblem(status) || silent.length > 0;
   const causes = [
@@ -48,6 +49,7 @@ export function Problems({ status, overview }: ProblemsProps) {
     ...(replacedClusters.value > 0 ? [<NewCluster key="new cluster" />] : []),
     ...(unknown > 0 ? [<Unreported key="unreported" />] : []),
     ...overview.failed_regions.map((failed) => <FailedRegionText key={`region ${failed.region}`} failed={failed} />),
+    ...nodes.map((each) => <NodeText key={`node ${each.node} ${each.claimed_from}`} problem={each} />),
   ];
   const services = problems.map((problem) => <ProblemText key={problem.service} problem={problem} />);
   const [rows, events, removed] = useHeldOrder([...causes, ...services], ({ key }) => String(key));
@@ -73,6 +75,7 @@ export function Problems({ status, overview }: ProblemsProps) {
         {hasProblem(status) && 'The cluster needs attention. '}
         {replacedClusters.value > 0 && 'A new cluster has begun. '}
         {silent.length > 0 && `Not reachable: ${silent.join(', ')}. `}
+        {nodes.length > 0 && `Nodes with problems: ${overview.node_problems_total}. `}
         {total > 0
           ? `Services with problems: ${count(total)}. Worst: ${problems[0]?.service}.`
           : 'No service has a problem.'}
@@ -85,7 +88,7 @@ export function Problems({ status, overview }: ProblemsProps) {
               {removed.has(row) && <p class="ended soft">No longer needs attention.</p>}
             </li>
           ))}
-          {total === 0 && unknown === 0 && (
+          {total === 0 && unknown === 0 && nodes.length === 0 && (
             <li>
               <Icon name="up" isNamed={false} />
               <p>{allUp(overview, hasLeader.value && writeBlockers(status).length === 0)}</p>
@@ -182,6 +185,28 @@ function FailedRegionText({ failed }: { readonly failed: FailedRegion }) {
   );
 }
 
+/** Shows a node that needs attention, which explains why its services have each lost an instance. */
+function NodeText({ problem }: { readonly problem: NodeProblem }) {
+  const { node, address, since } = problem;
+  return (
+    <>
+      <Icon name="unhealthy" />
+      <div>
+        <p>
+          <a href={linkTo('cluster', null, { node })}>
+            <b>Node {node}</b>
+          </a>{' '}
+          at {address}: <bdi>{nodeProblemText(problem)}</bdi>
+        </p>
+      </div>
+      <span class="history" />
+      <div class="since">
+        <Since time={since} />
+      </div>
+    </>
+  );
+}
+
 /**
  * Warns that failures can be missing. A member that received a snapshot does not know which instances were removed
  * earlier.
@@ -220,12 +245,12 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
         <Environments problem={problem} />
-        {(failure?.kind === 'crash' || failure?.refused_from) && (
+        {failure && isTelling(failure) && (
           <p class="reason">
             <bdi>{failureText(failure)}</bdi>
           </p>
         )}
-        {service !== 'manifest' && <Reason problem={problem} />}
+        {service !== 'manifest' && !failure?.node && <Reason problem={problem} />}
         <p class="soft links">
           {service === 'manifest' ? (
             // Members stay in the cluster even when their instances are removed, so this text links to the cluster

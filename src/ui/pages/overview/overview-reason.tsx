@@ -22,7 +22,7 @@ export function Reason({ problem }: { readonly problem: Problem }) {
       <a href={linkTo('services', service, { instance: record.id })} aria-label={record.id}>
         <InstanceId id={record.id} />
       </a>
-      : <CheckText check={check} isPast={!hasUnhealthy} />
+      : <CheckText check={check} of={record} isPast={!hasUnhealthy} />
     </p>
   );
 }

@@ -1,3 +1,4 @@
+import { silentNodeOf } from '../../../model/nodes/node-problems.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';
@@ -39,7 +40,8 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
             `, ${isExpired ? `because its source ${last.record.source} was not renewed` : `through its source ${last.record.source}`}`
           ) : check ? (
             <>
-              , because the <CheckText check={check} isPast />
+              , because {!silentNodeOf({ ...last.record, checks: [check] }) && 'the '}
+              <CheckText check={check} of={last.record} isPast />
             </>
           ) : (
             isExpired && `, after ${last.record.ttl.remove_after} s without a heartbeat`

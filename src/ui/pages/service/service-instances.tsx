@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { fieldsOf } from '../../../model/differences.ts';
 import { defaultWeight } from '../../../model/maintenance.ts';
+import { nodeNameOf } from '../../../model/nodes/nodes.ts';
 import type { InstanceRecord, Ttl } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { fields, shownFields } from '../../../model/stored/fields.ts';
@@ -86,7 +87,8 @@ export function Instances(props: InstancesProps) {
   const hasWeights = instances.some(({ weight }) => weight !== undefined);
   const hasRoles = instances.some(({ candidate }) => candidate);
   const common = ttl && instances.every((each) => endsWithLease(each) && isEqual(each.ttl, ttl)) ? ttl : null;
-  const columns = 7 + Number(hasEnvironments) + Number(hasWeights) + Number(hasRoles);
+  const hasNodes = instances.some(nodeNameOf);
+  const columns = 7 + Number(hasNodes) + Number(hasEnvironments) + Number(hasWeights) + Number(hasRoles);
   return (
     <section class="service-instances">
       <div class="heading">
@@ -118,6 +120,7 @@ export function Instances(props: InstancesProps) {
           <tr>
             <th>Instance</th>
             <th class="address">Address</th>
+            {hasNodes && <th>Node</th>}
             {hasRoles && <th>Role</th>}
             {hasEnvironments && <th>Environment</th>}
             <th class="wide region">Region</th>
@@ -139,6 +142,7 @@ export function Instances(props: InstancesProps) {
                 hasEnvironment={hasEnvironments}
                 hasWeight={hasWeights}
                 hasRole={hasRoles}
+                hasNode={hasNodes}
                 isOpen={instance.id === open}
                 isRemoved={removed.has(instance)}
               />
@@ -181,6 +185,7 @@ interface RowProps extends LeaseProps {
   readonly hasEnvironment: boolean;
   readonly hasWeight: boolean;
   readonly hasRole: boolean;
+  readonly hasNode: boolean;
   readonly isOpen: boolean;
   /** The instance is no longer registered, but its row stays while the pointer is on the list. */
   readonly isRemoved: boolean;
@@ -190,6 +195,7 @@ function Row(props: RowProps) {
   const { service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, hasRole, isOpen, isRemoved } = props;
   const { id, status, presumed, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
+  const node = nodeNameOf(instance);
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
   const lease = { instance: withoutProbes(instance), nextRemovalAt };
   // A countdown needs the removal time from the registry, which alone knows how long leases were paused. The registry
@@ -206,6 +212,7 @@ function Row(props: RowProps) {
         </button>
       </td>
       <td class="mono address">{address}</td>
+      {props.hasNode && <td class="links">{node && <a href={linkTo('cluster', null, { node })}>{node}</a>}</td>}
       {hasRole && <td>{!isRemoved && <Role instance={instance} />}</td>}
       {hasEnvironment && <td>{metadata.environment}</td>}
       <td class="wide region">{metadata.region}</td>
@@ -259,7 +266,8 @@ interface WideRowProps {
 }
 
 /** Shows the outputs of the checks that do not pass in a row of their own, because no column has room for them. */
-function Reasons({ instance: { checks = [] }, columns }: WideRowProps) {
+function Reasons({ instance, columns }: WideRowProps) {
+  const { checks = [] } = instance;
   // A new check has no result for a moment. It gets no line then, so that the rows below do not jump.
   const shown = checks.filter(({ status, output }) => (status === 'unknown' ? output : status !== 'passing'));
   if (shown.length === 0) return null;
@@ -268,7 +276,7 @@ function Reasons({ instance: { checks = [] }, columns }: WideRowProps) {
       <td colSpan={columns}>
         {shown.map((check) => (
           <p key={check.id}>
-            <CheckText check={check} />{' '}
+            <CheckText check={check} of={instance} />{' '}
             <span class="soft">
               for <Since time={check.since} />
             </span>

@@ -1,4 +1,5 @@
 import type { HistoryQuery, PastChange } from '../../../model/history.ts';
+import { agentService } from '../../../model/nodes/nodes.ts';
 import type { SearchHit } from '../../../model/overview.ts';
 import { descriptionIn } from '../../../model/tasks/description.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
@@ -32,6 +33,7 @@ export interface Hit extends SearchHit, Fitting {
   readonly past?: PastChange;
   /** This is true for a service whose description or tools fit the text, although its name does not. */
   readonly isForTask?: true;
+  readonly isNode?: true;
 }
 
 export interface Hits extends Pick<ShownView<unknown>, 'error'> {
@@ -123,6 +125,15 @@ function useRemoved(text: string | null) {
 
 function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
   const { kind, service, instance, match } = hit;
+  if (service === agentService && instance && !hit.past) {
+    return {
+      ...hit,
+      isNode: true,
+      title: match,
+      link: linkTo('cluster', null, { node: match }),
+      fit: fitOf(match, text),
+    };
+  }
   const link =
     // A region links to the timeline, because the list of services omits those that have lost all instances in the
     // region.

@@ -243,7 +243,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
       )}
       <span class="title">{title}</span>
       <span class={`soft detail ${hit.isForTask ? 'task' : ''}`}>
-        {lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
+        {hit.isNode ? 'node' : lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
         {past && (
           <>
             {past.type === 'expired' ? 'removed' : 'deregistered'} <Since time={past.at} suffix=" ago" />

@@ -111,7 +111,10 @@ function Cause({ change }: { readonly change: PastChange }) {
   if (type === 'deregistered') return <>{`deregistered ${record.version}`}</>;
   const check = worstCheck(record);
   // Each instance of a group has its own check output, so the row says that it shows the latest.
-  const result = check && [change.instances > 1 && 'latest: ', <CheckText key="check" check={check} isPast />];
+  const result = check && [
+    change.instances > 1 && 'latest: ',
+    <CheckText key="check" check={check} of={record} isPast />,
+  ];
   if (type === 'expired' && record.source) return <>{`removed, the source ${record.source} was not renewed`}</>;
   if (type === 'expired') return <>removed, {result ?? `no heartbeat for ${record.ttl.remove_after} s`}</>;
   const visible = commonDifferences(change).filter(

@@ -1,6 +1,7 @@
 /** The schemas of the reads that summarise the whole registry: the catalog, the search and the overview. */
 
 import { z } from 'zod';
+import { type NodeProblem, nodeProblemKinds } from '../../../../model/nodes/node-problems.ts';
 import type { FailedRegion, Overview, Problem, SearchHit } from '../../../../model/overview.ts';
 import type { ServiceSummary } from '../../../../model/service.ts';
 import { environments, instanceId, serviceName } from '../../../../model/validation/registration-schemas.ts';
@@ -115,6 +116,25 @@ export const overview = fieldsOf<Overview>()({
     .describe(
       'Regions in which most instances have failed, from at least three services, while the other regions are healthier. At most 10, those with the most failed instances first.',
     ),
+  node_problems: z
+    .array(
+      fieldsOf<NodeProblem>()({
+        node: z.string().describe('Name of the node.'),
+        address: z.string().describe('Address of the node.'),
+        kind: z
+          .enum(nodeProblemKinds)
+          .describe(
+            'heartbeats: its agent stopped sending heartbeats. check: a check of the node is critical. conflict: the agent of another machine asks for its name. A later release can add kinds.',
+          ),
+        check: z.string().optional().describe('Id of the critical check.'),
+        claimed_from: z.string().optional().describe('Address of the other machine.'),
+        services: count.describe('Number of services that have lost an instance through this problem.'),
+        since: timestamp.describe('When the problem began.'),
+      }),
+    )
+    .optional()
+    .describe('Nodes that need attention, at most 10, the worst first. Absent if there is none.'),
+  node_problems_total: count.optional().describe('Number of all nodes that need attention. Absent if there is none.'),
   problems: z
     .array(problem)
     .describe(

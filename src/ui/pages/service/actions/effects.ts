@@ -2,6 +2,7 @@ import { needsHeartbeats } from '../../../../model/checks/checks.ts';
 import { endpointsOf } from '../../../../model/endpoints.ts';
 import { electionOf } from '../../../../model/locks/election-groups.ts';
 import { defaultWeight } from '../../../../model/maintenance.ts';
+import { ownerAdviceOf } from '../../../../model/nodes/owner-advice.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 import { chosenRecords, interfaceNames, isTakenAsUp, type TrafficInterface } from '../../../../model/traffic.ts';
 import { verdictStates } from '../../../../model/verdict.ts';
@@ -79,6 +80,8 @@ function drainText(others: readonly InstanceRecord[]): string {
 }
 
 function deregistrationText(instance: InstanceRecord): string {
+  const advice = ownerAdviceOf(instance);
+  if (advice !== null) return `This does not stop the program. ${advice}`;
   return needsHeartbeats(instance)
     ? 'This does not stop the program. If a client keeps the instance alive, it registers again at its next heartbeat. To keep requests away from a running instance, drain it.'
     : 'This does not stop the program. The instance stays removed until somebody registers it again.';

@@ -1,0 +1,73 @@
+import type { Command } from 'commander';
+import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { agentService, type NodeRecord, nodeNameOf, nodeOfRecord } from '../../../model/nodes/nodes.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
+import { colourOfStatus } from '../../terminal/records.ts';
+
+interface NodesFlags extends ConnectionFlags {
+  readonly json?: boolean;
+}
+
+interface ListedNode extends Omit<NodeRecord, 'isSilent'> {
+  /** The number of instances that the node's agent has registered. */
+  readonly services: number;
+}
+
+const columns: readonly Column<ListedNode>[] = [
+  { title: 'NAME', value: ({ name }) => name },
+  { title: 'ADDRESS', value: ({ address }) => address },
+  {
+    title: 'STATUS',
+    value: ({ status, maintenance }) => (maintenance ? `${status},maintenance` : status),
+    colour: ({ status, maintenance }) => (maintenance && status === 'up' ? 'yellow' : colourOfStatus(status)),
+  },
+  { title: 'SERVICES', value: ({ services }) => String(services) },
+  { title: 'VERSION', value: ({ version }) => version },
+];
+
+export function addNodesCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('nodes')
+    .summary('list the machines that run a host agent')
+    .description(
+      'Lists the nodes, with the number of instances that each agent has registered. A node is unhealthy if its agent has ' +
+        'stopped sending heartbeats, or if a check of the node fails. "chora-manifest status" says which of the two, and shows ' +
+        'the members of the cluster.',
+    )
+    .option('--json', 'the same as --output json');
+  addConnectionOptions(command, ['table', 'json', 'yaml', 'name'])
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest nodes
+  $ chora-manifest nodes --json | jq -r '.[] | select(.status != "up") | .name'
+${exitCodesHelp}`,
+    )
+    .action((flags: NodesFlags) => showNodes(flags, io));
+}
+
+async function showNodes(flags: NodesFlags, io: CommandIo): Promise<void> {
+  const nodes = await readNodes(await clientFor(flags));
+  const data = await renderData(nodes, flags.json ? 'json' : flags.output);
+  if (data !== null) io.write(data);
+  else if (flags.output === 'name') io.write(nodes.map(({ name }) => `${printable(name)}\n`).join(''));
+  else if (nodes.length > 0) io.write(`${renderTable(columns, nodes, io.colour)}\n`);
+  if (nodes.length === 0) hint(io, 'No machine runs a host agent. "chora-manifest status" shows the members.\n');
+}
+
+async function readNodes(client: ManifestClient): Promise<readonly ListedNode[]> {
+  const nodes = (await client.list({ services: [agentService] })).flatMap((record) => nodeOfRecord(record) ?? []);
+  if (nodes.length === 0) return [];
+  const counts = new Map<string | undefined, number>();
+  for await (const record of client.instances()) {
+    const node = nodeNameOf(record);
+    if (record.name !== agentService) counts.set(node, (counts.get(node) ?? 0) + 1);
+  }
+  return nodes
+    .map(({ isSilent: _, ...node }) => ({ ...node, services: counts.get(node.name) ?? 0 }))
+    .sort((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }));
+}

@@ -1,0 +1,47 @@
+/** What can be wrong with a node, and the words in which every report says so. */
+
+import type { InstanceRecord } from '../records.ts';
+import { agentCheckId, nodeNameOf } from './nodes.ts';
+
+/**
+ * - `heartbeats`: the agent of the node has stopped sending heartbeats.
+ * - `check`: a check of the node is critical.
+ * - `conflict`: the agent of another machine asks for the node's name, and is refused.
+ */
+export const nodeProblemKinds = ['heartbeats', 'check', 'conflict'] as const;
+
+/** A node that needs attention. */
+export interface NodeProblem {
+  readonly node: string;
+  readonly address: string;
+  /** A later release can add kinds. */
+  readonly kind: (typeof nodeProblemKinds)[number];
+  /** The id of the critical check, for the kind `check`. */
+  readonly check?: string | undefined;
+  /** The address of the other machine, for the kind `conflict`. */
+  readonly claimed_from?: string | undefined;
+  /** The number of services that have lost an instance through this problem. */
+  readonly services: number;
+  readonly since: string;
+}
+
+/** Describes a problem in words that follow the name and the address of its node. */
+export function nodeProblemText({ kind, check, claimed_from, services }: NodeProblem): string {
+  const what = {
+    heartbeats: 'its agent stopped sending heartbeats',
+    check: `its check ${check} fails`,
+    conflict: `the agent at ${claimed_from} asks for the same name, so give one of them another node_name`,
+  };
+  const effect = services > 0 ? `, and ${services} ${services === 1 ? 'service' : 'services'} lost an instance` : '';
+  return `${what[kind] ?? kind}${effect}`;
+}
+
+/** Returns the node of an instance if its agent is silent. Reports then name the node, and not the check `serfHealth`. */
+export function silentNodeOf(record: Pick<InstanceRecord, 'metadata' | 'checks'>): string | undefined {
+  const isSilent = record.checks?.some(({ id, status }) => id === agentCheckId && status === 'critical');
+  return isSilent ? nodeNameOf(record) : undefined;
+}
+
+export function silenceText(node: string): string {
+  return `the agent of ${node} stopped sending heartbeats`;
+}

@@ -1,0 +1,104 @@
+/**
+ * Decides when a node is the cause of a failure, and which nodes need attention. The instances of `agentService` are
+ * reported only here: they give their own service no problem, so a dead host is no outage of that service.
+ */
+
+import { type Sliced, slice } from '../base/slices.ts';
+import { TopN } from '../base/top-n.ts';
+import type { Refusals } from '../model/causes/refused-heartbeats.ts';
+import type { Instance } from '../model/machine.ts';
+import type { NodeProblem } from '../model/nodes/node-problems.ts';
+import { agentCheckId, agentService, nodeNameOf, nodeOfRecord } from '../model/nodes/nodes.ts';
+import type { Overview } from '../model/overview.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
+import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
+import { failingCheckOf } from './why/losses.ts';
+
+const maxNodeProblems = 10;
+
+/** A refused agent keeps asking, so a conflict is over when no member has refused it for this long. */
+const conflictMs = 120_000;
+
+/** Each change of a service raises its revision, except for a removal, which lowers its size. */
+const indexes = new WeakMap<ListedService, { revision: number; size: number; ids: Map<string | undefined, string> }>();
+
+/** Returns the instance that stands for the node of a hosted instance. */
+export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
+  const node = nodeNameOf(registration);
+  const agents = node === undefined ? undefined : catalog.service(agentService);
+  if (!agents) return undefined;
+  let index = indexes.get(agents);
+  if (index?.revision !== agents.revision || index.size !== agents.size) {
+    index = { revision: agents.revision, size: agents.size, ids: new Map() };
+    for (const { instance } of agents.entries())
+      index.ids.set(nodeNameOf(instance.registration), instance.registration.id);
+    indexes.set(agents, index);
+  }
+  return agents.find(index.ids.get(node) ?? '')?.instance;
+}
+
+function silentSince({ registration, checks }: Instance): number | undefined {
+  const state = checks?.[registration.checks?.findIndex(({ id }) => id === agentCheckId) ?? -1];
+  return state?.status === 'critical' ? state.sinceMs : undefined;
+}
+
+/** Returns the node of an instance if the instance failed through it: its agent is silent, or a check of the node fails. */
+export function failedNodeOf(catalog: ReadonlyCatalog, instance: Instance): string | undefined {
+  const node = nodeNameOf(instance.registration);
+  if (node === undefined) return undefined;
+  const check = failingCheckOf(instance);
+  if (!check) return silentSince(instance) === undefined ? undefined : node;
+  return nodeInstanceOf(catalog, instance)?.registration.checks?.some(({ id }) => id === check.id) ? node : undefined;
+}
+
+/** Returns the overview's fields on nodes. They are absent while no node needs attention. */
+export function* findingNodeProblems(
+  catalog: ReadonlyCatalog,
+  refusals: Refusals | undefined,
+  nowMs: number,
+): Sliced<Pick<Overview, 'node_problems' | 'node_problems_total'>> {
+  const agents = catalog.service(agentService);
+  if (!agents) return {};
+  const losses = agents.counts.unhealthy > 0 ? yield* countingLosses(catalog) : undefined;
+  const rivals = refusals?.rivalsSince(nowMs - conflictMs) ?? [];
+  const worst = new TopN<NodeProblem>(
+    maxNodeProblems,
+    (one, other) => one.services > other.services || (one.services === other.services && one.node < other.node),
+  );
+  const add = (instance: Instance, sinceMs: number, details: Pick<NodeProblem, 'kind' | 'check' | 'claimed_from'>) => {
+    const { name: node, address } = nodeOfRecord(toRecord(instance)) ?? {};
+    // The other machine has the name once the first one has fallen silent.
+    if (node === undefined || address === undefined || address === details.claimed_from) return;
+    const services = details.kind === 'conflict' ? 0 : (losses?.get(node) ?? 0);
+    worst.take({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
+  };
+  for (const { instance } of losses ? agents.entries() : []) {
+    if (slice.isOver()) yield;
+    if (instance.status !== 'unhealthy') continue;
+    const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];
+    if (silentMs !== undefined) add(instance, silentMs, { kind: 'heartbeats' });
+    else if (check) add(instance, check.sinceMs, { kind: 'check', check: check.id });
+  }
+  for (const { id, address, firstMs } of rivals) {
+    if (slice.isOver()) yield;
+    const instance = agents.find(id)?.instance;
+    if (instance) add(instance, firstMs, { kind: 'conflict', claimed_from: address });
+  }
+  return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
+}
+
+/** Counts, for each node, the services that have an unhealthy instance on it. */
+function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, number>> {
+  const counts = new Map<string, number>();
+  for (const service of [...catalog.unhealthy]) {
+    const nodes = new Set<string>();
+    for (const { instance } of service.name === agentService ? [] : service.entries()) {
+      if (slice.isOver()) yield;
+      const node = instance.status === 'unhealthy' ? nodeNameOf(instance.registration) : undefined;
+      if (node !== undefined) nodes.add(node);
+    }
+    for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);
+  }
+  return counts;
+}

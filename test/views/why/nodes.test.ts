@@ -1,0 +1,150 @@
+import { describe, expect, it } from 'vitest';
+import { inOneGo } from '../../../src/base/slices.ts';
+import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import { reasonOf } from '../../../src/history/change-reasons.ts';
+import { agentCheckId, agentService, metadataOfNode, nodeKey } from '../../../src/model/nodes/nodes.ts';
+import type { Metadata } from '../../../src/model/records.ts';
+import { makingOverview } from '../../../src/views/overview-maker.ts';
+import { searching } from '../../../src/views/search.ts';
+import { registration } from '../../registry/machine-driver.ts';
+import { Incidents } from './incidents.ts';
+
+const checkIds = ['disk', 'own', agentCheckId];
+
+/** `shop` runs on four nodes, and needs `db`. Only web-4 runs `db` and `mail`. Each node has the check `disk`. */
+class Hosts extends Incidents {
+  static readonly onWeb4 = ['db/db-4', `${agentService}/web-4`, 'shop/shop-4', 'mail/mail-4'];
+
+  constructor() {
+    super();
+    for (const at of [1, 2, 3, 4]) {
+      const name = `web-${at}`;
+      this.#host(agentService, name, metadataOfNode({ name, address: `10.0.0.${at}`, meta: {} }));
+      for (const service of at === 4 ? ['db', 'shop', 'mail'] : ['shop'])
+        this.#host(service, `${service}-${at}`, { [nodeKey]: name, dependencies: service === 'shop' ? ['db'] : [] });
+    }
+    this.wait(900);
+  }
+
+  #host(name: string, id: string, metadata: Metadata): void {
+    const checks = checkIds
+      .filter((each) => each !== 'own' || name !== agentService)
+      .map((each) => ({ id: each, interval: 3, timeout: 1, ...(each === agentCheckId ? ttl : probe) }));
+    const record = { ...registration(name, id, metadata), checks };
+    this.apply({ type: 'register', registration: record, validateDependencies: false });
+    for (const check of checks.slice(0, -1)) this.set(`${name}/${id}`, check.id, 'passing');
+  }
+
+  set(instance: string, check: string, status: 'passing' | 'critical', output = ''): void {
+    const [name = '', id = ''] = instance.split('/');
+    const { leaseId = 0, checks } = this.state.catalog.find(name, id) ?? {};
+    const position = checkIds.indexOf(check);
+    const revision = checks?.[position]?.revision ?? 0;
+    this.apply({ type: 'report-checks', reports: [{ leaseId, position, revision, status, output, removes: false }] });
+  }
+
+  killWeb4(): void {
+    this.wait(40, ...Hosts.onWeb4);
+    for (const instance of Hosts.onWeb4) this.lapse(instance);
+  }
+
+  get overview() {
+    const { catalog, position } = this.state;
+    return inOneGo(makingOverview(catalog, position, this.history.recent, { refusals: this.refusals })).value;
+  }
+
+  get time(): string {
+    return this.now.replace(/\.\d+Z$/, 'Z');
+  }
+}
+
+const ttl = { type: 'ttl', target: '' } as const;
+const probe = { type: 'tcp', target: '10.0.0.9:80' } as const;
+
+describe('a node in the reports', () => {
+  it('is the one cause of all that a dead host takes with it', async () => {
+    const hosts = new Hosts();
+    hosts.killWeb4();
+    const why = await hosts.why('shop');
+    expect(why.summary).toContain(
+      `shop lost 1 of 4 instances at ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
+    );
+    expect(why).toMatchObject({ cause: 'node', verdict: { state: 'degraded', failure: { node: 'web-4' } } });
+    expect((await hosts.why('db')).summary).toBe(
+      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
+    );
+    const status = renderOverview(hosts.overview, false);
+    expect(status).toContain(
+      'node web-4 at 10.0.0.4: its agent stopped sending heartbeats, and 3 services lost an instance',
+    );
+    expect(status).toContain('partly down; shop-4 failed with its node web-4');
+    expect(hosts.overview.problems.map(({ service }) => service).sort()).toEqual(['db', 'mail', 'shop']);
+    const [latest] = hosts.history.recent.ofService('shop');
+    expect(latest && reasonOf(latest)).toBe('the agent of web-4 stopped sending heartbeats');
+    expect(await hosts.why(agentService)).toMatchObject({
+      summary: expect.stringContaining('The node web-4'),
+      verdict: { state: 'up', needs_attention: false },
+    });
+  });
+
+  it('needs no attention when it has returned, and still explains the outage', async () => {
+    const hosts = new Hosts();
+    for (let times = 0; times < 3; times++) {
+      hosts.killWeb4();
+      hosts.wait(90);
+      for (const instance of Hosts.onWeb4) hosts.beat(instance);
+    }
+    expect(hosts.overview).not.toHaveProperty('node_problems');
+    expect(hosts.overview.problems.map(({ service }) => service)).not.toContain(agentService);
+    expect(await hosts.why('mail')).toMatchObject({ cause: 'node', ended_at: expect.any(String) });
+  });
+
+  it('is the cause if its own check fails, and not if the check of a service fails', async () => {
+    const hosts = new Hosts();
+    hosts.set('shop/shop-1', 'own', 'critical', 'HTTP 500');
+    expect(await hosts.why('shop')).toMatchObject({
+      cause: 'check',
+      summary: expect.stringContaining('the check own of instance shop-1 on web-1 failed with "HTTP 500"'),
+    });
+    expect(hosts.overview).not.toHaveProperty('node_problems');
+    for (const instance of Hosts.onWeb4) hosts.set(instance, 'disk', 'critical', 'disk full');
+    expect(await hosts.why('mail')).toMatchObject({
+      cause: 'node',
+      summary: expect.stringContaining('the check disk of the node web-4 failed with "disk full". 2 other services'),
+    });
+    expect(hosts.overview.node_problems).toMatchObject([{ node: 'web-4', kind: 'check', check: 'disk', services: 3 }]);
+  });
+
+  it('explains a drain by its maintenance, and not the maintenance of one service', async () => {
+    const hosts = new Hosts();
+    const maintain = (instance: string) => {
+      const [name = '', id = ''] = instance.split('/');
+      hosts.apply({ type: 'set-maintenance', name, id, draining: true, reason: 'new kernel' });
+    };
+    maintain('db/db-4');
+    expect((await hosts.why('db')).summary).not.toContain('node');
+    hosts.wait(60);
+    for (const instance of Hosts.onWeb4.slice(1)) maintain(instance);
+    const clause = 'because the node web-4 went into maintenance with the reason "new kernel".';
+    expect((await hosts.why('mail')).summary).toContain(`${clause} 1 other service lost an instance on web-4 too.`);
+    expect((await hosts.why('shop')).summary).toContain(`Instance shop-4 was drained, ${clause}`);
+    expect(hosts.overview).not.toHaveProperty('node_problems');
+  });
+
+  it('names both addresses while a second agent asks for its name', () => {
+    const hosts = new Hosts();
+    const rival = { address: '10.0.0.99', name: agentService, id: 'web-4', lacksRight: false, isRival: true };
+    hosts.refusals.add(rival, hosts.wallMs);
+    expect(renderOverview(hosts.overview, false)).toContain(
+      'node web-4 at 10.0.0.4: the agent at 10.0.0.99 asks for the same name',
+    );
+    hosts.wait(121);
+    expect(hosts.overview).not.toHaveProperty('node_problems');
+  });
+
+  it('is found once by its name', () => {
+    expect(inOneGo(searching(new Hosts().state.catalog, 'web-4', 10))).toEqual([
+      { kind: 'instance', service: agentService, instance: 'web-4', match: 'web-4', status: 'up' },
+    ]);
+  });
+});
