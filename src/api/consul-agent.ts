@@ -1,5 +1,5 @@
 import { crossingOf, outsideEnvironments } from '../model/access/environments.ts';
-import { type CheckResult, maxChecks } from '../model/checks/checks.ts';
+import { asOutput, type CheckResult, maxChecks } from '../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { unknown } from '../model/consul/agent-api.ts';
 import { copyView } from '../model/consul/copy-view.ts';
@@ -8,10 +8,15 @@ import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Instance } from '../model/machine.ts';
+import type { HostedInstance, HostedResult } from '../model/nodes/hosted.ts';
+import { isRegisteredAs, toHostedRegistration } from '../model/nodes/hosted-registration.ts';
+import { agentCheckId } from '../model/nodes/nodes.ts';
 import type { Registration } from '../model/records.ts';
 import type { InstanceKey, ServedOptions } from '../model/service.ts';
 import { ownedBySource } from '../model/sources/source-errors.ts';
+import { isInMaintenance } from '../model/traffic.ts';
 import { renewOne } from './heartbeats.ts';
+import { findNode, refuseTakenName } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
 /** How often a write is tried while other writes change the same instance. */
@@ -42,6 +47,49 @@ export class ConsulAgent {
       const kept = keepsChecks ? (before?.checks.filter((each) => !isReplaced(each)) ?? []) : [];
       return withChecks({ ...service, checks: kept }, service.checks);
     });
+  }
+
+  /** Makes an instance of a host agent as the agent describes it, and writes only what differs. */
+  async host(hosted: HostedInstance): Promise<HostedResult> {
+    const wanted = toHostedRegistration(hosted);
+    const { name, id } = wanted.body;
+    const { agent, id: serviceId } = wanted.own.compat.consul;
+    const refusal = this.#caller.refusalToChange(wanted.body) ?? this.#refusalAtBoundary(wanted.body, 'after');
+    if (refusal) throw refusal;
+    // A repeated request must compare again, and not get the results of the first request's writes.
+    const options = { ...this.#optionsFor(name), idempotencyKey: undefined };
+    const [before, holder] = await Promise.all([
+      this.#find('service', serviceId, this.#options, agent),
+      findNode(this.#compat, hosted.node.name, this.#options),
+    ]);
+    refuseTakenName(hosted.node, holder);
+    let instance = before;
+    if (!before || !isRegisteredAs(before, wanted)) {
+      const isRenamed = before !== undefined && before.registration.name !== name;
+      const body = before && !isRenamed ? { ...wanted.body, lease_id: before.leaseId } : wanted.body;
+      await this.#compat.registerHosted({ ...wanted, body }, options);
+      if (isRenamed) await this.#remove(before);
+      // This member has applied its own write, so it need not ask the leader.
+      instance = await this.#compat.find(consulKey(agent, 'service', serviceId), { ...options, consistency: 'stale' });
+    }
+    if (!instance) throw unknown('service', serviceId);
+    await this.#report(instance, hosted, options);
+    return { name, id, lease_id: instance.leaseId };
+  }
+
+  /** Writes the results and the maintenance that differ from those of the listed instance. */
+  async #report(instance: Instance, { checks, maintenance }: HostedInstance, options: ServedOptions): Promise<void> {
+    const { name, id } = instance.registration;
+    const [ofAgent, ...states] = instance.checks ?? [];
+    const writes = checks
+      .filter(({ status, output }, at) => states[at]?.status !== status || states[at].output !== asOutput(output))
+      .map(({ id: check, status, output }) => this.#compat.setCheck({ name, id, check, status, output }, options));
+    if (isInMaintenance(instance) !== (maintenance !== null))
+      writes.push(this.#compat.drain({ name, id }, maintenance === '' ? 'maintenance' : maintenance, options));
+    await Promise.all(writes);
+    // The request shows that the agent is alive. This comes last, so that the instance gets no traffic with old results.
+    if (ofAgent?.status !== 'passing')
+      await this.#compat.setCheck({ name, id, check: agentCheckId, status: 'passing', output: '' }, options);
   }
 
   async deregister(id: string): Promise<void> {
@@ -95,6 +143,7 @@ export class ConsulAgent {
   async updateCheck(check: string, result: CheckResult): Promise<void> {
     const instance = await this.#find('check', check, { ...this.#options, consistency: 'stale' });
     if (!instance) throw unknown('check', check);
+    refuseHosted(instance);
     const { name, id, checks = [] } = instance.registration;
     const position = checks.findIndex((each) => each.id === check);
     if (checks[position]?.type !== 'ttl') {
@@ -126,6 +175,7 @@ export class ConsulAgent {
   ): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const before = await this.#find(kind, id);
+      refuseHosted(before);
       const service = change(before ? toDefinition(before.registration) : null);
       const { body, compat } = toRegistration(service);
       const refusal = this.#caller.refusalToChange(body) ?? this.#refusalAtBoundary(body, 'after');
@@ -170,8 +220,13 @@ export class ConsulAgent {
   }
 
   /** @throws RegistryError if the caller must not change the instance */
-  async #find(kind: 'service' | 'check', id: string, options = this.#options): Promise<Instance | undefined> {
-    const instance = await this.#compat.find(consulKey(this.#agent, kind, id), options);
+  async #find(
+    kind: 'service' | 'check',
+    id: string,
+    options = this.#options,
+    agent = this.#agent,
+  ): Promise<Instance | undefined> {
+    const instance = await this.#compat.find(consulKey(agent, kind, id), options);
     if (!instance) return undefined;
     const { registration } = instance;
     // A stale read can show an old environment, so only the write itself may refuse because of it.
@@ -219,6 +274,14 @@ function heldByOther(
     'forbidden',
     `The ${kind} ID ${quoted(id)} ${place} belongs to the service ${quoted(name)}. ${refusal.message} If that is not your instance, choose another ID, or ask its owner or an admin to deregister it.`,
   );
+}
+
+/** The agent would not learn of such a change, and would undo it at some later time. */
+function refuseHosted(instance: Instance | undefined): void {
+  const service = instance?.registration.compat?.consul;
+  if (!service?.hosted) return;
+  const message = `The service ${quoted(service.id)} belongs to the host agent of ${service.agent}. Send the request to that agent.`;
+  throw new RegistryError('validation_error', message);
 }
 
 function notOfConsul(id: string): RegistryError {

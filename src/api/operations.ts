@@ -9,6 +9,7 @@ import { RegistryError } from '../model/errors.ts';
 import type { ServiceLookup } from '../model/gateway.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { LockRecord, LocksQuery } from '../model/locks/locks.ts';
+import type { HostedInstance, HostedResult } from '../model/nodes/hosted.ts';
 import type { SearchQuery } from '../model/overview.ts';
 import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../model/records.ts';
 import type {
@@ -118,7 +119,7 @@ const ofSource = <Out>(run: Work<unknown, Out>['run']): Operation<unknown, Out> 
  * Defines a write of Consul's API. Such a request may name only an id, so `ConsulAgent` first finds the instance, and
  * then checks that the caller may change its service.
  */
-const ofAgent = <In>(run: (agent: ConsulAgent, input: In) => Promise<void>, inItsLane = write) =>
+const ofAgent = <In, Out = void>(run: (agent: ConsulAgent, input: In) => Promise<Out>, inItsLane = write) =>
   inItsLane((services, input: In & { readonly agent: string }, options, caller) =>
     run(new ConsulAgent(services, compatOf(services), input.agent, options, caller), input),
   );
@@ -171,6 +172,7 @@ export const operations = {
   registerConsulService: ofAgent<{ service: ServiceDefinition; keepsChecks: boolean }>(
     (agent, { service, keepsChecks }) => agent.register(service, keepsChecks),
   ),
+  registerHosted: ofAgent<{ hosted: HostedInstance }, HostedResult>((agent, { hosted }) => agent.host(hosted)),
   deregisterConsulService: ofAgent<{ id: string }>((agent, { id }) => agent.deregister(id)),
   deregisterConsulNode: ofAgent<{ serviceId: string; checkId: string }>((agent, { serviceId, checkId }) =>
     agent.deregisterFromNode(serviceId, checkId),

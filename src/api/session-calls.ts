@@ -1,21 +1,28 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
 import { createHash, randomUUID } from 'node:crypto';
+import { isIP } from 'node:net';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { nodeView } from '../model/consul/node-view.ts';
-import { nodeCheck, type SessionBody, termsOf } from '../model/consul/session-body.ts';
+import { type SessionBody, termsOf } from '../model/consul/session-body.ts';
+import { nodeOf } from '../model/consul/shown-service.ts';
 import { RegistryError } from '../model/errors.ts';
 import { mayReadKey, mayWriteKey } from '../model/keys/key-rights.ts';
 import type { KeyOperation } from '../model/keys/keys.ts';
 import type { FoundSessions, Session, SessionCheck, SessionGuard, SessionService } from '../model/keys/sessions.ts';
+import type { Instance } from '../model/machine.ts';
+import { agentCheckId } from '../model/nodes/nodes.ts';
 import type { ServedOptions } from '../model/service.ts';
 import type { Identity } from './access/identity.ts';
 import type { CompatOptions } from './api-options.ts';
+import { findNode } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
 export interface SessionInput extends SessionBody {
   /** The agent of the caller, within which the ids of checks are unique. */
   readonly agent: string;
+  /** Whether the request has named its agent, as a host agent does with the name of its node. */
+  readonly isAgentNamed?: boolean;
 }
 
 /** @throws RegistryError `validation_error` if a value is not allowed, or if the node or a check is unknown */
@@ -26,17 +33,43 @@ export async function createSession(
   { identity }: Permissions,
 ): Promise<Session> {
   const { service, sessions, nodeId } = compatOf(services);
-  const terms = termsOf(input);
-  const node = input.node || nodeId;
-  const isOwnNode = [nodeId, input.agent].some((name) => name.toLowerCase() === node.toLowerCase());
+  const named = input.node || (input.isAgentNamed ? input.agent : '');
+  // `agent/self` of this member tells its callers this name, although they do not run where a node of that name is.
+  const meansMember = named === '' || (!input.isAgentNamed && named.toLowerCase() === nodeId.toLowerCase());
+  const host = meansMember ? undefined : await findNode(service, named, options);
+  const terms = termsOf(input, host !== undefined);
+  const own = { id: randomUUID(), ...terms, creator: creatorOf(identity) };
+  if (host) return sessions.create({ ...own, ...(await boundToNode(service, host, input.checkIds, options)) }, options);
+  // A host agent whose node is not registered must get no session that would outlive its machine.
+  const isOfHostAgent = input.isAgentNamed && isIP(input.agent) === 0;
+  const node = input.node || (isOfHostAgent ? input.agent : nodeId);
+  const ownNames = isOfHostAgent ? [nodeId] : [nodeId, input.agent];
+  const isOwnNode = ownNames.some((name) => name.toLowerCase() === node.toLowerCase());
   if (!isOwnNode) await requireNode(services, node, options);
   const agents = isOwnNode ? [input.agent] : [node.toLowerCase(), input.agent];
   const checks = await Promise.all(
-    input.checkIds.filter((id) => id !== nodeCheck).map((id) => findCheck(service, agents, id, options)),
+    input.checkIds.filter((id) => id !== agentCheckId).map((id) => findCheck(service, agents, id, options)),
   );
-  const nodeChecks = input.checkIds.filter((id) => id === nodeCheck);
-  const request = { id: randomUUID(), ...terms, node, nodeChecks, checks, creator: creatorOf(identity) };
-  return sessions.create(request, options);
+  const nodeChecks = input.checkIds.filter((id) => id === agentCheckId);
+  return sessions.create({ ...own, node, nodeChecks, checks }, options);
+}
+
+/** The checks of a node are bound to the node's own instance, so the session ends when its agent falls silent or leaves. */
+async function boundToNode(
+  service: CompatService,
+  { registration }: Instance,
+  checkIds: readonly string[],
+  options: ServedOptions,
+): Promise<Pick<Session, 'node' | 'nodeChecks' | 'checks'>> {
+  const { name, id, compat } = registration;
+  const node = compat ? nodeOf(compat.consul).name : '';
+  const nodeChecks = checkIds.filter((check) => registration.checks?.some((each) => each.id === check));
+  const checks = await Promise.all(
+    checkIds.map((check) =>
+      nodeChecks.includes(check) ? { name, id, check, shownId: check } : findCheck(service, [node], check, options),
+    ),
+  );
+  return { node, nodeChecks, checks };
 }
 
 /** A client learns the name of its node from `agent/self` of any member, or from the catalog. */

@@ -2,6 +2,8 @@ import type { Eventually } from '../base/eventually.ts';
 import type { Sliced } from '../base/slices.ts';
 import type { CheckResult, CheckStatus } from './checks/checks.ts';
 import type { Instance } from './machine.ts';
+import type { HostedCheckKind } from './nodes/hosted.ts';
+import type { HostedRegistration } from './nodes/hosted-registration.ts';
 import type { Environment, RegistrationBody } from './records.ts';
 import type { InstanceKey, ServedOptions } from './service.ts';
 import type { SourceRecord } from './sources/sources.ts';
@@ -29,6 +31,8 @@ export interface ConsulService {
   readonly others: Readonly<Record<string, unknown>>;
   /** Consul's details for each check, in the order of `Registration.checks`, which holds the ids of the checks. */
   readonly checks: readonly ConsulCheck[];
+  /** Only an instance of a host agent has this field, with the meta of its node. Its first check is `serfHealth`. */
+  readonly hosted?: { readonly meta: Readonly<Record<string, string>> } | undefined;
 }
 
 export interface ConsulCheck {
@@ -36,11 +40,25 @@ export interface ConsulCheck {
   readonly notes: string;
   /** The initial status, which the check has until its first result. */
   readonly status: CheckStatus;
+  /** How the host agent runs a check of the type `reported`. */
+  readonly kind?: HostedCheckKind | undefined;
+  /** Whether a check of a host agent belongs to the node, so that each instance of the node has it. */
+  readonly ofNode?: boolean | undefined;
 }
 
 /** Returns the index key for all instances of an agent, or for its instance with the given service id or check id. */
 export function consulKey(agent: string, kind?: 'service' | 'check', id?: string): string {
   return kind === undefined ? agent : `${agent} ${kind} ${id}`;
+}
+
+/** Returns the index key for the instances that a host agent or `catalog/register` has put at a node. */
+export function keyOfNode(name: string): string {
+  return `${name.toLowerCase()} node`;
+}
+
+/** Returns the index key for the instance that stands for the node of a host agent. */
+export function keyOfNodeInstance(name: string): string {
+  return consulKey(name.toLowerCase(), 'service', '');
 }
 
 /**
@@ -49,7 +67,9 @@ export function consulKey(agent: string, kind?: 'service' | 'check', id?: string
  */
 export type ListingScope =
   | ServiceScope
+  /** Both scopes have the local instances with an index key. Consul's API lets only a read of a `node` block. */
   | { readonly of: 'agent'; readonly key: string }
+  | { readonly of: 'node'; readonly key: string; readonly datacenter?: undefined }
   /** Both scopes have all instances. With `registrations`, a change of status does not advance the index. */
   | ({ readonly of: 'registrations' | 'everything' } & InRegions);
 
@@ -94,7 +114,7 @@ export interface Listing<T> {
 }
 
 export interface CheckUpdate extends InstanceKey, CheckResult {
-  /** The id of the check to update, which must have the type `ttl`. */
+  /** The id of the check to update, which must have the type `ttl` or `reported`. */
   readonly check: string;
 }
 
@@ -117,8 +137,14 @@ export interface CompatService {
    */
   find(key: string, options: ServedOptions): Promise<Instance | undefined>;
   register(body: RegistrationBody, compat: Compat, options: ServedOptions): Promise<void>;
-  /** Sets the result of a `ttl` check. This also renews the lease, unless the status is `critical`. */
+  registerHosted(registration: HostedRegistration, options: ServedOptions): Promise<void>;
+  /** Whether this member's own state has the node of a host agent with this name. */
+  hasNode(name: string): boolean;
+  /** Sets the result of a check. For a `ttl` check, this also renews the lease, unless the status is `critical`. */
   setCheck(update: CheckUpdate, options: ServedOptions): Promise<void>;
-  /** Starts to drain an instance for the given reason, or ends the drain if `reason` is `null`. */
+  /**
+   * Starts to drain an instance for the given reason, or ends the drain if `reason` is `null`. An instance of a host
+   * agent keeps a drain that an operator has begun through Manifest's own API.
+   */
   drain(instance: InstanceKey, reason: string | null, options: ServedOptions): Promise<void>;
 }

@@ -130,7 +130,7 @@ export interface InstanceRecord extends Omit<Registration, 'origin' | 'compat' |
 /** A record of the present state, as a watch delivers it. */
 export interface CurrentRecord extends InstanceRecord {
   /** What Consul's API shows of an instance that was registered through it. Only a watch with `consul: true` gets this. */
-  readonly consul?: Omit<ConsulService, 'agent' | 'checks'> | undefined;
+  readonly consul?: Omit<ConsulService, 'agent' | 'checks' | 'hosted'> | undefined;
 }
 
 /** A record as a watch delivers it. Its status is `down` if the instance is no longer listed. */

@@ -13,7 +13,7 @@ export const heartbeatsMissing: CheckResult = { status: 'critical', output: 'TTL
 
 /** Returns the position of the registration's `ttl` check, which heartbeats keep passing, or -1 if it has none. */
 export function positionOfTtl({ checks = [] }: Registration): number {
-  return checks.findIndex((check) => !isProbed(check));
+  return checks.findIndex(({ type }) => type === 'ttl');
 }
 
 /** Returns the state of a check after a new result. If nothing changes, it returns `before` itself. */

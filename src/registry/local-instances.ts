@@ -1,5 +1,11 @@
 import type { Sliced } from '../base/slices.ts';
-import { type CheckResult, type CheckState, needsHeartbeats, statusOfChecks } from '../model/checks/checks.ts';
+import {
+  type CheckResult,
+  type CheckState,
+  isProbed,
+  needsHeartbeats,
+  statusOfChecks,
+} from '../model/checks/checks.ts';
 import type {
   CheckReport,
   CommandResult,
@@ -33,7 +39,7 @@ import { leaseMismatch, missingDependencies, notListed, registered } from './com
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { copiedDependenciesLevel, extendedChecksLevel } from './levels.ts';
 import type { Locks } from './locks/locks.ts';
-import { maintenanceAfter, withWeightOf } from './maintenance-changes.ts';
+import { hostedMaintenanceAfter, maintenanceAfter, withWeightOf } from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
 import { presumptionWith, withPresumption } from './presumptions.ts';
 import type { Copies } from './sources/copies.ts';
@@ -188,7 +194,8 @@ export class LocalInstances {
   setMaintenance(command: SetMaintenanceCommand): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return notListed;
-    const { maintenance, stored, isChanged } = maintenanceAfter(command, previous.maintenance, this.#host.featureLevel);
+    const change = previous.registration.compat?.consul.hosted ? hostedMaintenanceAfter : maintenanceAfter;
+    const { maintenance, stored, isChanged } = change(command, previous.maintenance, this.#host.featureLevel);
     if (!isChanged) return { type: 'maintenance', revision: previous.revision, ...maintenance };
     const instance = { ...previous, revision: ++this.#host.revision, maintenance: stored };
     this.#replace(previous, instance);
@@ -197,9 +204,11 @@ export class LocalInstances {
 
   setCheck({ name, id, check, status, output }: SetCheckCommand): CommandResult {
     const entry = this.#catalog.entry(name, id);
-    const position = entry ? positionOfTtl(entry.instance.registration) : -1;
-    if (!entry || entry.instance.registration.checks?.[position]?.id !== check) return notListed;
-    if (status !== 'critical') this.#catalog.renew(entry, this.#renewal(this.#host.wallMs));
+    const checks = entry?.instance.registration.checks ?? [];
+    const position = checks.findIndex((each) => each.id === check && !isProbed(each));
+    if (!entry || position < 0) return notListed;
+    if (status !== 'critical' && checks[position]?.type === 'ttl')
+      this.#catalog.renew(entry, this.#renewal(this.#host.wallMs));
     this.#setResult(handOut(entry), position, { status, output });
     return { type: 'check-set' };
   }

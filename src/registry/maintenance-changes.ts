@@ -31,6 +31,28 @@ export function maintenanceAfter(
   return { maintenance, stored, isChanged: !isSame || addsReason || kept !== previous?.note };
 }
 
+const operatorsNote = 'an operator drains this instance too';
+
+/**
+ * The maintenance of a host agent and the drain of an operator can overlap, and the end of the first must not undo the
+ * second. The commands of the agent have a `reason`, even the one that ends its maintenance. While both apply, the
+ * instance has a note.
+ */
+export function hostedMaintenanceAfter(
+  command: SetMaintenanceCommand,
+  previous: Instance['maintenance'],
+  featureLevel: number,
+): MaintenanceChange {
+  if (!previous?.draining) return maintenanceAfter(command, previous, featureLevel);
+  const { reason, ...ofOperator } = previous;
+  const [isOfAgent, wasOfAgent] = [command.reason !== undefined, reason !== undefined];
+  if (command.draining === false && isOfAgent && (!wasOfAgent || previous.note !== undefined))
+    return { maintenance: { draining: true, weight: previous.weight }, stored: ofOperator, isChanged: wasOfAgent };
+  const overlaps = command.draining === true && isOfAgent !== wasOfAgent;
+  const note = command.note ?? previous.note ?? operatorsNote;
+  return maintenanceAfter(overlaps ? { ...command, note } : command, previous, featureLevel);
+}
+
 /**
  * Returns the maintenance settings after a registration through Consul's API, which includes a weight. A weight that an
  * operator has set stays until the client registers with a different weight than before.

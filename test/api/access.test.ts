@@ -71,7 +71,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'write',
     names:
-      'changeSource claimLock deleteSource deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats openSource register registerConsulCheck registerConsulService releaseClaim renewClaim resign revokeLock setMaintenance update updateConsulCheck',
+      'changeSource claimLock deleteSource deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats openSource register registerConsulCheck registerConsulService registerHosted releaseClaim renewClaim resign revokeLock setMaintenance update updateConsulCheck',
     rest: 'changeSource claimLock deleteSource deregisterInstance heartbeat heartbeatInstance heartbeats openSource registerInstance releaseClaim renewClaim resign revokeLock setMaintenance updateInstance',
     grpc: 'ChangeSource Claim DeleteSource Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats OpenSource Register ReleaseClaim RenewClaim Resign RevokeLock SetMaintenance Update',
   },

@@ -1,15 +1,17 @@
 import { createHash } from 'node:crypto';
+import { isIPv6 } from 'node:net';
 import type { CheckState } from '../../model/checks/checks.ts';
 import type { ConsulCheck } from '../../model/compat.ts';
 import { indexOfRevision } from '../../model/consul/indexes.ts';
 import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
+import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Elections } from '../../model/selector/selector.ts';
 import { withTrueLabels } from '../../model/selector/shown-labels.ts';
 import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
 
-/** Builds the objects of Consul's responses. Manifest stores no nodes, so each instance brings its own (`nodeOf`). */
+/** Builds the objects of Consul's responses. Each instance brings its own node (`nodeOf`) and that node's checks. */
 
 /** An instance, together with the values that Consul's API shows for it. */
 export interface Entry {
@@ -19,6 +21,8 @@ export interface Entry {
   readonly datacenter: string;
   /** Consul's index of the last change of the instance. */
   readonly index: number;
+  /** Whether the instance stands for the node of a host agent, and so is no service. */
+  readonly isNode?: true;
 }
 
 /**
@@ -32,12 +36,20 @@ export function entryOf(
   elections: Elections | null,
 ): Entry | null {
   const { datacenter = ownDatacenter } = instance.registration;
-  const registered = instance.registration.name === membersService ? null : shownService(instance);
+  const isHidden = instance.registration.name === membersService || isNodeInstance(instance.registration);
+  const registered = isHidden ? null : shownService(instance);
   const service = registered && elections ? withTrueLabels(registered, instance, elections) : registered;
   return service && { instance, service, datacenter, index: indexOfRevision(instance.revision, foundingRevision) };
 }
 
-/** Nodes and their checks never change, so their indexes are constant. */
+/** Returns `null` unless the instance stands for the node of a host agent. */
+export function nodeEntryOf(instance: Instance, datacenter: string, foundingRevision: number): Entry | null {
+  const service = instance.registration.compat?.consul;
+  if (!service?.hosted || service.id !== '') return null;
+  return { instance, service, datacenter, index: indexOfRevision(instance.revision, foundingRevision), isNode: true };
+}
+
+/** A node without a host agent and its check never change, so their indexes are constant. */
 const unchanged = { CreateIndex: 1, ModifyIndex: 1 };
 
 function indexesOf({ index }: Entry) {
@@ -50,8 +62,18 @@ export function nodeKeyOf({ service, instance: { registration } }: Entry): strin
   return registration.datacenter === undefined ? name : `${name} in ${registration.datacenter}`;
 }
 
+/** Only the node of a host agent has meta. Consul adds its network segment, which is always empty. */
+export function nodeMetaOf({ instance }: Entry): Readonly<Record<string, string>> {
+  const hosted = instance.registration.compat?.consul.hosted;
+  return hosted ? { 'consul-network-segment': '', ...hosted.meta } : {};
+}
+
 export function toNode(entry: Entry) {
-  return nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
+  const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
+  if (!entry.instance.registration.compat?.consul.hosted) return node;
+  const [{ Address }, family] = [node, isIPv6(node.Address) ? 'ipv6' : 'ipv4'];
+  const TaggedAddresses = { lan: Address, [`lan_${family}`]: Address, wan: Address, [`wan_${family}`]: Address };
+  return { ...node, TaggedAddresses, Meta: nodeMetaOf(entry) };
 }
 
 /** @param key identifies the node, as the result of `nodeKeyOf` does */
@@ -78,12 +100,36 @@ export function toCatalogEntry(entry: Entry) {
   return { ...node, NodeMeta, ...Object.fromEntries(prefixed), CreateIndex, ModifyIndex };
 }
 
-export function toNodeCheck({ service }: Entry): HealthCheck {
-  return checkOfNode(nodeOf(service));
+/** Returns the checks of an instance's node, sorted by id. */
+export function toNodeChecks(entry: Entry): HealthCheck[] {
+  const { instance, service, isNode } = entry;
+  const { checks = [], compat } = instance.registration;
+  const alive = checkOfNode(nodeOf(service));
+  if (!compat?.consul.hosted) return [alive];
+  const all = checks.flatMap(({ id: CheckID }, position): HealthCheck | [] => {
+    const [own, state] = [compat.consul.checks[position], instance.checks?.[position]];
+    if (!own?.ofNode) return [];
+    const Status = statusOfCheck(state, instance);
+    const ofAgent = Status === 'critical' ? 'Agent not live or unreachable' : alive.Output;
+    const Output = CheckID === agentCheckId ? ofAgent : (state?.output ?? '');
+    return { ...alive, CheckID, Name: own.name, Status, Notes: own.notes, Output, ...indexesOf(entry) };
+  });
+  if (isNode && instance.maintenance?.reason !== undefined) {
+    const own = { CheckID: '_node_maintenance', Name: 'Node Maintenance Mode', Type: 'maintenance' };
+    all.push({
+      ...alive,
+      ...own,
+      Status: 'critical',
+      Notes: instance.maintenance.reason,
+      Output: '',
+      ...indexesOf(entry),
+    });
+  }
+  return all.sort((one, other) => (one.CheckID < other.CheckID ? -1 : 1));
 }
 
 export function checkOfNode({ name }: ShownNode): HealthCheck {
-  const own = { CheckID: 'serfHealth', Name: 'Serf Health Status', Status: 'passing', Notes: '' };
+  const own = { CheckID: agentCheckId, Name: 'Serf Health Status', Status: 'passing', Notes: '' };
   const ofService = { ServiceID: '', ServiceName: '', ServiceTags: [], Type: '', Definition: {} };
   return { Node: name, ...own, Output: 'Agent alive and reachable', ...ofService, ...unchanged };
 }
@@ -126,12 +172,13 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
     ...indexesOf(entry),
   });
   const withoutResult = instance.presumed && isTakenAsUp(instance) ? presumedOutput : '';
-  const all = checks.map(({ id, type }, position) => {
+  const all = checks.flatMap(({ id, type }, position): HealthCheck | [] => {
     const state = states[position];
     const nativeId = checks.length === 1 ? `service:${service.id}` : `service:${service.id}:${position + 1}`;
     const own = compat?.consul.checks[position];
+    if (own?.ofNode) return [];
     const output = state?.output || (state?.status === 'unknown' ? withoutResult : '');
-    return shown(compat ? id : nativeId, type, statusOfCheck(state, instance), output, own);
+    return shown(compat ? id : nativeId, own?.kind ?? type, statusOfCheck(state, instance), output, own);
   });
   const showsStatus = !compat || registration.source !== undefined;
   const { health, drain } = conditionOf(instance);
@@ -143,5 +190,9 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
 }
 
 export function toHealthEntry(entry: Entry) {
-  return { Node: toNode(entry), Service: toService(entry), Checks: [toNodeCheck(entry), ...toServiceChecks(entry)] };
+  return { Node: toNode(entry), Service: toService(entry), Checks: allChecksOf(entry) };
+}
+
+export function allChecksOf(entry: Entry): HealthCheck[] {
+  return [...toNodeChecks(entry), ...toServiceChecks(entry)];
 }

@@ -13,7 +13,7 @@ import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import { electionsAmong, isReserved, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
-import { entryOf, toHealthEntry, toServiceChecks } from './entries.ts';
+import { allChecksOf, entryOf, toHealthEntry } from './entries.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
 import { restOfPath, valuesOf } from './requests.ts';
 import { type Built, findingNearest, hasNames } from './views.ts';
@@ -83,7 +83,7 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
       const fits = (instance: Instance) => {
         const entry = matches(instance) ? entryOf(instance, datacenter, foundingRevision, null) : null;
         if (!entry || !hasNames(entry, { name })) return null;
-        return toServiceChecks(entry).some(({ Status }) => Status === 'critical') ? null : entry;
+        return allChecksOf(entry).some(({ Status }) => Status === 'critical') ? null : entry;
       };
       const nearest = yield* findingNearest(instances, fits);
       const body: string[] = [];

@@ -1,12 +1,14 @@
+import { isIP } from 'node:net';
 import { posix } from 'node:path';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import type { CheckResult } from '../../model/checks/checks.ts';
-import { consulKey, type ListingScope } from '../../model/compat.ts';
+import { consulKey, keyOfNode, type ListingScope } from '../../model/compat.ts';
 import { consulVersion, defaultReason, unknown } from '../../model/consul/agent-api.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../model/consul/definitions.ts';
 import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { endpointOf, endpointText } from '../../model/endpoints.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { parseHostedInstance } from '../../model/nodes/hosted-request.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { MemberStatus } from '../../model/service.ts';
 import type { CompatOptions } from '../api-options.ts';
@@ -17,6 +19,7 @@ import { deregisterFromCatalog, registerInCatalog } from './catalog-writes.ts';
 import { guarded, partsOf, refuseUnnormalizedWrite } from './guards.ts';
 import { keyRoutes } from './keys/routes.ts';
 import { sessionRoutes } from './keys/session-routes.ts';
+import { listMembers } from './members.ts';
 import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
@@ -139,11 +142,11 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     own?: Partial<Selection>,
   ): Eventually<Buffer> => {
     const [filter = ''] = valuesOf(request, 'filter');
-    const hasNodeMeta = valuesOf(request, 'node-meta').length > 0;
+    const nodeMeta = valuesOf(request, 'node-meta');
     const asked = scope.of === 'agent' ? undefined : askedDatacenter(request, options);
     const isNearest = asked === nearestDatacenter || undefined;
-    const view = viewOf(form, { datacenter, isNearest, filter, hasNodeMeta, ...own });
-    const inRegions = asked === undefined ? scope : { ...scope, datacenter: asked };
+    const view = viewOf(form, { datacenter, isNearest, filter, nodeMeta, ...own });
+    const inRegions = asked === undefined || 'key' in scope ? scope : { ...scope, datacenter: asked };
     return andThen(readListing(request, reply, options, inRegions, view), ({ body }) => body);
   };
   const read = (path: string, bodyOf: (request: RestRequest, reply: RestReply) => Eventually<Buffer>) =>
@@ -161,6 +164,8 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
   const ofNode = <T>(path: string, form: Form<T>) =>
     read(`${path}/*`, async (request, reply) => {
       const node = restOfPath(request, 'node name');
+      if (askedDatacenter(request, options) === undefined && options.service.hasNode(node))
+        return list(request, reply, { of: 'node', key: keyOfNode(node) }, form, { node, state: 'any' });
       const ownNode = await ownNodeOf(request, options, node);
       return list(request, reply, { of: 'everything' }, form, { node, ownNode, state: 'any' });
     });
@@ -181,12 +186,13 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     read('/catalog/services', (request, reply) => list(request, reply, { of: 'registrations' }, forms.names)),
     read('/catalog/nodes', (request, reply) => list(request, reply, { of: 'registrations' }, forms.nodes)),
     ofNode('/catalog/node', forms.node),
+    ofNode('/catalog/node-services', forms.nodeServices),
     ofNode('/health/node', forms.state),
     ...(['name', 'id'] as const).map((by) =>
       route('GET', `/agent/health/service/${by}/*`, operations.listing, async (request, reply) => {
         const wanted = restOfPath(request, `service ${by}`);
         const [id, name] = by === 'id' ? [wanted, undefined] : [undefined, wanted];
-        const own = { name, filter: '', hasNodeMeta: false };
+        const own = { name, filter: '', nodeMeta: [] };
         const found = await list(request, reply, ofAgent(request, id), forms.agentHealth, own);
         sendAgentHealth(request, reply, by, wanted, JSON.parse(String(found)));
       }),
@@ -227,6 +233,7 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       service: parseService(request.body, agent, request.call.source.address),
       keepsChecks: !flagOf(request, 'replace-existing-checks'),
     })),
+    hostedRoute(options),
     write('service/deregister/*', operations.deregisterConsulService, (request) => ({
       id: restOfPath(request, 'service ID'),
     })),
@@ -255,6 +262,22 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
   ];
 }
 
+/** Consul has no such route. Only host agents call it, so its errors have Manifest's own form. */
+function hostedRoute({ consulIds }: CompatOptions): ServedRoute {
+  const { registerHosted } = operations;
+  const { sendError: _ofConsul, ...served } = route('PUT', '/agent/hosted', registerHosted, async (request, reply) => {
+    const hosted = parseHostedInstance(request.body);
+    // Such a cluster ignores an address in `?agent`, so the agent would take the services of all machines for its own.
+    if (consulIds === 'cluster' && isIP(hosted.node.name) !== 0) {
+      const message =
+        'node.name must not be an IP address, because the members run with --consul-ids cluster. Use the host name.';
+      throw new RegistryError('validation_error', message, { field: 'node.name' });
+    }
+    sendJson(reply, await request.call.run(registerHosted, { agent: hosted.node.name, hosted }));
+  });
+  return served;
+}
+
 function clusterRoutes(options: CompatOptions): ServedRoute[] {
   const { datacenter, nodeId } = options;
   const ofMembers = (
@@ -273,6 +296,9 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
     ofMembers('/status/leader', addressOfLeader),
     ofMembers('/status/peers', (members) => members.filter(({ voter }) => voter).flatMap(addressOf)),
     ofMembers('/catalog/datacenters', () => datacentersOf(options)),
+    route('GET', '/agent/members', operations.status, async (request, reply) =>
+      sendJson(reply, await listMembers(request, options)),
+    ),
     ofMembers('/agent/self', (members, leader, request) => {
       const { host = '', port = 0 } = endpoint(members.find(({ id }) => id === nodeId)) ?? {};
       return {

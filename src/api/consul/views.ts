@@ -8,6 +8,7 @@ import {
 import { parseFilter, type Shape } from '../../model/consul/filter.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
+import { agentService } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
 import { nearestInstances } from '../../model/regions/nearest.ts';
 import { electionsAmong, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
@@ -17,12 +18,14 @@ import {
   checkOfNode,
   type Entry,
   entryOf,
+  nodeEntryOf,
   nodeKeyOf,
+  nodeMetaOf,
   nodeObjectOf,
   toCatalogEntry,
   toHealthEntry,
   toNode,
-  toNodeCheck,
+  toNodeChecks,
   toService,
   toServiceChecks,
 } from './entries.ts';
@@ -45,8 +48,8 @@ export interface Selection {
   readonly tags?: readonly string[];
   readonly isPassing?: boolean;
   readonly filter: string;
-  /** Whether the request filters by node meta. The result is then empty, because no node has meta. */
-  readonly hasNodeMeta: boolean;
+  /** The entries that the meta of the node must have, each as `key:value`. */
+  readonly nodeMeta: readonly string[];
 }
 
 /** Describes how one endpoint turns instances into the elements of its response. */
@@ -55,6 +58,8 @@ export interface Form<T = unknown> {
   readonly shape: Shape;
   /** An agent returns the tags and the `Meta` as they were registered, because programs compare them with their own. */
   readonly isOfAgent?: true;
+  /** Whether the form also gets the entries that stand for the nodes of host agents. Those come before all services. */
+  readonly listsNodes?: true;
   /** @param isNewNode is true for the first instance of its node, so that a response lists each node once */
   elementsOf(entry: Entry, selection: Selection, isNewNode: boolean): readonly T[];
   /** If this is present, the response is an object with these keys, and not an array. */
@@ -96,15 +101,21 @@ export const forms = {
   checks: form({ name: 'checks', shape: check, elementsOf: toServiceChecks }),
   state: form({
     name: 'state',
+    listsNodes: true,
     shape: check,
     elementsOf: (entry, { state }, isNewNode) =>
-      [...(isNewNode ? [toNodeCheck(entry)] : []), ...toServiceChecks(entry)].filter(
+      [...(isNewNode ? toNodeChecks(entry) : []), ...(entry.isNode ? [] : toServiceChecks(entry))].filter(
         ({ Status }) => state === 'any' || Status === state,
       ),
     ofEmptyNode: (own, _, filter) => [checkOfNode(own)].filter(filter),
   }),
   catalog: form({ name: 'catalog', shape: catalogEntry, elementsOf: (entry) => [toCatalogEntry(entry)] }),
-  nodes: form({ name: 'nodes', shape: node, elementsOf: (entry, _, isNewNode) => (isNewNode ? [toNode(entry)] : []) }),
+  nodes: form({
+    name: 'nodes',
+    listsNodes: true,
+    shape: node,
+    elementsOf: (entry, _, isNewNode) => (isNewNode ? [toNode(entry)] : []),
+  }),
   names: form({
     name: 'names',
     shape: catalogEntry,
@@ -126,8 +137,9 @@ export const forms = {
   }),
   node: form({
     name: 'node',
+    listsNodes: true,
     shape: service,
-    elementsOf: (entry) => [toService(entry)],
+    elementsOf: (entry) => (entry.isNode ? [] : [toService(entry)]),
     ofEmptyNode: (own, datacenter) => ({ Node: nodeObjectOf(own, datacenter), Services: {} }),
     summarize() {
       let Node: ReturnType<typeof toNode> | undefined;
@@ -143,6 +155,24 @@ export const forms = {
           services.set(key, each);
         },
         result: () => (Node ? { Node, Services: Object.fromEntries(services) } : null),
+      };
+    },
+  }),
+  nodeServices: form({
+    name: 'node services',
+    listsNodes: true,
+    shape: service,
+    elementsOf: (entry) => (entry.isNode ? [] : [toService(entry)]),
+    ofEmptyNode: (own, datacenter) => ({ Node: nodeObjectOf(own, datacenter), Services: [] }),
+    summarize() {
+      let Node: ReturnType<typeof toNode> | undefined;
+      const services: unknown[] = [];
+      return {
+        see(entry) {
+          Node ??= toNode(entry);
+        },
+        add: (each) => void services.push(each),
+        result: () => (Node ? { Node, Services: services } : { Node: null, Services: null }),
       };
     },
   }),
@@ -201,14 +231,15 @@ function* encoding<T>(
   const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, defaultEnvironment });
   const entryIfMatching = (instance: Instance) =>
     matches(instance)
-      ? entryOf(instance, selection.datacenter, foundingRevision, form.isOfAgent ? null : elections)
+      ? (entryOf(instance, selection.datacenter, foundingRevision, form.isOfAgent ? null : elections) ??
+        (form.listsNodes ? nodeEntryOf(instance, selection.datacenter, foundingRevision) : null))
       : null;
   const fits = (instance: Instance) => {
     const entry = entryIfMatching(instance);
     return entry && hasNames(entry, selection) && form.elementsOf(entry, selection, true).some(filter) ? entry : null;
   };
   const chosen = selection.isNearest ? yield* findingNearest(instances, fits) : instances;
-  for (const instance of selection.hasNodeMeta ? [] : chosen) {
+  for (const instance of form.listsNodes ? yield* puttingNodesFirst(chosen) : chosen) {
     if (slice.isOver(longStep)) yield;
     const entry = atOwnNode(entryIfMatching(instance), selection.ownNode);
     if (!entry || !hasNames(entry, selection)) continue;
@@ -221,13 +252,26 @@ function* encoding<T>(
       else parts.push(Buffer.from(`${parts.length === 0 ? '' : ','}${key}${JSON.stringify(element)}`));
     }
   }
-  if (selection.ownNode && form.ofEmptyNode && nodes.size === 0 && !selection.hasNodeMeta) {
+  if (selection.ownNode && form.ofEmptyNode && nodes.size === 0 && selection.nodeMeta.length === 0) {
     const body = form.ofEmptyNode(selection.ownNode, selection.datacenter, filter);
     return { body: Buffer.from(JSON.stringify(body)), regions: [] };
   }
   if (summary) return { body: Buffer.from(JSON.stringify(summary.result())), regions: [...regions] };
   const [begin = '', end = ''] = form.keyOf ? '{}' : '[]';
   return { body: yield* concatenating([Buffer.from(begin), ...parts, Buffer.from(end)]), regions: [...regions] };
+}
+
+/**
+ * The first instance of a node supplies the node's address, meta and checks. That must be the node's own instance,
+ * because the right to write a service must not suffice to change how a node is shown.
+ */
+function* puttingNodesFirst(instances: readonly Instance[]): Sliced<readonly Instance[]> {
+  const [nodes, services]: [Instance[], Instance[]] = [[], []];
+  for (const instance of instances) {
+    if (slice.isOver()) yield;
+    (instance.registration.name === agentService ? nodes : services).push(instance);
+  }
+  return nodes.concat(services);
 }
 
 /** Shows a service of the caller at the caller's own node. Without agents, the address of the service decides. */
@@ -264,8 +308,19 @@ export function* findingNearest(
   return nearest.flat();
 }
 
+/** A pair without a colon asks for an empty value. */
+function hasNodeMeta(entry: Entry, pairs: readonly string[]): boolean {
+  const meta = nodeMetaOf(entry);
+  return pairs.every((pair) => {
+    const [key = '', ...value] = pair.split(':');
+    return meta[key] === value.join(':');
+  });
+}
+
 /** Consul compares the names of services and nodes without regard to letter case. */
-export function hasNames({ service }: Entry, { name, node }: Partial<Selection>): boolean {
+export function hasNames(entry: Entry, { name, node, nodeMeta = [] }: Partial<Selection>): boolean {
+  const { service } = entry;
+  if (nodeMeta.length > 0 && !hasNodeMeta(entry, nodeMeta)) return false;
   if (node !== undefined && nodeOf(service).name.toLowerCase() !== node.toLowerCase()) return false;
   return name === undefined || service.name.toLowerCase() === name.toLowerCase();
 }

@@ -9,6 +9,8 @@ export type Name = ServiceName | (OtherName & InDatacenter);
 type OtherName =
   /** The name contains an IP address, and resolves to it. */
   | { readonly kind: 'address'; readonly address: string }
+  /** The name of a node that has a host agent. */
+  | { readonly kind: 'node'; readonly node: string }
   /** An `empty` name has no records, but longer names end with it. After NXDOMAIN, a resolver would not ask for those (RFC 8020). */
   | { readonly kind: 'zone' | 'empty' | 'unknown' };
 
@@ -94,11 +96,11 @@ function hasOnlyUnderscores(labels: readonly string[]): boolean {
   return labels.every((label) => label.startsWith('_') && label !== '_tcp');
 }
 
-/** In Consul's API, the name of a node is its address, so `10.0.0.7.node.consul` resolves to 10.0.0.7. */
+/** Without a host agent, the name of a node is its address, so `10.0.0.7.node.consul` resolves to 10.0.0.7. */
 function nodeIn(labels: readonly string[]): Name {
   const missing = Math.max(0, 4 - labels.length);
   const address = '0.'.repeat(missing) + labels.join('.');
-  if (!isIPv4(address)) return unknown;
+  if (!isIPv4(address)) return { kind: 'node', node: labels.join('.') };
   return missing > 0 ? empty : { kind: 'address', address };
 }
 

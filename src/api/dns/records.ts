@@ -43,6 +43,30 @@ export function answersView(name: ServiceName, type: string, domain: Domain): Li
   };
 }
 
+/** As in Consul, a node has its address whatever its status is, and a TXT record for each entry of its meta. */
+export function nodeAnswersView(type: string): ListingView<Answers> {
+  return {
+    key: `dns node ${type}`,
+    *make([instance]) {
+      if (slice.isOver()) yield;
+      const node = instance?.registration.compat?.consul;
+      if (!node?.hosted) return null;
+      const meta = type === 'TXT' || type === 'ANY' ? Object.entries(node.hosted.meta) : [];
+      const texts = meta.map(([key, value]) => ({ record: encodeNameless({ type: 'TXT', data: textOf(key, value) }) }));
+      return [...answersOfAddress(node.address, type), ...texts];
+    },
+    bytesOf: (answers) => (answers ?? []).reduce((sum, { record }) => sum + bytesPerAnswer + record.length, 0),
+  };
+}
+
+/** A string of a TXT record has at most 255 bytes. Consul omits a key that begins with `rfc1035-`. */
+function textOf(key: string, value: string): Buffer[] {
+  const bytes = Buffer.from(key.startsWith('rfc1035-') ? value : `${key}=${value}`);
+  return Array.from({ length: Math.ceil(bytes.length / 255) || 1 }, (_, at) =>
+    bytes.subarray(255 * at, 255 * at + 255),
+  );
+}
+
 function* makingAddresses(targets: readonly Target[], type: string, domain: Domain): Sliced<Answers> {
   const hosts = [...new Set(targets.map(({ host }) => host))];
   const answers: (NamelessAnswer | Alias)[] = [];
@@ -76,9 +100,9 @@ function* makingServices(targets: readonly Target[], domain: Domain): Sliced<Ans
   // Targets on one host share the record of its address, so that a response contains that record once.
   const hosts = new Map<string, NamedHost>();
   const answers: NamelessAnswer[] = [];
-  for (const { host, port, weight } of targets) {
+  for (const { host, port, weight, node } of targets) {
     if (slice.isOver()) yield;
-    const { target, additional } = hosts.get(host) ?? named(host, domain);
+    const { target, additional } = hosts.get(host) ?? named(host, domain, node);
     hosts.set(host, { target, additional });
     // Rounding must not turn a small weight into 0, which means "no traffic" to a proxy.
     const scaled = weight === 0 ? 0 : Math.max(1, Math.round(weight * factor));
@@ -102,9 +126,11 @@ interface NamedHost {
   readonly additional: Buffer | undefined;
 }
 
-/** SRV and NS records point to names, so an IP address gets a name below `addr`, together with the record of that name. */
-function named(host: string, { datacenter, zone }: Domain): NamedHost {
+/** SRV and NS records point to names, so an IP address gets the name of its node or a name below `addr`, with the record of that name. */
+function named(host: string, { datacenter, zone }: Domain, node?: string): NamedHost {
   const additional = answersOfAddress(host, 'ANY')[0]?.record;
+  const ofNode = `${node}.node.${datacenter}.${zone}`;
+  if (node !== undefined && additional && hostOf(ofNode)) return { target: ofNode, additional };
   const hex = additional?.subarray(isIP(host) === 4 ? -4 : -16).toString('hex');
   return { target: hex ? `${hex}.addr.${datacenter}.${zone}` : host, additional };
 }

@@ -1,11 +1,20 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
+import { keyOfNodeInstance } from '../../model/compat.ts';
 import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { Call } from '../call.ts';
 import { operations } from '../operations.ts';
 import { type Name, parseHost, parseName, zones } from './names.ts';
 import { encodeNameless, encodeRecord, type Query, type Response } from './packets.ts';
-import { type Alias, type Answers, answersOfAddress, answersView, type Domain, nameServers } from './records.ts';
+import {
+  type Alias,
+  type Answers,
+  answersOfAddress,
+  answersView,
+  type Domain,
+  nameServers,
+  nodeAnswersView,
+} from './records.ts';
 
 /** What a response needs to know about the cluster, besides its instances. */
 export interface DnsCluster {
@@ -86,6 +95,12 @@ class Lookup {
         const scope = scopeOfService(name.service, datacenter);
         const view = answersView(name, servedTypes.has(type) ? type : '', domain);
         return andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
+      }
+      case 'node': {
+        // A sync copies no nodes, so those of other regions have no names here.
+        if (isOfRegion) return null;
+        const read = { scope: { of: 'node', key: keyOfNodeInstance(name.node) }, view: nodeAnswersView(type) } as const;
+        return andThen(this.#call.run(operations.listing, read, ownState), ({ value }) => value as Answers);
       }
       case 'address':
         return answersOfAddress(name.address, type);

@@ -6,6 +6,7 @@ import { nodeOf, type ShownService, shownService } from '../../model/consul/show
 import { type Endpoint, endpointsOf } from '../../model/endpoints.ts';
 import type { Instance } from '../../model/machine.ts';
 import { defaultWeight, maxWeight } from '../../model/maintenance.ts';
+import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
@@ -24,6 +25,8 @@ import { hostInRegion, parseHost, type ServiceName } from './names.ts';
 export interface Target extends Endpoint {
   /** The scale is that of an instance's weight, but the value can be 0 or above `maxWeight`. */
   readonly weight: number;
+  /** The name of the node, if it has a host agent and `host` is its address. */
+  readonly node?: string | undefined;
 }
 
 const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
@@ -70,7 +73,12 @@ export function* findingTargets(
     const host = (isOwnName && machineOf(instance)) || given;
     if (choice < best) found.clear();
     best = choice;
-    found.set(`${host} ${endpoint.port}`, { host, port: endpoint.port, weight: weightOf(instance) });
+    found.set(`${host} ${endpoint.port}`, {
+      host,
+      port: endpoint.port,
+      weight: weightOf(instance),
+      node: nodeAt(instance, host),
+    });
   }
   return found.size > 0 || hasLongerName ? [...found.values()] : null;
 }
@@ -122,6 +130,11 @@ function machineOf({ registration: { compat, origin } }: Instance): string | und
   return origin && isIP(origin.address) !== 0 ? origin.address : undefined;
 }
 
+function nodeAt({ registration: { compat } }: Instance, host: string): string | undefined {
+  const node = compat?.consul.hosted && nodeOf(compat.consul);
+  return node && hostOf(node.address) === host ? node.name : undefined;
+}
+
 function weightOf(instance: Instance): number {
   const stored = instance.maintenance?.weight ?? defaultWeight;
   const weights = instance.registration.compat?.consul.weights;
@@ -142,6 +155,7 @@ function endpointFor(
   shown: ShownService,
   { service, interface: type, id }: ServiceName,
 ): Endpoint | undefined {
+  if (isNodeInstance(registration)) return undefined;
   // For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name.
   if (shown.name.toLowerCase() !== service) return undefined;
   if (id !== undefined && registration.id.toLowerCase() !== id) return undefined;

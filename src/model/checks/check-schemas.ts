@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { endpointOf, endpointsOf, endpointText } from '../endpoints.ts';
 import { RegistryError } from '../errors.ts';
 import { longestTtlSeconds } from '../lease-times.ts';
+import { hostedCheckKinds, maxHostedChecks } from '../nodes/hosted.ts';
 import type { Ttl } from '../records.ts';
 import {
   type Check,
@@ -84,6 +85,12 @@ export const checkBodies = z
   .max(maxChecks, `must have at most ${maxChecks} checks`)
   .describe('Health checks. An instance with checks needs no heartbeats, unless one has the type ttl.');
 
+/** The checks of an instance of a host agent, which a client cannot register in any other way. */
+export const hostedChecks = z
+  .array(checkBody.extend({ type: z.enum(['ttl', 'reported']) }))
+  .max(maxHostedChecks + 1)
+  .refine(([first]) => first?.type === 'ttl', 'must begin with a ttl check');
+
 const textMap = z.record(z.string(), z.string());
 
 /** The fields that a member adds to a registration. The leader validates them, because the member may run another release. */
@@ -103,7 +110,16 @@ export const storedParts = z.object({
         meta: textMap,
         weights: z.strictObject({ passing: z.int().positive(), warning: z.int() }),
         others: z.record(z.string(), z.unknown()),
-        checks: z.array(z.strictObject({ name: z.string(), notes: z.string(), status: z.enum(checkStatuses) })),
+        checks: z.array(
+          z.strictObject({
+            name: z.string(),
+            notes: z.string(),
+            status: z.enum(checkStatuses),
+            kind: z.enum(hostedCheckKinds).optional(),
+            ofNode: z.boolean().optional(),
+          }),
+        ),
+        hosted: z.strictObject({ meta: textMap }).optional(),
       }),
     })
     .optional(),
@@ -120,6 +136,7 @@ const optionsOf: Readonly<Record<CheckType, readonly (keyof Check)[]>> = {
   grpc: ['tls', ...tlsOptions, ...probeOptions],
   tcp: probeOptions,
   ttl: ['remove_after'],
+  reported: ['remove_after'],
 };
 
 /** A stored check has its options in this order. A leader of any release compares the JSON text, so never reorder them. */
@@ -138,7 +155,7 @@ export function completeChecks(bodies: readonly CheckBody[], interfaces: Interfa
       });
     const { type } = body;
     const earlier = checks.filter((each) => each.type === type).length;
-    if (earlier > 0 && !isProbed(body))
+    if (earlier > 0 && type === 'ttl')
       throw wrong('type', 'can be ttl only once, because an instance has only one lease. Remove the second ttl check');
     const id = body.id ?? (earlier === 0 ? type : `${type}-${earlier + 1}`);
     if (checks.some((each) => each.id === id))

@@ -4,7 +4,10 @@ import type { McpFindings } from './mcp-findings.ts';
 /** A check of the type `ttl` is not probed. It passes while heartbeats arrive. */
 export const checkTypes = ['http', 'tcp', 'grpc', 'mcp', 'ttl'] as const;
 
-export type CheckType = (typeof checkTypes)[number];
+/** The host agent of an instance runs its checks of the type `reported`, and sets their results. No client registers one. */
+export const storedCheckTypes = [...checkTypes, 'reported'] as const;
+
+export type CheckType = (typeof storedCheckTypes)[number];
 
 /** A check is `unknown` while no member has a result for it. */
 export const checkStatuses = ['passing', 'warning', 'critical', 'unknown'] as const;
@@ -29,7 +32,7 @@ export interface Check {
   /** The id is unique among the checks of one instance. */
   readonly id: string;
   readonly type: CheckType;
-  /** The target is a URL for `http` and `mcp`, `host:port` for `tcp`, `host:port[/service]` for `grpc`, and empty for `ttl`. */
+  /** The target is a URL for `http` and `mcp`, `host:port` for `tcp`, `host:port[/service]` for `grpc`, and otherwise empty. */
   readonly target: string;
   readonly interval: number;
   readonly timeout: number;
@@ -97,7 +100,7 @@ export interface CheckOrigin {
 }
 
 export function isProbed({ type }: Pick<Check, 'type'>): boolean {
-  return type !== 'ttl';
+  return type !== 'ttl' && type !== 'reported';
 }
 
 /** Whether the status of an instance depends on heartbeats. Otherwise, `last_heartbeat` says nothing about it. */

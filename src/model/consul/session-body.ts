@@ -1,6 +1,7 @@
 /** This file parses the body of `PUT /v1/session/create`. */
 
 import { maxChecksPerSession, type SessionRequest } from '../keys/sessions.ts';
+import { agentCheckId } from '../nodes/nodes.ts';
 import { Fields, invalid } from './fields.ts';
 import { secondsOf } from './go-duration.ts';
 
@@ -16,9 +17,6 @@ export interface SessionBody {
 }
 
 export type SessionTerms = Pick<SessionRequest, 'name' | 'ttlText' | 'lifeMs' | 'lockDelayNs' | 'behavior'>;
-
-/** Consul's check of a machine. It always passes in Manifest, which has no agents. */
-export const nodeCheck = 'serfHealth';
 
 const knownFields = [
   'Name',
@@ -55,7 +53,7 @@ export function parseSessionBody(body: unknown): SessionBody {
     ttl: fields.text('TTL'),
     lockDelayNs: fields.isSet('LockDelay') ? lockDelayIn(fields) : defaultLockDelayNs,
     behavior: fields.text('Behavior') || 'release',
-    checkIds: [...new Set([...(hasDefault ? [nodeCheck] : fields.texts('NodeChecks')), ...checks, ...ofServices])],
+    checkIds: [...new Set([...(hasDefault ? [agentCheckId] : fields.texts('NodeChecks')), ...checks, ...ofServices])],
   };
 }
 
@@ -69,8 +67,11 @@ function lockDelayIn(fields: Fields): number {
   return nanoseconds < 1_000 ? nanoseconds * 1e9 : Math.min(nanoseconds, maxTtlSeconds * 1e9);
 }
 
-/** @throws RegistryError `validation_error` if a value is not allowed */
-export function termsOf({ name, ttl, lockDelayNs, behavior, checkIds }: SessionBody): SessionTerms {
+/**
+ * @param hasAgent whether the session's node has a host agent, without which `serfHealth` always passes
+ * @throws RegistryError `validation_error` if a value is not allowed
+ */
+export function termsOf({ name, ttl, lockDelayNs, behavior, checkIds }: SessionBody, hasAgent = false): SessionTerms {
   if (behavior !== 'release' && behavior !== 'delete') {
     throw invalid(`Invalid Behavior setting ${JSON.stringify(behavior.slice(0, 40))}. Use "release" or "delete".`);
   }
@@ -82,9 +83,9 @@ export function termsOf({ name, ttl, lockDelayNs, behavior, checkIds }: SessionB
   if (checkIds.length > maxChecksPerSession) {
     throw invalid(`A session can have at most ${maxChecksPerSession} checks. Name only those that should end it.`);
   }
-  if (seconds === 0 && checkIds.length === 1 && checkIds[0] === nodeCheck) {
+  if (seconds === 0 && checkIds.length === 1 && checkIds[0] === agentCheckId && !hasAgent) {
     throw invalid(
-      `This session would keep its locks after its machine has failed, because ${nodeCheck} always passes in Manifest. Set a TTL, or name the check of a service in ServiceChecks. For a session that lasts until it is destroyed, set "Checks": [].`,
+      `This session would keep its locks after its machine has failed, because ${agentCheckId} always passes without a host agent. Set a TTL, or name the check of a service in ServiceChecks. For a session that lasts until it is destroyed, set "Checks": [].`,
     );
   }
   // The conversion to UTF-8 replaces half of a surrogate pair, which the log could not store.

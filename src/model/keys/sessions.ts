@@ -34,7 +34,7 @@ export interface SessionRequest {
   readonly lifeMs: number | null;
   readonly lockDelayNs: number;
   readonly behavior: 'release' | 'delete';
-  /** The checks of the node that the client named. They always pass, and are kept only to be shown. */
+  /** The checks of the node that the client named. With a host agent they are in `checks` too, and otherwise they always pass. */
   readonly nodeChecks: readonly string[];
   readonly checks: readonly SessionCheck[];
   /** Identifies the caller that created the session. It is empty for a caller without a token. */

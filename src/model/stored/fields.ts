@@ -128,6 +128,9 @@ export const levelOfCheckField: Readonly<Record<keyof Check, number>> = {
 /** From this feature level on, the timeout of a probe can be longer than its interval. */
 export const longTimeoutLevel = 9;
 
+/** From this feature level on, a host agent can register instances. Only those have checks of the type `reported`. */
+const hostedLevel = 10;
+
 function namesWhere<Name extends FieldName>(matches: (field: Field, name: FieldName) => unknown): readonly Name[] {
   return (Object.keys(fields) as Name[]).filter((name) => matches(fields[name], name));
 }
@@ -179,7 +182,7 @@ export function isPlain(registration: Registration): boolean {
 
 /** Returns the lowest feature level at which a cluster can store the registration. */
 export function levelOfRegistration(registration: Registration): number {
-  let { level } = fields.name;
+  let level = registration.compat?.consul?.hosted ? hostedLevel : fields.name.level;
   for (const name of optionalStoredFields) {
     if (registration[name] !== undefined) level = Math.max(level, fields[name].level);
   }

@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import { mergePatch } from '../../base/merge-patch.ts';
 import { asSparse, objectOf } from '../../base/sparse-objects.ts';
-import { completeChecks, storedParts } from '../checks/check-schemas.ts';
+import { completeChecks, hostedChecks, storedParts } from '../checks/check-schemas.ts';
 import { isProbed } from '../checks/checks.ts';
 import { type ErrorCode, RegistryError } from '../errors.ts';
 import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
@@ -236,7 +236,10 @@ export function checkRegistration(registration: Registration, json: string): voi
 export function checkRegistrationValues(registration: Registration): void {
   if (isPlain(registration)) readRegistrationBody(registration);
   else {
-    readRegistrationBody(picked(registration, clientFields));
+    const sent = picked(registration, clientFields);
+    const isHosted = registration.compat?.consul?.hosted !== undefined;
+    if (isHosted) parseWith(hostedChecks, registration.checks, 'validation_error');
+    readRegistrationBody(isHosted ? { ...sent, checks: [] } : sent);
     checkStoredParts(registration);
     checkCandidacy(registration);
   }

@@ -119,13 +119,17 @@ export class Heartbeats {
     const { targets, malformed } = parseHeartbeatTargets(inputs);
     const found = targets.map((target) => this.#leaseOf(target, options));
     const known = found.filter((leaseId) => leaseId !== null);
+    const { catalog } = this.#state();
+    const outdated = new Set(known.filter((leaseId) => awaitsItsAgent(catalog.entryOfLease(leaseId)?.instance)));
     const renewed = known.length > 0 ? await this.#renewInLog(known, options) : [];
-    if (renewed.length === inputs.length && !renewed.includes(null)) return { renewed: inputs.length, failed: [] };
+    if (renewed.length === inputs.length && !renewed.includes(null) && outdated.size === 0)
+      return { renewed: inputs.length, failed: [] };
     let next = 0;
     const level = this.#levelInTurns(options);
     const failures = targets.map((target, position) => {
-      if (found[position] === null) return this.#renewOrFail(target, options, level);
-      return renewed[next++] ? null : this.#renewOrFail(target, options, level);
+      const leaseId = found[position] ?? null;
+      if (leaseId === null || !renewed[next++]) return this.#renewOrFail(target, options, level);
+      return outdated.has(leaseId) ? Promise.resolve(failureOf(target, resultsUnknown(target))) : null;
     });
     const failed = (await Promise.all(failures.filter((failure) => failure !== null))).filter((each) => each !== null);
     return { renewed: targets.length - failed.length, failed: [...malformed, ...failed] };
@@ -275,6 +279,23 @@ export class Heartbeats {
 /** A heartbeat that changes the status of its instance does not wait for the pace, because readers wait for the change. */
 function mayWait(instance: Instance, leaseMs: number): boolean {
   return isRenewed(instance) && mayWaitForPace(instance.registration.ttl, leaseMs - instance.leaseRenewedAtMs);
+}
+
+/**
+ * A host agent writes only changes, so it must learn that a restart or a restore of the cluster has made its results
+ * unknown. Its heartbeat then fails, which makes it send the instance again. The lease is renewed nevertheless, so that
+ * no node looks dead while thousands of agents do so.
+ */
+function awaitsItsAgent(instance: Instance | undefined): boolean {
+  if (!instance?.checks || !instance.registration.compat?.consul.hosted) return false;
+  return instance.checks.some(({ status }) => status === 'unknown');
+}
+
+function resultsUnknown({ name, id }: HeartbeatTarget): RegistryError {
+  return new RegistryError(
+    'service_not_found',
+    `The registry has restarted, and has no results for the checks of instance '${id}' of service '${name}'. Register it again.`,
+  );
 }
 
 function leaseIdMissing({ name, id }: HeartbeatTarget): RegistryError {

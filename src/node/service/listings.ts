@@ -175,7 +175,7 @@ export class Listings {
     const { catalog, position } = this.#context.state;
     const environment = scope.of === 'service' ? this.#context.settings.defaultEnvironment : undefined;
     const make = (instances: readonly Instance[]) => view.make(instances, position.foundingRevision, environment);
-    if (scope.of === 'agent') {
+    if ('key' in scope) {
       const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
       return yield* make(leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []));
     }
@@ -195,7 +195,7 @@ export class Listings {
   }
 
   #sizeOf(scope: ListingScope): number {
-    if (scope.of === 'agent') return this.#context.state.catalog.checked.withConsulKey(scope.key).size;
+    if ('key' in scope) return this.#context.state.catalog.checked.withConsulKey(scope.key).size;
     const sizeIn = (each: ReadonlyCatalog) => (scope.of === 'service' ? each.service(scope.name) : each)?.size ?? 0;
     return this.#catalogsOf(scope).reduce((sum, each) => sum + sizeIn(each), 0);
   }

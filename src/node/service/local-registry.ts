@@ -1,6 +1,6 @@
 import { outsideEnvironments } from '../../model/access/environments.ts';
 import { asOutput, isProbed } from '../../model/checks/checks.ts';
-import type { CheckUpdate, Compat, CompatService } from '../../model/compat.ts';
+import { type CheckUpdate, type Compat, type CompatService, keyOfNodeInstance } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
 import { longestTtlSeconds } from '../../model/lease-times.ts';
@@ -11,6 +11,7 @@ import type {
   RegistryEvent,
   SetMaintenanceCommand,
 } from '../../model/machine.ts';
+import type { HostedRegistration } from '../../model/nodes/hosted-registration.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -80,9 +81,13 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     follow: (follower, options) => this.followers.add(follower, options),
     find: (key, options) => this.listings.find(key, options),
     register: (body, compat, options) => this.#registerCompat(body, compat, options),
+    registerHosted: (hosted, options) => this.#registerHosted(hosted, options),
+    hasNode: (name) => this.#context.state.catalog.checked.withConsulKey(keyOfNodeInstance(name)).size > 0,
     setCheck: (update, options) => this.#setCheck(update, options),
     drain: async ({ name, id }, reason, options) => {
-      const why = reason ? { reason: asOutput(reason) } : {};
+      const isHosted = this.#context.state.catalog.registrationOf(name, id)?.compat?.consul.hosted;
+      const text = reason ?? (isHosted && 'the maintenance has ended');
+      const why = text ? { reason: asOutput(text) } : {};
       await this.#setMaintenance({ type: 'set-maintenance', name, id, draining: reason !== null, ...why }, options);
     },
   };
@@ -125,6 +130,11 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     // The caller has just read the instance linearizably, so this member knows the current feature level.
     const registration = sealed({ ...withChecksOfLevel(parsed, this.#context.state.position.featureLevel), compat });
     await this.#register(await this.#vetted(registration, options), body.lease_id, options);
+  }
+
+  async #registerHosted({ body, own }: HostedRegistration, options: WriteOptions): Promise<void> {
+    const parsed = parseRegistration(body, this.#context.settings.ttlPolicy, (name) => this.#makeId(name));
+    await this.#register(await this.#vetted(sealed({ ...parsed, ...own }), options), body.lease_id, options);
   }
 
   async #vetted(registration: Registration, options: WriteOptions): Promise<Registration> {

@@ -1,5 +1,6 @@
 import { isProbed } from '../../model/checks/checks.ts';
-import { consulKey } from '../../model/compat.ts';
+import { consulKey, keyOfNode } from '../../model/compat.ts';
+import { nodeOf } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Registration } from '../../model/records.ts';
 
@@ -60,7 +61,9 @@ function failing({ registration, checks }: Instance): number {
 /** The instance of a source belongs to no agent of this cluster, so a client can register the same Consul id beside it. */
 function keysOf({ compat, checks, source }: Registration): readonly string[] {
   if (!compat || source) return [];
-  const { agent, id } = compat.consul;
-  const ofChecks = checks?.map((check) => consulKey(agent, 'check', check.id)) ?? [];
-  return [consulKey(agent), consulKey(agent, 'service', id), ...ofChecks];
+  const { agent, id, others, checks: details } = compat.consul;
+  // Each instance of a node has the checks of the node, so their ids name no instance.
+  const ofChecks = checks?.flatMap((check, at) => (details[at]?.ofNode ? [] : consulKey(agent, 'check', check.id)));
+  const ofNode = others.Node ? [keyOfNode(nodeOf(compat.consul).name)] : [];
+  return [consulKey(agent), consulKey(agent, 'service', id), ...(ofChecks ?? []), ...ofNode];
 }

@@ -3,6 +3,7 @@ import { onAbort } from '../../client/calls/ending.ts';
 import type { WatchCallOptions } from '../../client/calls/watches.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
+import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { WatchEvent } from '../../model/records.ts';
 import type {
   CallOptions,
@@ -290,7 +291,7 @@ function logFollowing(log: Log, datacenter: string | undefined): void {
   }
 }
 
-/** Each region lists its own members. A watch delivers no copies, but copying one from a broken region could start a loop. */
-function isCopied({ name, datacenter }: RegionRecord): boolean {
-  return name !== membersService && datacenter === undefined;
+/** Each region lists its own members and nodes. A watch delivers no copies, but copying one from a broken region could start a loop. */
+function isCopied(record: RegionRecord): boolean {
+  return record.name !== membersService && !isNodeInstance(record) && record.datacenter === undefined;
 }

@@ -112,6 +112,8 @@ describe("Consul's API", () => {
   })
     .map(({ endpoint }) => endpoint)
     .filter(({ operation }) => operation.right === 'write')
+    // test/api/consul/nodes.test.ts covers the write of a host agent, which changes only that agent's instances.
+    .filter(({ path }) => path !== '/agent/hosted')
     // A path that ends with a name has a twin without the name, which only returns 400.
     .filter(({ path }, _, all) => !all.some((other) => other.path === `${path}/*`));
 

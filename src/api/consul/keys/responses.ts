@@ -20,7 +20,8 @@ export function entryJson({ key, value, flags, lockIndex, session, createIndex, 
 }
 
 export function sessionJson(session: Session): string {
-  const { checks, createIndex } = session;
+  const { createIndex } = session;
+  const checks = session.checks.filter(({ shownId }) => !session.nodeChecks.includes(shownId));
   return JSON.stringify({
     ID: session.id,
     Name: session.name,

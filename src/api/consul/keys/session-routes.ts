@@ -12,6 +12,7 @@ import {
   restOfPath,
   sendText,
   setIndexHeaders,
+  valuesOf,
 } from '../requests.ts';
 import { bodyOf, protectedRoute } from './protected-route.ts';
 import { sendList, sessionJson } from './responses.ts';
@@ -55,7 +56,12 @@ export function sessionRoutes(options: CompatOptions): ServedRoute[] {
 }
 
 async function create(request: RestRequest, reply: RestReply, agent: string): Promise<void> {
-  const input = { ...parseSessionBody(parseJsonBody(bodyOf(request))), agent };
+  const [named = ''] = valuesOf(request, 'agent');
+  const input = {
+    ...parseSessionBody(parseJsonBody(bodyOf(request))),
+    agent,
+    isAgentNamed: named === agent && agent !== '',
+  };
   let session: Session;
   try {
     session = await request.call.run(operations.createSession, input);

@@ -17,7 +17,7 @@ export function endsWithLease({
  */
 export function withoutProbes(instance: InstanceRecord): InstanceRecord {
   const { checks } = instance;
-  return checks ? { ...instance, status: statusOfChecks(checks.filter((check) => !isProbed(check))) } : instance;
+  return checks ? { ...instance, status: statusOfChecks(checks.filter(({ type }) => type === 'ttl')) } : instance;
 }
 
 /**

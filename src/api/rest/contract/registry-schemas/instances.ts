@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { checkFields } from '../../../../model/checks/check-schemas.ts';
-import { type CheckRecord, checkStatuses } from '../../../../model/checks/checks.ts';
+import { type CheckRecord, checkStatuses, storedCheckTypes } from '../../../../model/checks/checks.ts';
 import type {
   CurrentRecord,
   DeregistrationResult,
@@ -37,6 +37,9 @@ const ttl = fieldsOf<Ttl>()({
 
 const check = fieldsOf<CheckRecord>()({
   ...checkFields,
+  type: z
+    .enum(storedCheckTypes)
+    .describe('ttl passes while heartbeats arrive. The host agent of the instance runs a reported check.'),
   method: checkFields.method.optional(),
   tls: checkFields.tls.optional(),
   tls_skip_verify: checkFields.tls_skip_verify.optional(),

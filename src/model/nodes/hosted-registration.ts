@@ -1,0 +1,97 @@
+/** Converts what a host agent sends into the registration that the members store. */
+
+import { completeChecks } from '../checks/check-schemas.ts';
+import type { Check } from '../checks/checks.ts';
+import type { Compat, ConsulCheck } from '../compat.ts';
+import { parseService, type ServiceDefinition } from '../consul/definitions.ts';
+import { hashOf, toRegistration } from '../consul/mapping.ts';
+import { RegistryError } from '../errors.ts';
+import type { Instance } from '../machine.ts';
+import type { Registration, RegistrationBody, Ttl } from '../records.ts';
+import { sortedJson } from '../validation/json-values.ts';
+import { environments } from '../validation/registration-schemas.ts';
+import type { HostedInstance } from './hosted.ts';
+import { nodeCriticalSeconds, nodeHeartbeatSeconds, nodeRemovalSeconds } from './node-times.ts';
+import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } from './nodes.ts';
+
+/** These times do not follow the cluster's options, because the agents rely on them to stop the holders of locks. */
+const ttl: Ttl = {
+  heartbeat_interval: nodeHeartbeatSeconds,
+  unhealthy_after: nodeCriticalSeconds,
+  remove_after: nodeRemovalSeconds,
+};
+
+export interface HostedRegistration {
+  /** The fields that any client could send. The member has not validated them yet. */
+  readonly body: RegistrationBody & Pick<Registration, 'id' | 'metadata'>;
+  /** The fields that only an instance of a host agent can have. The first check is `serfHealth`. */
+  readonly own: { readonly ttl: Ttl; readonly checks: readonly Check[]; readonly compat: Compat };
+}
+
+/** @throws RegistryError as `parseService` */
+export function toHostedRegistration(hosted: HostedInstance): HostedRegistration {
+  const { node, checks, maintenance } = hosted;
+  const { body, compat } = hosted.service ? ofService(hosted, hosted.service) : ofNode(node);
+  const reported = checks.map(({ id, of_node, remove_after }) => ({
+    id,
+    type: 'reported' as const,
+    remove_after: of_node ? undefined : remove_after,
+  }));
+  const ofAgent = { id: agentCheckId, type: 'ttl', remove_after: nodeRemovalSeconds } as const;
+  // The drain is a second write, and a new instance must get no traffic before it.
+  const status = maintenance === null ? 'passing' : 'critical';
+  const details: ConsulCheck[] = [
+    { name: 'Serf Health Status', notes: '', status, ofNode: true },
+    ...checks.map(({ name, notes, status, kind, of_node }) => ({ name, notes, status, kind, ofNode: of_node })),
+  ];
+  const others = { ...compat.consul.others, Node: { name: node.name, address: node.address } };
+  return {
+    body,
+    own: {
+      ttl,
+      checks: completeChecks([ofAgent, ...reported], {}, ttl),
+      compat: { consul: { ...compat.consul, others, checks: details, hosted: { meta: node.meta } } },
+    },
+  };
+}
+
+type Parts = ReturnType<typeof toRegistration>;
+
+function ofService({ node, checks }: HostedInstance, sent: unknown): Parts {
+  const service = parseService(sent, node.name, node.address);
+  if (service.checks.length > 0) throw invalidService('must have no checks. Send them with their results in checks');
+  // The kinds of the checks decide whether the interface is REST, gRPC or TCP.
+  const hints = checks.flatMap(({ id, name, notes, status, kind, of_node }): ServiceDefinition['checks'] =>
+    !of_node && (kind === 'http' || kind === 'grpc') ? [{ name, notes, status, check: { id, type: kind } }] : [],
+  );
+  const { body, compat } = toRegistration({ ...service, checks: hints });
+  if (body.name === agentService) throw invalidService(`cannot be named "${agentService}", which stands for the nodes`);
+  return { body: { ...body, checks: undefined, metadata: { ...body.metadata, [nodeKey]: node.name } }, compat };
+}
+
+/** No service has an empty id, so `consulKey` finds the node's own instance under that id. */
+function ofNode(node: HostNode): Parts {
+  const agent = node.name.toLowerCase();
+  const weights = { passing: 1, warning: 1 };
+  const service = { agent, id: '', name: agentService, address: node.address, port: 0, tags: [], meta: {}, weights };
+  const { body, compat } = toRegistration({ ...service, others: {}, checks: [] });
+  const environment = environments.find((each) => each === node.meta.environment);
+  const id = `${agent.replace(/[^a-z0-9-]/g, '-').slice(0, 100)}-${hashOf(agent)}`;
+  const metadata = { ...metadataOfNode(node), ...(environment && { environment }) };
+  return { body: { ...body, id, version: node.version, metadata }, compat };
+}
+
+function invalidService(problem: string): RegistryError {
+  return new RegistryError('validation_error', `service ${problem}.`, { field: 'service' });
+}
+
+/** Whether the listed instance has this registration. The first statuses of the checks do not count. */
+export function isRegisteredAs({ registration }: Instance, { body, own }: HostedRegistration): boolean {
+  const textOf = (version: string, { checks, compat }: Pick<Registration, 'checks' | 'compat'>) =>
+    sortedJson([version, checks, { ...compat?.consul, checks: compat?.consul.checks.map(withoutStatus) }]);
+  return textOf(registration.version, registration) === textOf(body.version, own);
+}
+
+function withoutStatus({ status: _status, ...details }: ConsulCheck): Omit<ConsulCheck, 'status'> {
+  return details;
+}

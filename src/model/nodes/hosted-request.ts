@@ -1,0 +1,82 @@
+/** Validates the body of `PUT /v1/agent/hosted`. */
+
+import { z } from 'zod';
+import { isLoopback } from '../../base/loopback.ts';
+import { checkFields } from '../checks/check-schemas.ts';
+import { RegistryError } from '../errors.ts';
+import { checkJson } from '../validation/json-values.ts';
+import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
+import { agentCheckId } from './nodes.ts';
+
+/** Every instance of a node stores the node's meta, so it must be small. */
+const maxMetaBytes = 8_192;
+
+const text = z.string({ error: 'must be a string' });
+const line = text.regex(/^[^\p{Cc}\p{Bidi_Control}]*$/u, 'must not contain control characters');
+
+const node = z.object(
+  {
+    name: text
+      .regex(/^[\w.-]{1,253}$/, 'must have 1 to 253 letters, digits, "_", "." or "-", such as "db-1"')
+      .refine((name) => !isLoopback(name), 'must not be a name of loopback, because every machine has that name'),
+    address: z.union([z.ipv4(), z.ipv6()], { error: 'must be an IP address such as "10.0.0.7"' }),
+    meta: z
+      .record(
+        text.regex(/^(?!consul-)[\w-]{1,128}$/),
+        text.max(512, 'must have at most 512 characters'),
+        'must be an object of strings, whose keys have at most 128 letters, digits, "_" and "-", and do not begin with "consul-"',
+      )
+      .refine((meta) => Object.keys(meta).length <= 64, 'must have at most 64 keys')
+      .refine(
+        (meta) => Buffer.byteLength(JSON.stringify(meta)) <= maxMetaBytes,
+        `must have at most ${maxMetaBytes} bytes as JSON`,
+      ),
+    version: text,
+  },
+  { error: 'must be an object with name, address, meta and version' },
+);
+
+const check = z.object(
+  {
+    id: line
+      .pipe(checkFields.id)
+      .refine((id) => id !== agentCheckId, `must not be "${agentCheckId}", because the member adds that check`),
+    name: line,
+    notes: text,
+    kind: z.enum(hostedCheckKinds, { error: `must be one of ${hostedCheckKinds.join(', ')}` }),
+    status: z.enum(['passing', 'warning', 'critical'], { error: 'must be passing, warning or critical' }),
+    output: text,
+    of_node: z.boolean({ error: 'must be true or false' }),
+    remove_after: checkFields.remove_after.optional(),
+  },
+  { error: 'must be an object' },
+);
+
+/** Unknown fields are ignored, because an agent can run a newer release than the members. */
+const hostedInstance = z.object(
+  {
+    node,
+    service: z.record(z.string(), z.unknown(), { error: 'must be a service, or null for the node' }).nullable(),
+    checks: z
+      .array(check, { error: 'must be an array' })
+      .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not have two checks with one id'),
+    maintenance: z.string({ error: 'must be a reason, or null' }).nullable(),
+  },
+  { error: 'must be a JSON object' },
+);
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseHostedInstance(body: unknown): HostedInstance {
+  checkJson(body);
+  const { checks } = Object(body);
+  // The length is checked first, because the schema would collect the mistakes of all entries.
+  if (Array.isArray(checks) && checks.length > maxHostedChecks) {
+    const message = `A service and its node can have at most ${maxHostedChecks} checks together. Remove or combine some.`;
+    throw new RegistryError('validation_error', message, { field: 'checks' });
+  }
+  const { data, error } = hostedInstance.safeParse(body);
+  if (!error) return data;
+  const [{ path = [], message = '' } = {}] = error.issues;
+  const field = path.join('.').slice(0, 200) || undefined;
+  throw new RegistryError('validation_error', `${field ?? 'The body'} ${message}.`, { field });
+}

@@ -1,0 +1,242 @@
+import { expect, onTestFinished, test } from 'vitest';
+import type { HostedCheck, HostedInstance, HostedResult } from '../../../src/model/nodes/hosted.ts';
+import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { lockReadsFailSeconds, nodeHeartbeatSeconds } from '../../../src/model/nodes/node-times.ts';
+import { agentService, nodeNameOf, nodeOfRecord } from '../../../src/model/nodes/nodes.ts';
+import type { Registration } from '../../../src/model/records.ts';
+import { levelOfRegistration } from '../../../src/model/stored/fields.ts';
+import { MemoryFiles } from '../../../src/storage/memory-files.ts';
+import { adminToken, startSecured } from '../../server/security/secured.ts';
+import { serveDns, startMember } from '../dns/dns-member.ts';
+import { sendRaw } from './key-requests.ts';
+
+const node = { name: 'Db-1', address: '10.0.0.7', meta: { rack: 'a' }, version: '0.3.0' };
+const own: HostedInstance = { node, service: null, checks: [], maintenance: null };
+
+function checkOf(id: string, more: Partial<HostedCheck> = {}): HostedCheck {
+  return { id, name: id, notes: '', kind: 'script', status: 'passing', output: '', of_node: false, ...more };
+}
+
+const disk = checkOf('disk', { of_node: true });
+const pg = { service: { Name: 'pg', Port: 5432 }, checks: [checkOf('service:pg', { output: 'ok' }), disk] };
+
+async function started(files = new MemoryFiles(), flags: Record<string, string> = {}) {
+  const running = await startMember(undefined, files, flags);
+  let stopping: Promise<void> | undefined;
+  const stop = () => {
+    stopping ??= running.stop();
+    return stopping;
+  };
+  onTestFinished(stop);
+  const { registry } = running.member;
+  const send = (method: string, path: string, body?: object) =>
+    sendRaw(running.url, method, path, body ? JSON.stringify(body) : '');
+  const read = async (path: string) => JSON.parse((await send('GET', path)).text);
+  const put = (more: object = {}) => send('PUT', 'agent/hosted', { ...own, ...more });
+  return {
+    ...running,
+    registry,
+    stop,
+    send,
+    read,
+    put,
+    async host(more: Partial<HostedInstance> = {}): Promise<HostedResult> {
+      const { status, text } = await put(more);
+      expect(status, text).toBe(200);
+      return JSON.parse(text);
+    },
+    async record(name: string) {
+      return (await registry.getInstances(name, {})).value[0];
+    },
+    async statuses(path: string): Promise<string[]> {
+      return (await read(path)).map((check: Record<string, string>) => `${check.CheckID} ${check.Status}`);
+    },
+  };
+}
+
+test('an unchanged instance writes nothing, and a new result keeps the lease', async () => {
+  const { host, record, registry, member } = await started();
+  await host({ checks: [disk] });
+  const first = await host(pg);
+  const listed = await record('pg');
+  expect(listed && nodeNameOf(listed)).toBe('Db-1');
+  expect(listed).toMatchObject({
+    status: 'up',
+    interfaces: { TCP: '10.0.0.7:5432' },
+    checks: [{ id: 'serfHealth', type: 'ttl' }, { type: 'reported', output: 'ok' }, { id: 'disk' }],
+  });
+  const { commitIndex } = member.status();
+  expect(await host(pg)).toEqual(first);
+  expect(member.status().commitIndex).toBe(commitIndex);
+  expect(await host({ ...pg, checks: [checkOf('service:pg', { status: 'critical' }), disk] })).toEqual(first);
+  await registry.heartbeats([first]);
+  expect((await record('pg'))?.status).toBe('unhealthy');
+  const ofNode = await record(agentService);
+  expect(ofNode && nodeOfRecord(ofNode)).toEqual({ ...node, status: 'up', isSilent: false, maintenance: false });
+});
+
+test("Consul's reads and DNS show the node, and not the service of the agents", async () => {
+  const { host, read, statuses, member } = await started();
+  await host({ checks: [disk] });
+  const Meta = { 'consul-network-segment': '', rack: 'a' };
+  const Node = { Node: 'Db-1', Address: '10.0.0.7', Meta, TaggedAddresses: { lan_ipv4: '10.0.0.7' } };
+  expect(await read('catalog/nodes')).toMatchObject([Node]);
+  expect((await read('catalog/node/db-1')).Services).toEqual({});
+  await host(pg);
+  const Checks = [{ CheckID: 'disk', ServiceID: '' }, { CheckID: 'serfHealth' }, { ServiceID: 'pg', Type: 'script' }];
+  expect(await read('health/service/pg?node-meta=rack:a')).toMatchObject([{ Node, Checks }]);
+  expect(await read('catalog/nodes?node-meta=rack:b')).toEqual([]);
+  expect(await read('catalog/node-services/db-1')).toMatchObject({ Node, Services: [{ ID: 'pg' }] });
+  expect(await read('catalog/node-services/absent')).toEqual({ Node: null, Services: null });
+  for (const path of ['health/node/db-1', 'health/state/any'])
+    expect(await statuses(path)).toEqual(['disk passing', 'serfHealth passing', 'service:pg passing']);
+  expect(await statuses('health/checks/pg')).toEqual(['service:pg passing']);
+  expect(await read('catalog/services')).toEqual({ pg: [] });
+  expect(await read(`health/service/${agentService}`)).toEqual([]);
+  expect(Object.keys(await read('agent/services?agent=Db-1'))).toEqual(['pg']);
+  const members = [{ Tags: { role: 'consul' } }, { Name: 'Db-1', Addr: '10.0.0.7', Status: 1, Tags: { role: 'node' } }];
+  expect(await read('agent/members')).toMatchObject(members);
+  const dns = await serveDns(member);
+  onTestFinished(() => dns.close());
+  expect(await dns.find('db-1.node.dc1.consul')).toEqual(['10.0.0.7']);
+  expect(await dns.find('db-1.node.consul', 'TXT')).toEqual(['rack=a']);
+  expect(await dns.find('pg.service.consul', 'SRV')).toEqual(['25600 5432 Db-1.node.dc1.consul']);
+  expect(await dns.find('db-2.node.consul')).toBe('NXDOMAIN');
+  expect(await dns.find(`${agentService}.service.consul`)).toBe('NXDOMAIN');
+  await host({ ...pg, checks: [{ ...disk, status: 'critical' }] });
+  for (const path of ['health/service/pg?passing', 'query/pg/execute'])
+    expect(JSON.stringify(await read(path))).not.toContain('5432');
+});
+
+test('a silent node loses its traffic, its default sessions and its name, but not before its agent fails its reads', async () => {
+  const { host, put, send, read, registry, clock } = await started();
+  const create = () => send('PUT', 'session/create?agent=Db-1');
+  expect((await create()).status).toBe(500);
+  const instances = [await host(), await host(pg)];
+  const { ID } = JSON.parse((await create()).text);
+  const session = { Node: 'Db-1', NodeChecks: ['serfHealth'], ServiceChecks: null };
+  // A new release of the agent gives its instance a new lease.
+  instances[0] = await host({ node: { ...node, version: '0.4.0' } });
+  for (let round = 0; round < 6; round++) {
+    await clock.advance(1_000 * nodeHeartbeatSeconds);
+    expect(await registry.heartbeats(instances)).toEqual({ renewed: 2, failed: [] });
+  }
+  await clock.advance(1_000 * (nodeHeartbeatSeconds + lockReadsFailSeconds));
+  expect(await read(`session/info/${ID}`)).toMatchObject([session]);
+  const clone = { node: { ...node, name: 'db-1', address: '10.0.0.8' } };
+  for (const more of [clone, { ...clone, ...pg }])
+    expect(await put(more)).toMatchObject({ status: 409, text: expect.stringMatching(/10\.0\.0\.7.*10\.0\.0\.8/) });
+  await clock.advance(3_000);
+  expect(await read(`session/info/${ID}`)).toEqual([]);
+  expect(await read('health/service/pg?passing')).toEqual([]);
+  expect((await read('agent/members'))[1].Status).toBe(4);
+  await host(clone);
+  expect(await read('catalog/nodes')).toMatchObject([{ Address: '10.0.0.8' }]);
+  expect((await registry.heartbeats(instances.slice(0, 1))).failed).toMatchObject([{ error: 'lease_mismatch' }]);
+});
+
+test('a session ends with a check of the node or of a service that it names', async () => {
+  const { host, send, read } = await started();
+  await host({ checks: [disk] });
+  await host(pg);
+  for (const check of ['disk', 'service:pg'])
+    await send('PUT', 'session/create?agent=Db-1', { Name: check, Checks: [check] });
+  await host({ checks: [{ ...disk, status: 'critical' }] });
+  expect(await read('session/list')).toMatchObject([{ Name: 'service:pg' }]);
+  await host({ ...pg, checks: [] });
+  expect(await read('session/list')).toEqual([]);
+});
+
+test('after a restart of the cluster, a heartbeat renews the lease and asks the agent for its results', async () => {
+  const files = new MemoryFiles();
+  const before = await started(files);
+  const instances = [await before.host(), await before.host(pg)];
+  await before.send('PUT', 'session/create?agent=Db-1');
+  await before.stop();
+  const { registry, host, record, read, clock } = await started(files);
+  expect(await record('pg')).toMatchObject({ status: 'unknown', presumed: 'up' });
+  await clock.advance(10_000);
+  const { failed } = await registry.heartbeats(instances);
+  expect(failed.map(({ error }) => error)).toEqual(['service_not_found', 'service_not_found']);
+  await clock.advance(10_000);
+  expect(await read('health/service/pg?passing')).toHaveLength(1);
+  expect(await read('session/list')).toHaveLength(1);
+  expect(await host(pg)).toEqual(instances[1]);
+  expect((await record('pg'))?.status).toBe('up');
+  expect((await registry.heartbeats(instances)).failed).toEqual([]);
+});
+
+test('the maintenance of an agent never ends the drain of an operator', async () => {
+  const { host, record, registry, statuses } = await started();
+  await host({ maintenance: 'reboot' });
+  expect(await statuses('health/node/db-1')).toEqual(['_node_maintenance critical', 'serfHealth passing']);
+  const { name, id } = await host({ ...pg, maintenance: 'reboot' });
+  const { changes } = (await registry.history({ services: ['pg'] })).value;
+  expect(changes.filter(({ record }) => record.status === 'up' && !record.draining)).toEqual([]);
+  const steps = {
+    begin: () => host({ ...pg, maintenance: 'reboot' }),
+    end: () => host(pg),
+    drain: () => registry.setMaintenance({ name, id, draining: true }),
+    undrain: () => registry.setMaintenance({ name, id, draining: false }),
+  };
+  const after = async (...names: (keyof typeof steps)[]) => {
+    for (const step of names) await steps[step]();
+    const { draining = false, maintenance = false } = (await record('pg')) ?? {};
+    return [draining, maintenance];
+  };
+  expect(await after('end')).toEqual([false, false]);
+  expect(await after('drain', 'begin')).toEqual([true, true]);
+  expect(await after('end')).toEqual([true, false]);
+  expect(await after('undrain', 'begin', 'drain', 'end')).toEqual([true, false]);
+});
+
+test('a wrong request names its field, and other writes cannot change what an agent owns', async () => {
+  const { host, put, send, registry } = await started();
+  const many = (length: number) => Array.from({ length }, (_, at) => checkOf(`c${at}`));
+  for (const [more, text] of [
+    [{ node: { ...node, name: 'a b' } }, 'node.name must'],
+    [{ node: { ...node, name: 'localhost' } }, 'node.name must'],
+    [{ node: { ...node, address: 'db' } }, 'node.address must'],
+    [{ checks: [checkOf('serfHealth')] }, 'checks.0.id must'],
+    [{ checks: [disk, disk] }, 'checks must'],
+    [{ checks: many(32) }, 'at most 31 checks'],
+    [{ service: { Name: 'Manifest_Agent' } }, 'stands for the nodes'],
+  ] as const)
+    expect(await put(more)).toMatchObject({ status: 400, text: expect.stringContaining(text) });
+  await host({ ...pg, checks: many(31) });
+  const replaced = await send('PUT', 'agent/service/register?agent=Db-1', pg.service);
+  expect(replaced).toMatchObject({ status: 400, text: expect.stringContaining('host agent of Db-1') });
+  const native = { name: 'a', version: '1.0.0', interfaces: { CLI: 'a' }, checks: [{ type: 'reported' }] };
+  await expect(registry.register(native)).rejects.toMatchObject({ field: 'checks.0.type' });
+  const { body, own: stored } = toHostedRegistration(own);
+  expect(levelOfRegistration({ ...body, ...stored } as Registration)).toBe(10);
+});
+
+test('a token changes only the services, the nodes and the environments for which it has the right', async () => {
+  const secured = await startSecured();
+  onTestFinished(() => secured.stop());
+  const put = async (token: string, more: object = {}) =>
+    (await secured.ask(token, 'PUT', '/v1/agent/hosted', { ...own, ...more })).status;
+  const ofHost = await secured.create('db-1', { write: [agentService, 'pg'] });
+  const ofWeb = await secured.create('web', { write: ['web'] });
+  const ofStaging = await secured.create('staging', { write: ['*'], environments: ['staging'] });
+  expect([await put(ofHost), await put(ofHost, pg)]).toEqual([200, 200]);
+  const inStaging = { ...node, meta: { environment: 'staging' } };
+  for (const [token, more] of [
+    [ofWeb, {}],
+    [ofWeb, pg],
+    [ofWeb, { service: { Name: 'web', ID: 'pg' } }],
+    [ofStaging, {}],
+    [ofStaging, { node: inStaging }],
+    [ofStaging, { service: { Name: 'pg', Meta: inStaging.meta } }],
+  ] as const)
+    expect(await put(token, more)).toBe(403);
+  expect(await put(ofStaging, { node: { ...inStaging, name: 'db-2' } })).toBe(200);
+  const claims = { node: { ...node, meta: { rack: 'b' } }, checks: [{ ...disk, status: 'critical' }] };
+  expect(await put(ofWeb, { service: { Name: 'web' }, ...claims })).toBe(200);
+  // The node's own instance is now the youngest of the node.
+  expect(await put(ofHost, { node: { ...node, version: '0.4.0' } })).toBe(200);
+  const read = async (path: string) => (await secured.ask(adminToken, 'GET', `/v1/${path}`)).body;
+  expect((await read('catalog/node/db-1')).Node.Meta.rack).toBe('a');
+  expect(await read('health/state/critical')).toEqual([]);
+});
