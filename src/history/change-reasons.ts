@@ -1,5 +1,5 @@
 import { writeReason } from '../model/causes/recorded-reasons.ts';
-import { type CheckState, isProbed } from '../model/checks/checks.ts';
+import type { CheckState } from '../model/checks/checks.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { agentCheckId, nodeNameOf } from '../model/nodes/nodes.ts';
 import { heartbeatsMissing, noResult } from '../registry/check-states.ts';
@@ -43,7 +43,7 @@ function failingCheck(
     if (!check || !state) continue;
     const node = check.id === agentCheckId && status === 'critical' ? nodeNameOf(registration) : undefined;
     if (node !== undefined) return writeReason({ kind: 'agent-silent', node });
-    if (!isProbed(check) && state.output === heartbeatsMissing.output) return noHeartbeat;
+    if (check.type === 'ttl' && state.output === heartbeatsMissing.output) return noHeartbeat;
     return writeReason({ kind, check: check.id, output: withOutput ? state.output : '' });
   }
   return undefined;

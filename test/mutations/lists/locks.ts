@@ -57,6 +57,22 @@ export const lockMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'The default session of a node outlives its agent',
+    file: 'src/api/session-calls.ts',
+    search: 'return { node, nodeChecks, checks };',
+    replacement: 'return { node, nodeChecks, checks: [] };',
+    caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],
+  },
+  {
+    problem: null,
+    title: 'A second machine takes the name and the sessions of a live node',
+    file: 'src/api/consul-agent.ts',
+    search: 'refuseTakenName(hosted.node, holder);',
+    replacement: 'refuseTakenName(hosted.node, holder && undefined);',
+    caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],
+  },
+  {
+    problem: null,
     title: 'A session outlives the failure of its health check',
     file: 'src/registry/locks/session-table.ts',
     search: 'if (this.#byInstance.has(text)) this.#changed.add(text);',

@@ -10,6 +10,7 @@ from .typed_dict import TypedDict
 
 class _CheckBase(TypedDict):
     #: ``http``, ``tcp``, ``grpc``, ``mcp`` or ``ttl``. The last one is not probed: it passes while heartbeats arrive.
+    #: Reads also show the type ``reported``, for a check that the host agent of the instance runs.
     type: str
 
 
