@@ -17,6 +17,7 @@ import {
 } from '../../model/consul/file-definitions.ts';
 import { standaloneCheckFields } from '../../model/consul/known-fields.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { maxHostedChecks } from '../../model/nodes/hosted.ts';
 import type { ConfiguredCheck, ConfiguredService, Place, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt, placeText } from './config-file.ts';
 import { isOff } from './settings.ts';
@@ -65,6 +66,7 @@ export class Definitions {
       }
     }
     for (const check of this.#separateChecks.values()) this.#reportKind(check, `The check "${check.id}" is not run`);
+    this.#limitChecks();
   }
 
   get services(): readonly ConfiguredService[] {
@@ -185,6 +187,18 @@ export class Definitions {
           `The check in ${placeText(earlier)} already has the id "${check.id}". Give each check its own id.`,
         );
       seen.set(check.id, check);
+    }
+  }
+
+  #limitChecks(): void {
+    const ofNode = this.checks.filter(({ body }) => !body.ServiceID);
+    for (const own of [[], ...this.#checksOf.values()]) {
+      const excess = [...ofNode, ...own][maxHostedChecks];
+      if (!excess) continue;
+      throw errorAt(
+        excess,
+        `A service can have at most ${maxHostedChecks} checks, including the checks of the node. Remove some.`,
+      );
     }
   }
 

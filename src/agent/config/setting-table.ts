@@ -58,7 +58,7 @@ export const notNeededSettings = names(
 
 const noMesh = 'Manifest has no service mesh.';
 const oneAddress = 'A node has one address. Set it with advertise_addr.';
-const membersDns = 'The members build the DNS responses, so their options decide.';
+const membersDns = 'The members build the DNS responses, and the agent forwards them unchanged.';
 const noEnterprise = 'Manifest does not have this feature of Consul Enterprise.';
 const noRestriction = 'The agent does not restrict its endpoints. Use tokens with fewer rights.';
 

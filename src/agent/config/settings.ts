@@ -100,7 +100,8 @@ export class Settings {
         );
       if (settingBlocks.includes(name))
         for (const block of blocksIn(name, setting)) this.#collect(file, block, `${name}.`);
-      else this.#values.set(name, [...(this.#values.get(name) ?? []), setting]);
+      else if (this.#values.has(name)) this.#values.get(name)?.push(setting);
+      else this.#values.set(name, [setting]);
     }
   }
 

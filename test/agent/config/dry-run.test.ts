@@ -1,0 +1,95 @@
+import { expect, it } from 'vitest';
+import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
+import { configOf, withoutDirectory } from './directories.ts';
+
+it('lists the services and the settings that are not needed', async () => {
+  const config = await configOf({
+    'consul.hcl': 'encrypt = "secret" retry_join = ["a"] data_dir = "/opt/consul" enable_local_script_checks = true',
+    'exporter.hcl': 'service { name = "exporter" check { tcp = ":9100" interval = "5s" } }',
+    'db.json': {
+      service: {
+        name: 'pg',
+        id: 'pg-primary',
+        checks: [
+          { http: 'http://localhost:8008/primary', interval: '2s' },
+          { args: ['pg_isready'], interval: '2s' },
+        ],
+      },
+    },
+  });
+  expect(dryRunText(config).split('\n')).toEqual([
+    'node db-1 at 10.0.0.7, API on 127.0.0.1:8500, DNS on 127.0.0.1:8600',
+    'SERVICE   ID          FILE          CHECKS',
+    'pg        pg-primary  db.json       http, script',
+    'exporter  exporter    exporter.hcl  tcp',
+    'Not needed: encrypt, retry_join, data_dir.',
+    '',
+  ]);
+  expect(worksCompletely(config)).toBe(true);
+});
+
+it('accepts the defaults that configuration tools write for a client', async () => {
+  const config = await configOf({
+    'config.json': {
+      server: false,
+      ui: true,
+      translate_wan_addrs: false,
+      advertise_addr_wan: '10.0.0.7',
+      raft_protocol: 3,
+      retry_max: 0,
+      log_rotate_bytes: 0,
+      performance: { raft_multiplier: 1 },
+      connect: { enabled: false },
+      enable_script_checks: false,
+      encrypt_verify_incoming: true,
+      addresses: { dns: '127.0.0.1', http: '127.0.0.1', https: '127.0.0.1', grpc: '127.0.0.1' },
+      ports: { dns: 8600, http: 8500, https: -1, grpc: -1, serf_lan: 8301, serf_wan: 8302, server: 8300 },
+      acl: { enabled: true, default_policy: 'deny', token_ttl: '30s', tokens: { agent_master: 'a' } },
+    },
+  });
+  expect(config).toMatchObject({ notSupported: [], warnings: [], tokens: {} });
+});
+
+it('names everything that would not work, and registers no service without its check', async () => {
+  const config = await configOf({
+    'a.hcl': `ports { https = 8501 }
+      frobnicate = 1
+      services { name = "boxed" check { docker_container_id = "f9" args = ["x"] interval = "1s" } }
+      services { name = "meshed" connect { sidecar_service {} } }
+      services { name = "proxy" kind = "connect-proxy" proxy { destination_service_name = "a" } }
+      check { name = "other" alias_node = "db-2" }
+      watches = [{ type = "event" args = ["x"] }]`,
+  });
+  expect(config).toMatchObject({ services: [{ id: 'meshed' }], checks: [], watches: [] });
+  expect(worksCompletely(config)).toBe(false);
+  expect(
+    withoutDirectory(dryRunText(config))
+      .match(/(?<=^Not supported: a.hcl, ).*?(?=\. |, )/gm)
+      ?.sort(),
+  ).toEqual([
+    'line 1: ports.https has no effect',
+    'line 2: "frobnicate" is no known setting of Consul',
+    'line 3: The service "boxed" is not registered',
+    'line 4: The service "meshed" is registered without connect',
+    'line 5: The service "proxy" is not registered',
+    'line 6: The check "other" is not run',
+    'line 7: This watch is not run',
+  ]);
+});
+
+it.each([
+  ['client_addr = "0.0.0.0"', false, false],
+  ['client_addr = "0.0.0.0"', true, true],
+  ['client_addr = "0.0.0.0" acl_token = "secret"', false, true],
+  ['client_addr = "0.0.0.0" addresses { http = "127.0.0.1" }', true, false],
+])('warns if other machines get the rights of the token: %s, own token %s', async (text, hasToken, warns) => {
+  const report = dryRunText(await configOf({ 'a.hcl': text }), { hasToken });
+  expect(report.includes('gets the rights of the token')).toBe(warns);
+  expect(report).not.toContain('secret');
+});
+
+it('prints no control character from a file or its name', async () => {
+  const report = dryRunText(await configOf({ '\x1b[2J.json': { '\x1b[31m\nkey': 1, service: { name: 'a' } } }));
+  expect(report.trimEnd().split('\n')).toHaveLength(4);
+  expect(report).not.toContain('\x1b');
+});
