@@ -1,60 +1,124 @@
+import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
+import { textHeaders } from '../../model/consul/agent-api.ts';
+import { invalid } from '../../model/consul/fields.ts';
+import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
+import type { MemberLink } from '../member-link.ts';
+import type { Probe } from './check-runner.ts';
+import { type Endpoint, readEndpoints, write, writeEndpoints } from './endpoints.ts';
+import { Host, type HostConfig, type HostParts } from './host.ts';
+import { MemberCalls, Refusal } from './member-calls.ts';
+import { systemProbe } from './probing.ts';
+import type { AgentLog } from './problems.ts';
+import { nodeSlot } from './registrar.ts';
+import { type AgentRequest, type AgentResponse, errorResponse } from './requests.ts';
+import { DiskStore, type Store } from './store.ts';
 
-/** A request to `/v1/agent/…` whose `Host`, `Origin` and size have been checked. */
-export interface AgentRequest {
-  readonly method: string;
-  /** The path as it was sent, with its percent escapes and without the query. */
-  readonly path: string;
-  readonly query: URLSearchParams;
-  /** The caller's own token. The agent's token is not filled in. */
-  readonly token?: string | undefined;
-  readonly body: Buffer;
-  /** The header `Accept`, which chooses the format of `agent/health/service`. */
-  readonly accept?: string | undefined;
-  /** Aborted when the caller has gone. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface AgentResponse {
-  readonly status: number;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body: string;
-}
-
-type LogLevel = (fields: object, message: string) => void;
+export type { AgentRequest, AgentResponse };
 
 export interface HostServicesOptions {
-  /** The `MemberLink`. */
-  readonly link: unknown;
+  readonly link: MemberLink;
   readonly environment: Environment;
-  readonly log: { readonly info: LogLevel; readonly warn: LogLevel };
+  readonly log: AgentLog;
   readonly dataDirectory: string;
-  /** The `AgentConfig`, with the final name and address of the node. */
-  readonly config: unknown;
+  /** The configuration, with the final name and address of the node. */
+  readonly config: HostConfig;
   /** Reads the files again, and calls `reload`. The message of its error goes to the caller of `agent/reload`. */
   readonly onReload: () => Promise<void>;
   /** Ends the process. It is called after `leave` has succeeded for a caller of `agent/leave`. */
   readonly onLeave: () => void;
+  readonly token?: HostParts['token'];
+  /** The simulator replaces the data directory and the targets of the checks. */
+  readonly store?: Store;
+  readonly probe?: Probe;
 }
+
+const prefix = '/v1/agent/';
 
 /** Owns the services and checks of this host, and serves `/v1/agent/…`. */
 export class HostServices {
-  constructor(_options: HostServicesOptions) {}
+  readonly #host: Host;
+  readonly #endpoints: readonly Endpoint[];
+
+  constructor(options: HostServicesOptions) {
+    const { link, environment, log, dataDirectory, config, token, onReload, onLeave } = options;
+    const { store = new DiskStore(dataDirectory, log), probe = systemProbe(environment) } = options;
+    const members = new MemberCalls(link, environment);
+    const host = new Host({ members, environment, log, store, probe, token }, config);
+    this.#host = host;
+    this.#endpoints = [
+      ...writeEndpoints(host),
+      ...readEndpoints(host, members, environment),
+      write('reload', async ({ token }) => {
+        await host.requireRight(token, nodeSlot);
+        await onReload().catch((error) => Promise.reject(new Refusal(500, errorText(error))));
+      }),
+      write('leave', async ({ token }) => {
+        await host.requireRight(token, nodeSlot);
+        await host.leave();
+        onLeave();
+      }),
+    ];
+  }
 
   /** Opens the data directory, and starts the checks. It does not wait for a member. */
-  async start(): Promise<void> {}
+  start(): Promise<void> {
+    return this.#host.start();
+  }
 
   /** Replaces the definitions from files. If it throws, nothing has changed. */
-  async reload(_config: unknown): Promise<void> {}
+  reload(config: HostConfig): Promise<void> {
+    return this.#host.reload(config);
+  }
 
   /** Stops the checks and the heartbeats, and deregisters nothing. */
-  async stop(): Promise<void> {}
+  stop(): Promise<void> {
+    return this.#host.stop();
+  }
 
-  /** Removes the node and its services from the members, and stops. */
-  async leave(): Promise<void> {}
+  /** Removes the node and its services from the members, and stops. If it throws, the agent keeps running. */
+  leave(): Promise<void> {
+    return this.#host.leave();
+  }
 
   /** Returns `null` if the request must be forwarded to a member. */
-  async handle(_request: AgentRequest): Promise<AgentResponse | null> {
-    return null;
+  async handle(request: AgentRequest): Promise<AgentResponse | null> {
+    if (!request.path.startsWith(prefix)) return null;
+    const path = request.path.slice(prefix.length);
+    // The most specific endpoint comes first, such as `service/register` before `service/ID`.
+    const endpoint = this.#endpoints.find((each) =>
+      each.rest ? `${path}/`.startsWith(`${each.path}/`) : path.replace(/\/$/, '') === each.path,
+    );
+    if (!endpoint) return null;
+    if (endpoint.method !== (request.method === 'HEAD' ? 'GET' : request.method)) {
+      const body = `method ${request.method} not allowed. Use ${endpoint.method}.`;
+      return { status: 405, headers: { ...textHeaders, allow: endpoint.method }, body };
+    }
+    try {
+      if (!this.#host.isRunning) throw new Refusal(503, 'The agent is not running. Try again when it has started.');
+      for (const name of ['ns', 'namespace', 'partition']) {
+        for (const value of request.query.getAll(name)) refuseOtherNamespace(value, `?${name}`);
+      }
+      const rest = decoded(path.slice(endpoint.path.length + 1));
+      if (endpoint.rest && rest === '') throw invalid(`Missing ${endpoint.rest}. Add it to the path.`);
+      return await endpoint.serve({ ...request, token: tokenOf(request) }, rest);
+    } catch (error) {
+      return errorResponse(error);
+    }
   }
+}
+
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    throw invalid('The path has an invalid percent escape. Write "%" as "%25".');
+  }
+}
+
+/** The token is stored and later sent in a header, so one that no header can carry is refused now. */
+function tokenOf({ token, query }: AgentRequest): string | undefined {
+  const given = query.get('token') || token || undefined;
+  if (given === undefined || /^[ -~]{1,16384}$/.test(given)) return given;
+  throw new Refusal(403, 'The token has a character that no token can have. Check that it was copied correctly.');
 }

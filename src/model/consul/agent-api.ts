@@ -1,5 +1,6 @@
 /** This file has the parts of Consul's `/v1/agent/…` that are the same at a member and at a host agent. */
 
+import { createHash } from 'node:crypto';
 import { RegistryError } from '../errors.ts';
 
 /** `agent/self` reports this version. The tests compare Manifest's responses with those of this release of Consul. */
@@ -29,6 +30,26 @@ export const checkShape = {
   ServiceName: 'text',
   ServiceTags: 'texts',
 } as const;
+
+/** A parameter without a value, such as `?passing`, is true. @throws RegistryError `invalid_parameter` */
+export function parseFlag(name: string, value = 'false'): boolean {
+  if (/^(|1|t|true)$/i.test(value)) return true;
+  if (/^(0|f|false)$/i.test(value)) return false;
+  throw new RegistryError('invalid_parameter', `Invalid value for ?${name}. Use true or false.`);
+}
+
+const statuses: Readonly<Record<number, number>> = { 401: 403, 409: 500, 422: 400, 503: 500, 504: 500 };
+
+/** Maps the HTTP status of one of Manifest's errors to the status that Consul uses for the same cause. */
+export function consulStatusOf(http: number): number {
+  return statuses[http] ?? http;
+}
+
+/** Derives the UUID of a node. @param key the node's name in lower case, with its region if that is another region */
+export function nodeIdOf(key: string): string {
+  const hash = createHash('sha256').update(key).digest('hex');
+  return hash.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
+}
 
 export function unknown(kind: 'service' | 'check', id: string): RegistryError {
   const message = `Unknown ${kind} ID ${JSON.stringify(id.slice(0, 600))}. Ensure that the ${kind} ID is passed, not the ${kind} name.`;

@@ -1,0 +1,108 @@
+/**
+ * The agent has no tokens of its own to compare with, so it asks a member who a caller is. While no member responds, it
+ * relies on the last response for that token. A token about which it knows nothing may use only what it registered itself.
+ */
+
+import { environmentsOf, mayChange } from '../../api/access/grants.ts';
+import type { Identity } from '../../api/access/identity.ts';
+import { RecentMap } from '../../base/recent-map.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import { nativeName } from '../../model/consul/mapping.ts';
+import { agentService } from '../../model/nodes/nodes.ts';
+import type { IdentityRecord } from '../../model/tokens.ts';
+import type { OwnedService } from './definitions.ts';
+import { type MemberCalls, Refusal } from './member-calls.ts';
+
+/** A deleted token can use the agent's own endpoints for this long. */
+export const identityMs = 10_000;
+
+/** A token that was refused may be created at any moment. */
+const refusalMs = 1_000;
+
+const maxRemembered = 2_000;
+const maxLookups = 64;
+
+interface Known {
+  readonly identity: IdentityRecord | Refusal;
+  readonly untilMs: number;
+}
+
+export class Callers {
+  readonly #members: MemberCalls;
+  readonly #environment: Environment;
+  /** Refusals have their own map, so that a program with ever new wrong tokens cannot push out the valid tokens. */
+  readonly #valid = new RecentMap<string | undefined, Known>(maxRemembered);
+  readonly #refused = new RecentMap<string | undefined, Known>(maxRemembered);
+  readonly #lookups = new Map<string | undefined, Promise<void>>();
+
+  constructor(members: MemberCalls, environment: Environment) {
+    this.#members = members;
+    this.#environment = environment;
+  }
+
+  /**
+   * Returns `true` if the members let the token read, which every valid token may, and `false` if that is unknown.
+   * @throws Refusal if the members refuse the token
+   */
+  async mayReadAll(token: string | undefined): Promise<boolean> {
+    return (await this.#identityOf(token)) !== null;
+  }
+
+  /**
+   * Checks a token that is not the owner's.
+   * @param service is `null` for the node
+   * @throws Refusal unless the token may change the service
+   */
+  async requireRight(token: string | undefined, service: OwnedService | null): Promise<void> {
+    const record = await this.#identityOf(token);
+    if (!record) {
+      const owner = service ? 'the token that registered the service' : 'the token of the agent';
+      throw new Refusal(503, `No member can check this token now. Try again later, or use ${owner}.`);
+    }
+    const identity = { ...record, expiresAtMs: null } as Identity;
+    const name = service ? nativeName(service.name) : agentService;
+    const environments = environmentsOf(identity, name);
+    if (mayChange(identity, name) && (environments?.includes(service?.meta.environment ?? '') ?? true)) return;
+    const what = service
+      ? `The service ID ${JSON.stringify(service.id)} belongs to another token`
+      : 'This changes the node';
+    throw new Refusal(
+      403,
+      `${what}. Use a token that may write the service "${name}"${environments ? ' in its environment' : ''}.`,
+    );
+  }
+
+  async #identityOf(token: string | undefined): Promise<IdentityRecord | null> {
+    const known = () => this.#valid.get(token) ?? this.#refused.get(token);
+    const before = known();
+    if (!before || before.untilMs <= this.#environment.monotonicMs()) {
+      const lookup = this.#lookUp(token);
+      if (!before || !this.#members.isCutOff) await lookup;
+    }
+    const identity = known()?.identity ?? null;
+    if (identity instanceof Refusal) throw identity;
+    return identity;
+  }
+
+  async #lookUp(token: string | undefined): Promise<void> {
+    if (!this.#lookups.has(token) && this.#lookups.size < maxLookups) {
+      const lookup = this.#ask(token).finally(() => this.#lookups.delete(token));
+      this.#lookups.set(token, lookup);
+    }
+    await this.#lookups.get(token);
+  }
+
+  async #ask(token: string | undefined): Promise<void> {
+    const remember = (identity: Known['identity'], forMs: number) => {
+      const map = identity instanceof Refusal && !this.#valid.get(token) ? this.#refused : this.#valid;
+      map.set(token, { identity, untilMs: this.#environment.monotonicMs() + forMs });
+    };
+    try {
+      const ask = (signal: AbortSignal) =>
+        this.#members.send<IdentityRecord>({ method: 'GET', path: '/v1/whoami', token, signal });
+      remember(await this.#members.forCaller(ask), identityMs);
+    } catch (error) {
+      if (error instanceof Refusal && [401, 403].includes(error.status)) remember(error, refusalMs);
+    }
+  }
+}

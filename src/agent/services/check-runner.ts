@@ -1,0 +1,170 @@
+import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { asOutput } from '../../model/checks/checks.ts';
+import { Streak } from '../../model/checks/thresholds.ts';
+import { hashOf } from '../../model/consul/mapping.ts';
+import type { OwnedCheck, Status } from './definitions.ts';
+
+export interface Result {
+  readonly status: Status;
+  readonly output: string;
+}
+
+/** Probes a check or runs its script once. It never rejects, and returns `null` if the machine was too busy for a result. */
+export type Probe = (check: OwnedCheck, signal: AbortSignal) => Promise<Result | null>;
+
+export interface SavedResult extends Result {
+  /** The result of `subjectOf`. */
+  readonly subject: string;
+}
+
+export interface CheckEvents {
+  /** The check has its first result, or another status. A change of the output alone is no event. */
+  onChange(check: OwnedCheck): void;
+  /** The check has been critical for its `DeregisterCriticalServiceAfter`. */
+  onOverdue(check: OwnedCheck): void;
+}
+
+interface Running {
+  check: OwnedCheck;
+  readonly subject: string;
+  /** It is absent while the check has only its initial status. */
+  result: Result | undefined;
+  readonly ending: AbortController;
+  cancelExpiry?: (() => void) | undefined;
+  cancelRemoval?: (() => void) | undefined;
+}
+
+/** The first probes are spread over this time, so that a start of the agent does not run all scripts at once. */
+const firstProbeMs = 1_000;
+
+/** Runs the checks of a host, and keeps their results. */
+export class CheckRunner {
+  readonly #environment: Environment;
+  readonly #probe: Probe;
+  readonly #events: CheckEvents;
+  readonly #running = new Map<string, Running>();
+  /** The probes in progress, by the id of their check. A probe can outlive the definition that started it. */
+  readonly #probing = new Map<string, Promise<unknown>>();
+
+  constructor(environment: Environment, probe: Probe, events: CheckEvents) {
+    this.#environment = environment;
+    this.#probe = probe;
+    this.#events = events;
+  }
+
+  /**
+   * Runs exactly these checks. A check keeps its result while it has the same target. A restored TTL check gets its whole
+   * TTL again, because its program could not report while the agent was down.
+   */
+  run(checks: readonly OwnedCheck[], saved: readonly SavedResult[] = []): void {
+    const ids = new Set(checks.map(({ id }) => id));
+    for (const [id, running] of this.#running) {
+      if (ids.has(id)) continue;
+      end(running);
+      this.#running.delete(id);
+    }
+    const restored = new Map(saved.map(({ subject, ...result }) => [subject, result]));
+    for (const check of checks) {
+      const before = this.#running.get(check.id);
+      if (before?.check === check) continue;
+      const subject = subjectOf(check);
+      const isSameSubject = before?.subject === subject;
+      if (isSameSubject && JSON.stringify(before.check.options) === JSON.stringify(check.options)) {
+        before.check = check;
+        continue;
+      }
+      if (before) end(before);
+      const result = isSameSubject ? before.result : restored.get(subject);
+      this.#begin({ check, subject, result, ending: new AbortController() });
+    }
+  }
+
+  /** The check need not run yet. It then has the result with which it would begin. */
+  resultOf(check: OwnedCheck): Result {
+    const running = this.#running.get(check.id);
+    const isSame = running && (running.check === check || running.subject === subjectOf(check));
+    return (isSame && running.result) || { status: check.initialStatus, output: '' };
+  }
+
+  /** Sets the result of a TTL check, and begins its TTL again. */
+  report(id: string, result: Result): void {
+    const running = this.#running.get(id);
+    if (!running) return;
+    this.#expireLater(running);
+    this.#set(running, result);
+  }
+
+  get saved(): readonly SavedResult[] {
+    return [...this.#running.values()].flatMap(({ subject, result }) => (result ? [{ subject, ...result }] : []));
+  }
+
+  /** Kills the running scripts. The results stay readable. */
+  stop(): void {
+    for (const running of this.#running.values()) end(running);
+  }
+
+  #begin(running: Running): void {
+    this.#running.set(running.check.id, running);
+    this.#removeIfOverdue(running);
+    if (running.check.kind === 'ttl') this.#expireLater(running);
+    else void this.#repeat(running);
+  }
+
+  async #repeat(running: Running): Promise<void> {
+    const { id, options } = running.check;
+    const { signal } = running.ending;
+    const streak = new Streak();
+    await sleep(this.#environment, this.#environment.random() * firstProbeMs, signal);
+    if (!signal.aborted) await this.#probing.get(id);
+    while (!signal.aborted) {
+      const probing = this.#probe(running.check, signal).finally(() => this.#probing.delete(id));
+      this.#probing.set(id, probing);
+      const probed = await probing;
+      if (signal.aborted) return;
+      // The thresholds protect only a real result, which `Streak` knows by its output. A script need not print anything.
+      const stored = { status: this.resultOf(running.check).status, output: running.result ? 'probed' : '' };
+      const next = probed && streak.add(options, probed, stored);
+      if (next) this.#set(running, next as Result);
+      await sleep(this.#environment, options.interval * 1_000, signal);
+    }
+  }
+
+  #expireLater(running: Running): void {
+    running.cancelExpiry?.();
+    running.cancelExpiry = this.#environment.after(running.check.options.timeout * 1_000, () => {
+      const last = running.result?.output;
+      const output = last && !last.startsWith('TTL expired') ? ` (last output before timeout follows): ${last}` : '';
+      this.#set(running, { status: 'critical', output: `TTL expired${output}` });
+    });
+  }
+
+  #set(running: Running, { status, output }: Result): void {
+    const hasChanged = running.result?.status !== status;
+    running.result = { status, output: asOutput(output) };
+    if (!hasChanged) return;
+    this.#removeIfOverdue(running);
+    this.#events.onChange(running.check);
+  }
+
+  #removeIfOverdue(running: Running): void {
+    const { serviceId, options } = running.check;
+    if (this.resultOf(running.check).status !== 'critical') {
+      running.cancelRemoval?.();
+      running.cancelRemoval = undefined;
+    } else if (options.remove_after && serviceId !== '') {
+      const remove = () => this.#events.onOverdue(running.check);
+      running.cancelRemoval ??= this.#environment.after(options.remove_after * 1_000, remove);
+    }
+  }
+}
+
+function end({ ending, cancelExpiry, cancelRemoval }: Running): void {
+  ending.abort();
+  cancelExpiry?.();
+  cancelRemoval?.();
+}
+
+/** Identifies what a check tests. A result says nothing about a check with another subject. */
+function subjectOf({ id, serviceId, kind, options, args }: OwnedCheck): string {
+  return hashOf(JSON.stringify([id, serviceId, kind, options.target, args]));
+}

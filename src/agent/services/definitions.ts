@@ -1,0 +1,137 @@
+/** This file reads the services and checks of a host, with the same rules that a member applies to Consul's bodies. */
+
+import { checkBodies, completeChecks } from '../../model/checks/check-schemas.ts';
+import type { Check } from '../../model/checks/checks.ts';
+import type { ConsulService } from '../../model/compat.ts';
+import { type CheckDefinition, parseCheck, parseService } from '../../model/consul/definitions.ts';
+import { Fields, invalid } from '../../model/consul/fields.ts';
+import { embeddedCheckFields, serviceFields, standaloneCheckFields } from '../../model/consul/known-fields.ts';
+import { nativeName } from '../../model/consul/mapping.ts';
+import { membersService } from '../../model/members-service.ts';
+import type { HostedCheck, HostedCheckKind } from '../../model/nodes/hosted.ts';
+import { agentCheckId, agentService } from '../../model/nodes/nodes.ts';
+import { checkJson } from '../../model/validation/json-values.ts';
+import type { Body } from '../config/agent-config.ts';
+
+/** The most bytes of JSON that one service or one check may have. The agent keeps all definitions in memory. */
+export const maxDefinitionBytes = 64 * 1_024;
+
+export const nodeMaintenanceId = '_node_maintenance';
+export const serviceMaintenancePrefix = '_service_maintenance:';
+
+/** Consul gives a script more time than other checks. */
+const defaultScriptSeconds = 30;
+
+/** Where a definition comes from. */
+export interface Origin {
+  /** A definition without a token uses the default token, which can change while the definition stays. */
+  readonly token?: string | undefined;
+  readonly isFromFile: boolean;
+}
+
+export interface OwnedService extends Origin, Omit<ConsulService, 'agent' | 'checks'> {
+  /** The body of the registration, without its checks and its token. */
+  readonly body: Body;
+  readonly maintenance: string | null;
+}
+
+export type Status = HostedCheck['status'];
+
+export interface OwnedCheck extends Origin {
+  readonly id: string;
+  /** It is empty for a check of the node. */
+  readonly serviceId: string;
+  readonly name: string;
+  readonly notes: string;
+  readonly kind: HostedCheckKind;
+  readonly initialStatus: Status;
+  /** The target, the times and the thresholds. The timeout of a TTL check is its TTL. */
+  readonly options: Check;
+  /** The program of a script check, and its arguments. */
+  readonly args?: readonly string[] | undefined;
+  /** A file defines the check, but not its service. The check stays while that service is not registered. */
+  readonly outlivesService?: true;
+}
+
+export interface ServiceWithChecks {
+  readonly service: OwnedService;
+  readonly checks: readonly OwnedCheck[];
+}
+
+/** @throws RegistryError */
+export function readService(body: unknown, origin: Origin): ServiceWithChecks {
+  const fields = new Fields(body, serviceFields);
+  const given = body as Body;
+  refuseLarge(given);
+  const embedded = [fields.object('Check', embeddedCheckFields), ...fields.objects('Checks', embeddedCheckFields)];
+  const scripts = embedded.filter((check) => check.hasAnyExcept('ServiceID')).map((check) => argsIn(check, origin));
+  const parsed = scripts.some(Boolean) ? { ...given, Checks: (given.Checks as readonly Body[]).map(asProbe) } : given;
+  // The address stays empty if the body has none. Consul's clients then use the address of the node.
+  const { agent: _agent, checks, ...shown } = parseService(parsed, '', '');
+  if ([agentService, membersService].includes(nativeName(shown.name))) {
+    throw invalid(`Manifest uses the service name "${nativeName(shown.name)}" itself. Choose another name.`);
+  }
+  return {
+    service: { ...shown, ...origin, body: without(given, 'check', 'checks', 'token'), maintenance: null },
+    checks: checks.map((check, position) => ownedCheck(check, shown.id, scripts[position], origin)),
+  };
+}
+
+/** @throws RegistryError */
+export function readCheck(body: unknown, origin: Origin): OwnedCheck {
+  const fields = new Fields(body, standaloneCheckFields);
+  refuseLarge(body);
+  const args = argsIn(fields, origin);
+  // A member has no checks of nodes, so its parser requires a service.
+  const { definition } = parseCheck({ ...without(asProbe(body as Body), 'serviceid'), ServiceID: '-' });
+  return ownedCheck(definition, fields.text('ServiceID'), args, origin);
+}
+
+/** Refuses a script that does not come from a file, because its sender could run any command as the agent's user. */
+function argsIn(check: Fields, { isFromFile }: Origin): readonly string[] | undefined {
+  if (!['Args', 'ScriptArgs', 'Script'].some((field) => check.has(field))) return undefined;
+  if (isFromFile) return check.texts('Args');
+  throw invalid(
+    'Invalid check: scripts are disabled for registrations over HTTP. Define the check in a configuration file of the agent, and set enable_local_script_checks.',
+  );
+}
+
+/** A script has the options of a TCP check, so the parser gets it in that form. */
+function asProbe(check: Body): Body {
+  const fields = new Fields(check, standaloneCheckFields);
+  if (!fields.has('Args')) return check;
+  const Timeout = `${fields.seconds('Timeout') || defaultScriptSeconds}s`;
+  return { ...without(check, 'args', 'timeout'), TCP: 'localhost:1', Timeout };
+}
+
+function ownedCheck(
+  { check, name, notes, status }: CheckDefinition,
+  serviceId: string,
+  args: readonly string[] | undefined,
+  origin: Origin,
+): OwnedCheck {
+  const { id, timeout = 0 } = check;
+  if (id === agentCheckId || id === nodeMaintenanceId || id.startsWith(serviceMaintenancePrefix)) {
+    throw invalid(`The agent uses the check ID ${JSON.stringify(id)} itself. Choose another CheckID.`);
+  }
+  const [issue] = checkBodies.safeParse([check]).error?.issues ?? [];
+  if (issue) throw invalid(`Invalid check: ${issue.path.slice(1).join('.')} ${issue.message}.`);
+  const ttl = { heartbeat_interval: timeout, unhealthy_after: timeout, remove_after: timeout };
+  const [options] = completeChecks([check], {}, ttl) as [Check];
+  const kind = args ? 'script' : (check.type as HostedCheckKind);
+  return { id, serviceId, name, notes, kind, initialStatus: status as Status, options, args, ...origin };
+}
+
+function refuseLarge(body: unknown): void {
+  checkJson(body);
+  const bytes = Buffer.byteLength(JSON.stringify(body));
+  if (bytes <= maxDefinitionBytes) return;
+  throw invalid(`The definition has ${bytes} bytes, and the limit is ${maxDefinitionBytes}. Make it shorter.`);
+}
+
+/** @param names in lower case and without underscores, because Consul ignores both in a key */
+function without(body: Body, ...names: readonly string[]): Body {
+  return Object.fromEntries(
+    Object.entries(body).filter(([key]) => !names.includes(key.toLowerCase().replaceAll('_', ''))),
+  );
+}

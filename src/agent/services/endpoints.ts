@@ -1,0 +1,162 @@
+/** This file has the endpoints of `/v1/agent/…` that the agent serves itself. */
+
+import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { agentHealthResponse, checkShape, defaultReason, serviceShape, unknown } from '../../model/consul/agent-api.ts';
+import { parseCheckUpdate } from '../../model/consul/definitions.ts';
+import { invalid } from '../../model/consul/fields.ts';
+import { parseFilter, type Shape } from '../../model/consul/filter.ts';
+import { secondsOf } from '../../model/consul/go-duration.ts';
+import { hashOf } from '../../model/consul/mapping.ts';
+import type { Result } from './check-runner.ts';
+import { readCheck, readService } from './definitions.ts';
+import type { Host } from './host.ts';
+import type { MemberCalls } from './member-calls.ts';
+import { nodeSlot } from './registrar.ts';
+import { type AgentRequest, type AgentResponse, bodyOf, flagOf, json } from './requests.ts';
+import { toChecks, toHealth, toSelf, toService } from './views.ts';
+
+export interface Endpoint {
+  readonly method: 'GET' | 'PUT';
+  /** The path after `/v1/agent/`. */
+  readonly path: string;
+  /** If the path continues with a name or an id, this says which. */
+  readonly rest?: string | undefined;
+  serve(request: AgentRequest, rest: string): Promise<AgentResponse>;
+}
+
+/** Every process on the host can set a reason, and the reason is stored and sent with each instance. */
+export const maxReasonCharacters = 2_000;
+
+const defaultWaitSeconds = 300;
+const maxWaitSeconds = 600;
+
+/** How often a blocking read of a service looks for a change. */
+const lookMs = 250;
+
+export function write(
+  path: string,
+  run: (request: AgentRequest, rest: string) => Promise<void>,
+  rest?: string,
+): Endpoint {
+  return { method: 'PUT', path, rest, serve: (...given) => run(...given).then(() => ({ status: 200, body: '' })) };
+}
+
+export function writeEndpoints(host: Host): Endpoint[] {
+  const report = (path: string, resultOf: (request: AgentRequest) => Result) =>
+    write(`check/${path}`, async (request, id) => host.report(request.token, id, resultOf(request)), 'check ID');
+  const maintain = async ({ query, token }: AgentRequest, key: string) => {
+    if (!query.get('enable')) throw invalid('Missing value for enable. Use true or false.');
+    const given = query.get('reason') || (key === nodeSlot ? defaultReason.replace('service', 'node') : defaultReason);
+    if (given.length > maxReasonCharacters)
+      throw invalid(`The reason must have at most ${maxReasonCharacters} characters.`);
+    const reason = flagOf(query, 'enable') ? given : null;
+    await host.change(token, key, (before) => before.withMaintenance(key, reason));
+  };
+  const removeCheck = async ({ token }: AgentRequest, id: string) => {
+    const key = host.inventory.check(id)?.serviceId;
+    if (key === undefined) throw unknown('check', id);
+    await host.change(token, key, (before) => (before.check(id)?.serviceId === key ? before.withoutCheck(id) : before));
+  };
+  return [
+    write('service/register', async (request) => {
+      const { token, query } = request;
+      const given = readService(bodyOf(request), { token, isFromFile: false });
+      const keepsChecks = !flagOf(query, 'replace-existing-checks');
+      await host.change(token, given.service.id, (before) => before.withService(given, keepsChecks));
+    }),
+    write(
+      'service/deregister',
+      ({ token }, id) => host.change(token, id, (all) => all.withoutService(id)),
+      'service ID',
+    ),
+    write('service/maintenance', maintain, 'service ID'),
+    write('maintenance', (request) => maintain(request, nodeSlot)),
+    write('check/register', async (request) => {
+      const check = readCheck(bodyOf(request), { token: request.token, isFromFile: false });
+      await host.change(request.token, check.serviceId, (before) => before.withCheck(check));
+    }),
+    write('check/deregister', removeCheck, 'check ID'),
+    report('update', (request) => parseCheckUpdate(bodyOf(request)) as Result),
+    ...Object.entries({ pass: 'passing', warn: 'warning', fail: 'critical' } as const).map(([path, status]) =>
+      report(path, ({ query }) => ({ status, output: query.get('note') ?? '' })),
+    ),
+  ];
+}
+
+export function readEndpoints(host: Host, members: MemberCalls, environment: Environment): Endpoint[] {
+  const read = (path: string, serve: Endpoint['serve'], rest?: string): Endpoint => ({
+    method: 'GET',
+    path,
+    rest,
+    serve,
+  });
+  const visible = async ({ token }: AgentRequest) => {
+    const isVisible = await host.visibleTo(token);
+    const services = host.inventory.record.services.filter(({ id }) => isVisible(id));
+    // The checks of the node are part of each service, so the owner of any service sees them.
+    return { services, seesNode: isVisible(nodeSlot) || services.length > 0 };
+  };
+  const byKey = <T>({ query }: AgentRequest, shape: Shape, key: keyof T, all: readonly T[]) => {
+    const filter = query.get('filter');
+    const selected = filter ? all.filter(parseFilter(filter, shape)) : all;
+    return json(Object.fromEntries(selected.map((each) => [each[key], each])));
+  };
+  const oneService = async (request: AgentRequest, id: string) => {
+    const { query, signal } = request;
+    const seconds = secondsOf(query.get('wait') || '0');
+    if (seconds === null) throw invalid('Invalid wait time. Use a duration such as 30s.');
+    const untilMs = environment.monotonicMs() + Math.min(seconds || defaultWaitSeconds, maxWaitSeconds) * 1_000;
+    for (;;) {
+      const service = (await visible(request)).services.find((each) => each.id === id);
+      if (!service) throw unknown('service', id);
+      const ContentHash = hashOf(JSON.stringify(toService(service)));
+      const isOver = environment.monotonicMs() >= untilMs || signal?.aborted || !host.isRunning;
+      if (ContentHash !== query.get('hash') || isOver) {
+        return json({ ...toService(service), ContentHash }, { 'x-consul-contenthash': ContentHash });
+      }
+      await sleep(environment, lookMs, signal);
+    }
+  };
+  const health = (by: 'name' | 'id') => async (request: AgentRequest, wanted: string) => {
+    const found = (await visible(request)).services.filter((service) => service[by] === wanted);
+    const wish = { format: request.query.get('format') ?? undefined, accept: request.accept };
+    return agentHealthResponse(
+      by,
+      wanted,
+      found.map((service) => toHealth(host, service)),
+      wish,
+    );
+  };
+  return [
+    read('self', async (request) => {
+      const [{ seesNode }, leader] = await Promise.all([visible(request), askForCluster(host, members, request)]);
+      return json(toSelf(host, leader, seesNode));
+    }),
+    read('services', async (request) =>
+      byKey(request, serviceShape, 'ID', (await visible(request)).services.map(toService)),
+    ),
+    read('checks', async (request) => {
+      const { services, seesNode } = await visible(request);
+      const checks = [...(seesNode ? toChecks(host) : []), ...services.flatMap((service) => toChecks(host, service))];
+      return byKey(request, checkShape, 'CheckID', checks);
+    }),
+    read('health/service/name', health('name'), 'service name'),
+    read('health/service/id', health('id'), 'service ID'),
+    read('service', oneService, 'service ID'),
+  ];
+}
+
+interface MemberSelf {
+  readonly Config?: { readonly Datacenter?: string };
+  readonly Stats?: { readonly consul?: { readonly leader_addr?: string } };
+}
+
+/** Learns the cluster's datacenter, and returns the address of its leader, which is empty if no member responds. */
+async function askForCluster(host: Host, members: MemberCalls, request: AgentRequest): Promise<string> {
+  const token = host.tokenOfCaller(request.token);
+  const { Config, Stats } = await members
+    .forCaller((signal) => members.send<MemberSelf>({ method: 'GET', path: '/v1/agent/self', token, signal }))
+    .catch((): MemberSelf => ({}));
+  host.datacenter = Config?.Datacenter ?? host.datacenter;
+  return Stats?.consul?.leader_addr ?? '';
+}

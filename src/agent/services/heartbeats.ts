@@ -1,0 +1,106 @@
+import { errorText } from '../../base/text/error-text.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import { nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
+import type { HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
+import { type MemberCalls, Refusal } from './member-calls.ts';
+import type { Problems } from './problems.ts';
+
+export interface Lease {
+  readonly target: HeartbeatTarget;
+  readonly token: string | undefined;
+}
+
+export interface HeartbeatEvents {
+  leases(): readonly Lease[];
+  /** @param isReplaced is true if the members have the instance with another lease, and false if they do not have it */
+  onLost(target: HeartbeatTarget, isReplaced: boolean): void;
+  /** A member has responded after a time in which none did. */
+  onReconnected(): void;
+}
+
+/** A batch is sent even if earlier batches of its token have no response yet, but only up to this number. */
+const maxPendingBatches = 4;
+
+/** Renews all instances of the host, in one batch for each token. No batch waits for another batch or for other work. */
+export class Heartbeats {
+  readonly #members: MemberCalls;
+  readonly #environment: Environment;
+  readonly #problems: Problems;
+  readonly #events: HeartbeatEvents;
+  readonly #pending = new Map<string | undefined, number>();
+  #cancel = () => {};
+  #ending = new AbortController();
+
+  constructor(members: MemberCalls, environment: Environment, problems: Problems, events: HeartbeatEvents) {
+    this.#members = members;
+    this.#environment = environment;
+    this.#problems = problems;
+    this.#events = events;
+  }
+
+  start(): void {
+    this.#ending = new AbortController();
+    // The first interval is random, so that agents that started together do not stay in step.
+    this.#beat(this.#environment.random());
+  }
+
+  stop(): void {
+    this.#cancel();
+    this.#ending.abort();
+  }
+
+  #beat(intervals: number): void {
+    this.#cancel = this.#environment.after(intervals * nodeHeartbeatSeconds * 1_000, () => this.#beat(1));
+    const batches = new Map<string | undefined, HeartbeatTarget[]>();
+    for (const { token, target } of this.#events.leases()) batches.set(token, [...(batches.get(token) ?? []), target]);
+    for (const [token, targets] of batches) void this.#send(token, targets);
+  }
+
+  async #send(token: string | undefined, instances: readonly HeartbeatTarget[]): Promise<void> {
+    if ((this.#pending.get(token) ?? 0) >= maxPendingBatches) return;
+    const { signal } = this.#ending;
+    const topic = `heartbeats ${token}`;
+    const refused = (services: readonly { readonly name: string }[], cause: string) => {
+      const fields = { services: [...new Set(services.map(({ name }) => name))], cause };
+      this.#problems.begin(topic, 'the members refuse heartbeats, so these services will become critical', fields);
+    };
+    this.#count(token, 1);
+    try {
+      const request = { method: 'POST', path: '/v1/heartbeats', token, body: { instances }, signal } as const;
+      const { failed } = await this.#members.send<HeartbeatsResult>({ ...request, isUrgent: true });
+      if (signal.aborted) return;
+      this.#noteContact();
+      const others = failed.filter(({ name, id, error }) => {
+        const target = instances.find((each) => each.name === name && each.id === id);
+        const isLost = ['service_not_found', 'service_gone', 'lease_mismatch'].includes(error);
+        if (target && isLost) this.#events.onLost(target, error === 'lease_mismatch');
+        return !isLost;
+      });
+      if (others[0]) refused(others, others[0].message);
+      else this.#problems.end(topic, 'the members accept the heartbeats again');
+    } catch (error) {
+      if (signal.aborted) return;
+      if (error instanceof Refusal) {
+        this.#noteContact();
+        return refused(instances, error.message);
+      }
+      this.#members.isCutOff = true;
+      this.#problems.begin('contact', 'no member accepts the heartbeats of this node', { cause: errorText(error) });
+    } finally {
+      this.#count(token, -1);
+    }
+  }
+
+  #noteContact(): void {
+    if (!this.#members.isCutOff) return;
+    this.#members.isCutOff = false;
+    this.#problems.end('contact', 'a member responds again');
+    this.#events.onReconnected();
+  }
+
+  #count(token: string | undefined, change: number): void {
+    const count = (this.#pending.get(token) ?? 0) + change;
+    if (count === 0) this.#pending.delete(token);
+    else this.#pending.set(token, count);
+  }
+}

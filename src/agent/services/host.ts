@@ -1,0 +1,322 @@
+import { SharedWork } from '../../base/runtime/shared-work.ts';
+import { version } from '../../base/runtime/version.ts';
+import { errorText } from '../../base/text/error-text.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import { unknown } from '../../model/consul/agent-api.ts';
+import { invalid } from '../../model/consul/fields.ts';
+import type { HostedInstance } from '../../model/nodes/hosted.ts';
+import type { HostNode } from '../../model/nodes/nodes.ts';
+import type { AgentConfig } from '../config/agent-config.ts';
+import { Callers } from './callers.ts';
+import { CheckRunner, type Probe, type Result } from './check-runner.ts';
+import type { OwnedCheck } from './definitions.ts';
+import { Inventory } from './inventory.ts';
+import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
+import { type AgentLog, Problems } from './problems.ts';
+import { nodeSlot, Registrar } from './registrar.ts';
+import type { Store } from './store.ts';
+
+/** The most changes that may wait for a member at once. Results of TTL checks do not count, and are never refused. */
+export const maxWaitingChanges = 1_000;
+
+/** Results and leases are saved after this delay, so that a flapping check cannot keep the disk busy. */
+const saveDelayMs = 200;
+
+export type HostConfig = Pick<
+  AgentConfig,
+  'nodeName' | 'nodeMeta' | 'address' | 'datacenter' | 'tokens' | 'allowsScripts' | 'services' | 'checks'
+> &
+  Partial<Pick<AgentConfig, 'httpPort' | 'dnsPort'>>;
+
+export interface HostParts {
+  readonly members: MemberCalls;
+  readonly environment: Environment;
+  readonly log: AgentLog;
+  readonly store: Store;
+  readonly probe: Probe;
+  /** Returns the token from the agent's options, which has priority over the tokens in the files. */
+  readonly token?: (() => string | undefined) | undefined;
+}
+
+/**
+ * Has the inventory of the host, and passes each change of it on to the checks, the members and the store. A `caller` is
+ * the token of a request as it was sent, and a `key` is the id of a service or `nodeSlot`.
+ */
+export class Host {
+  config: HostConfig;
+  inventory = new Inventory();
+  /** The cluster's datacenter, as a member last reported it. */
+  datacenter: string | null = null;
+  readonly #parts: HostParts;
+  readonly #problems: Problems;
+  readonly #callers: Callers;
+  readonly #checks: CheckRunner;
+  readonly #registrar: Registrar;
+  readonly #saving = new SharedWork(
+    () => this.#write(),
+    async () => {},
+  );
+  #cancelSave: (() => void) | undefined;
+  #waitingChanges = 0;
+  #isRunning = false;
+  #isOpen = false;
+
+  constructor(parts: HostParts, config: HostConfig) {
+    const { members, environment, log, probe } = parts;
+    this.config = config;
+    this.#parts = parts;
+    this.#problems = new Problems(log);
+    this.#callers = new Callers(members, environment);
+    this.#checks = new CheckRunner(environment, probe, {
+      onChange: (check) => {
+        const { status, output } = this.resultOf(check);
+        log[status === 'passing' ? 'info' : 'warn']({ check: check.id, output }, `a check is ${status}`);
+        void this.#update(check.serviceId);
+        this.#saveSoon();
+      },
+      onOverdue: ({ id, serviceId }) => {
+        log.warn({ id: serviceId, check: id }, 'a service is deregistered, because its check has stayed critical');
+        this.#use(this.inventory.withoutService(serviceId));
+        void this.#update(serviceId);
+        this.#saveSoon();
+      },
+    });
+    this.#registrar = new Registrar(members, environment, this.#problems, {
+      nodeName: config.nodeName,
+      instanceOf: (key) => this.#instanceIn(this.inventory, key),
+      tokenFor: (key, stored) => this.#tokenOfOwner(key, stored),
+      onChange: () => this.#saveSoon(),
+    });
+  }
+
+  get isRunning(): boolean {
+    return this.#isRunning;
+  }
+
+  get node(): HostNode {
+    const { nodeName: name, address, nodeMeta: meta } = this.config;
+    return { name, address, meta, version };
+  }
+
+  resultOf(check: OwnedCheck): Result {
+    return this.#checks.resultOf(check);
+  }
+
+  async start(): Promise<void> {
+    const { store } = this.#parts;
+    const { saved, isSameBoot = false } = (await store.open()) ?? {};
+    const before = new Inventory(saved?.inventory);
+    try {
+      this.inventory = (isSameBoot ? before : before.afterReboot()).withFiles(this.config);
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+    this.#isOpen = true;
+    this.#isRunning = true;
+    this.datacenter = saved?.datacenter ?? null;
+    this.#checks.run(this.inventory.checks, isSameBoot ? saved?.results : []);
+    // A heartbeat would revive the old results after a reboot, and would keep the old address after a move.
+    const keepsLeases = isSameBoot && saved?.node.name === this.node.name && saved.node.address === this.node.address;
+    const instances = new Map(
+      saved?.instances.map((each) => [each.key, keepsLeases ? each : { ...each, target: undefined }]),
+    );
+    for (const { id: key, token } of this.inventory.record.services)
+      instances.set(key, { ...instances.get(key), key, token });
+    this.#registrar.start([...instances.values()]);
+    // A full disk must not take the services of the files out of the registry.
+    await this.#saving.result().catch(() => {});
+  }
+
+  /** The name and the address of the node change only with a restart. @throws ConfigError */
+  async reload(config: HostConfig): Promise<void> {
+    this.#requireRunning();
+    const before = this.inventory;
+    const next = before.withFiles(config);
+    const { nodeName, address } = this.config;
+    this.config = { ...config, nodeName, address };
+    this.#use(next);
+    const removed = before.record.services.filter(({ id }) => !next.service(id));
+    const updates = Promise.all([this.#update(nodeSlot), ...removed.map(({ id }) => this.#update(id))]);
+    await Promise.all([this.#forCaller(updates), this.#saving.result().catch(() => {})]);
+  }
+
+  async stop(): Promise<void> {
+    if (!this.#isRunning) return;
+    this.#isRunning = false;
+    this.#checks.stop();
+    this.#registrar.stop();
+    this.#cancelSave?.();
+    await this.#saving.result().catch(() => {});
+    this.#isOpen = false;
+    await this.#parts.store.close();
+  }
+
+  /** The definitions stay in the store, so the next start registers them again. */
+  async leave(): Promise<void> {
+    if (!this.#isRunning) return;
+    await this.#registrar.leave();
+    await this.stop();
+  }
+
+  /**
+   * Makes a caller's change of one service or of the node.
+   * @param changed is called again after each wait, because other services can change meanwhile
+   * @throws Refusal or RegistryError
+   */
+  async change(caller: string | undefined, key: string, changed: (before: Inventory) => Inventory): Promise<void> {
+    if (this.#waitingChanges >= maxWaitingChanges) {
+      throw new Refusal(429, `${maxWaitingChanges} changes already wait for the members. Try again later.`);
+    }
+    this.#waitingChanges++;
+    try {
+      let sent = '';
+      await this.#registrar.propose(key, {
+        token: this.tokenOfCaller(caller),
+        prepare: async () => {
+          await this.requireRight(caller, key);
+          this.#requireRunning();
+          const instance = this.#instanceIn(changed(this.inventory), key);
+          sent = JSON.stringify(instance);
+          return instance;
+        },
+        commit: () => {
+          this.#requireRunning();
+          const next = changed(this.inventory);
+          // A removal that is sent later needs the token that was allowed to remove the service.
+          if (this.inventory.service(key) && !next.service(key)) this.#registrar.setOwner(key, caller);
+          this.#use(next);
+          if (JSON.stringify(this.#instanceIn(next, key)) !== sent) void this.#registrar.update(key);
+        },
+      });
+      const others = key === nodeSlot ? this.#forCaller(this.#updateServices()) : undefined;
+      await Promise.all([this.#saving.result(), others]);
+    } finally {
+      this.#waitingChanges--;
+    }
+  }
+
+  /** Sets the result of a TTL check. @throws Refusal or RegistryError */
+  async report(caller: string | undefined, id: string, result: Result): Promise<void> {
+    const check = this.inventory.check(id);
+    if (!check) throw unknown('check', id);
+    // The token of a service's check does not count, because the service can have got another owner since.
+    const isOwn =
+      (check.isFromFile || check.serviceId === nodeSlot) && this.#tokenOfOrigin(check) === this.tokenOfCaller(caller);
+    if (!isOwn) await this.requireRight(caller, check.serviceId);
+    if (check.kind !== 'ttl') throw invalid(`The check ${JSON.stringify(id)} has no TTL: its probes set its status.`);
+    this.#requireRunning();
+    // Another token can have taken the id while this token was checked.
+    if (this.inventory.check(id)?.serviceId !== check.serviceId) throw unknown('check', id);
+    const before = this.resultOf(check).status;
+    this.#checks.report(id, result);
+    // A program can then read its new status from the members, as in Consul.
+    if (before !== result.status) await this.#forCaller(this.#update(check.serviceId));
+  }
+
+  /** @throws Refusal unless the caller may change the node, or the service that has this id now */
+  async requireRight(caller: string | undefined, key: string): Promise<void> {
+    if (this.isOwner(caller, key)) return;
+    const service = key === nodeSlot ? null : this.inventory.service(key);
+    if (service !== undefined) await this.#callers.requireRight(this.tokenOfCaller(caller), service);
+  }
+
+  isOwner(caller: string | undefined, key: string): boolean {
+    const token = this.tokenOfCaller(caller);
+    const tokens = this.#tokens;
+    if (key === nodeSlot) return token === (tokens.agent ?? tokens.default);
+    const service = this.inventory.service(key);
+    return service !== undefined && token === this.#tokenOfOrigin(service);
+  }
+
+  /** Returns a function that tells which services the caller may see. @throws Refusal */
+  async visibleTo(caller: string | undefined): Promise<(key: string) => boolean> {
+    if (await this.#callers.mayReadAll(this.tokenOfCaller(caller))) return () => true;
+    return (key) => this.isOwner(caller, key);
+  }
+
+  /** A caller without a token gets the default token, but never `acl.tokens.agent`. An empty token stands for none. */
+  tokenOfCaller(caller: string | undefined): string | undefined {
+    const tokens = this.#tokens;
+    return caller ?? tokens.default ?? (tokens.agent === undefined ? undefined : '');
+  }
+
+  get #tokens(): HostConfig['tokens'] {
+    const own = this.#parts.token?.();
+    return own ? { default: own, agent: own } : this.config.tokens;
+  }
+
+  #tokenOfOrigin({ token, isFromFile }: Pick<OwnedCheck, 'token' | 'isFromFile'>): string | undefined {
+    return isFromFile ? (token ?? this.#tokens.default ?? this.#tokens.agent) : this.tokenOfCaller(token);
+  }
+
+  /** The node, and a removed service without a token, use the token of the agent. */
+  #tokenOfOwner(key: string, stored: string | undefined): string | undefined {
+    const service = this.inventory.service(key);
+    if (service) return this.#tokenOfOrigin(service);
+    return key === nodeSlot ? undefined : (stored ?? this.#tokens.default);
+  }
+
+  #use(inventory: Inventory): void {
+    this.inventory = inventory;
+    this.#checks.run(inventory.checks);
+    for (const { id, token } of inventory.record.services) this.#registrar.setOwner(id, token);
+  }
+
+  /** The checks and the maintenance of the node are part of every instance. */
+  #update(key: string): Promise<unknown> {
+    return Promise.all([this.#registrar.update(key), key === nodeSlot && this.#updateServices()]);
+  }
+
+  #updateServices(): Promise<unknown> {
+    return Promise.all(this.inventory.record.services.map(({ id }) => this.#registrar.update(id)));
+  }
+
+  #forCaller(updates: Promise<unknown>): Promise<void> {
+    return this.#parts.members.forCaller((signal) => untilAborted(updates, signal));
+  }
+
+  #instanceIn(inventory: Inventory, key: string): HostedInstance | null {
+    const service = inventory.service(key);
+    if (key !== nodeSlot && !service) return null;
+    return {
+      node: this.node,
+      service: service?.body ?? null,
+      // The checks have no `remove_after`: only the agent removes a service, or it would register the service again.
+      checks: inventory.checksFor(key).map((check) => {
+        const { id, name, notes, kind, serviceId } = check;
+        return { id, name, notes, kind, ...this.resultOf(check), of_node: serviceId === '' };
+      }),
+      maintenance: service?.maintenance ?? inventory.record.maintenance,
+    };
+  }
+
+  #requireRunning(): void {
+    if (!this.#isRunning) throw new Refusal(503, 'The agent is not running. Try again when it has started.');
+  }
+
+  #saveSoon(): void {
+    if (!this.#isRunning) return;
+    this.#cancelSave ??= this.#parts.environment.after(saveDelayMs, () => {
+      this.#cancelSave = undefined;
+      this.#saving.result().catch(() => {});
+    });
+  }
+
+  async #write(): Promise<void> {
+    if (!this.#isOpen) return;
+    const { name, address } = this.node;
+    const state = { inventory: this.inventory.record, results: this.#checks.saved, instances: this.#registrar.saved };
+    try {
+      await this.#parts.store.save({ node: { name, address }, datacenter: this.datacenter, ...state });
+      this.#problems.end('store', 'the agent can write to its data directory again');
+    } catch (error) {
+      const cause = errorText(error);
+      this.#problems.begin('store', 'the agent cannot write to its data directory', { cause });
+      throw new Refusal(
+        500,
+        `The change is in effect, but would not outlast a restart, because the agent cannot write to its data directory: ${cause}. Repair the directory, and repeat the request.`,
+      );
+    }
+  }
+}

@@ -1,0 +1,176 @@
+import { errorText } from '../../base/text/error-text.ts';
+import { unknown } from '../../model/consul/agent-api.ts';
+import { invalid } from '../../model/consul/fields.ts';
+import { maxHostedChecks } from '../../model/nodes/hosted.ts';
+import { type AgentConfig, ConfigError, type Place } from '../config/agent-config.ts';
+import { type OwnedCheck, type OwnedService, readCheck, readService, type ServiceWithChecks } from './definitions.ts';
+
+/** The most services that one agent has. `maxHostedChecks` limits the checks of each. */
+export const maxServices = 500;
+
+/** The most checks that one agent has. */
+export const maxHostChecks = 1_000;
+
+export interface InventoryRecord {
+  readonly services: readonly OwnedService[];
+  readonly checks: readonly OwnedCheck[];
+  /** The reason of the node's maintenance. */
+  readonly maintenance: string | null;
+}
+
+/**
+ * The services and checks that a host has. An inventory never changes, so the agent can show a changed inventory to a
+ * member, and keep the old one if the member refuses. Methods throw a `RegistryError` for a change that is not valid.
+ */
+export class Inventory {
+  readonly record: InventoryRecord;
+  readonly #services: ReadonlyMap<string, OwnedService>;
+
+  constructor(record: InventoryRecord = { services: [], checks: [], maintenance: null }) {
+    this.record = record;
+    this.#services = new Map(record.services.map((service) => [service.id, service]));
+  }
+
+  service(id: string): OwnedService | undefined {
+    return this.#services.get(id);
+  }
+
+  /** The checks that run: those of the node, and those whose service is registered. */
+  get checks(): readonly OwnedCheck[] {
+    return this.record.checks.filter(({ serviceId }) => serviceId === '' || this.#services.has(serviceId));
+  }
+
+  check(id: string): OwnedCheck | undefined {
+    return this.checks.find((check) => check.id === id);
+  }
+
+  /** Returns the checks that decide on a service: its own, and then those of the node. An empty id stands for the node. */
+  checksFor(id: string): readonly OwnedCheck[] {
+    const of = (owner: string) => this.record.checks.filter(({ serviceId }) => serviceId === owner);
+    return id === '' ? of('') : [...of(id), ...of('')];
+  }
+
+  /** @param keepsChecks whether earlier checks of the service stay if the new definition does not have them */
+  withService({ service, checks }: ServiceWithChecks, keepsChecks: boolean): Inventory {
+    const { id } = service;
+    const before = this.service(id);
+    if (!before && this.#services.size >= maxServices) {
+      throw invalid(`The agent has ${maxServices} services, which is its limit. Deregister a service first.`);
+    }
+    const services = replaced(this.record.services, [{ ...service, maintenance: before?.maintenance ?? null }]);
+    return this.#with({ services, checks: keepsChecks ? this.record.checks : this.#checksWithout(id) }).#adding(checks);
+  }
+
+  withoutService(id: string): Inventory {
+    const services = this.record.services.filter((service) => service.id !== id);
+    return this.#with({ services, checks: this.#checksWithout(id) });
+  }
+
+  withCheck(check: OwnedCheck): Inventory {
+    if (check.serviceId !== '' && !this.service(check.serviceId)) throw unknown('service', check.serviceId);
+    return this.#adding([check]);
+  }
+
+  withoutCheck(id: string): Inventory {
+    return this.#with({ checks: this.record.checks.filter((check) => check.id !== id) });
+  }
+
+  /** @param id is empty for the node */
+  withMaintenance(id: string, maintenance: string | null): Inventory {
+    if (id === '') return this.#with({ maintenance });
+    const service = this.service(id);
+    if (!service) throw unknown('service', id);
+    return this.#with({ services: replaced(this.record.services, [{ ...service, maintenance }]) });
+  }
+
+  /**
+   * Replaces all definitions from files. A file wins over a registration with the same id.
+   * @throws ConfigError
+   */
+  withFiles(config: Pick<AgentConfig, 'services' | 'checks' | 'allowsScripts'>): Inventory {
+    const at = <T>({ file, line }: Place, work: () => T): T => {
+      try {
+        return work();
+      } catch (error) {
+        throw new ConfigError(`${file}:${line}: ${errorText(error)}`);
+      }
+    };
+    const allowed = (checks: readonly OwnedCheck[]) => {
+      if (config.allowsScripts || !checks.some(({ args }) => args)) return checks;
+      throw invalid('Scripts are disabled. Set enable_local_script_checks to true.');
+    };
+    const services = config.services.map((each) => ({
+      place: each,
+      ...at(each, () => readService(each.body, { token: each.token, isFromFile: true })),
+    }));
+    const checks = config.checks.map((each) => ({
+      place: each,
+      check: at(each, () => readCheck(each.body, { token: each.token, isFromFile: true })),
+    }));
+    const serviceIds = new Set(services.map(({ service }) => service.id));
+    const checkIds = new Set(
+      [...services.flatMap((each) => each.checks), ...checks.map(({ check }) => check)].map(idOf),
+    );
+    const staying = this.record.services.filter(({ id, isFromFile }) => !isFromFile || serviceIds.has(id));
+    const owners = new Set(['', ...staying.map(idOf)]);
+    let next = this.#with({
+      services: staying,
+      checks: this.record.checks.filter(
+        (each) => !each.isFromFile && !checkIds.has(each.id) && owners.has(each.serviceId),
+      ),
+    });
+    for (const { place, service, checks } of services) {
+      next = at(place, () => next.withService({ service, checks: allowed(checks) }, true));
+    }
+    for (const { place, check } of checks) {
+      next = at(place, () => next.#adding(allowed([{ ...check, outlivesService: true }])));
+    }
+    return next;
+  }
+
+  /** A registration without a check would otherwise return as healthy, although its program ended with the reboot. */
+  afterReboot(): Inventory {
+    const checked = new Set(this.record.checks.map(({ serviceId }) => serviceId));
+    return this.#with({ services: this.record.services.filter(({ id, isFromFile }) => isFromFile || checked.has(id)) });
+  }
+
+  #adding(added: readonly OwnedCheck[]): Inventory {
+    for (const { id, serviceId } of added) {
+      const other = this.record.checks.find((check) => check.id === id && check.serviceId !== serviceId);
+      if (!other) continue;
+      const owner = other.serviceId === '' ? 'The node' : `The service ${JSON.stringify(other.serviceId)}`;
+      throw invalid(`${owner} has a check with the ID ${JSON.stringify(id)}. Choose another CheckID.`);
+    }
+    const checks = replaced(this.record.checks, added);
+    if (checks.length > maxHostChecks) {
+      throw invalid(
+        `The agent would have more than ${maxHostChecks} checks, which is its limit. Deregister a check first.`,
+      );
+    }
+    const counts = new Map<string, number>();
+    for (const { serviceId } of checks) counts.set(serviceId, (counts.get(serviceId) ?? 0) + 1);
+    const ofNode = counts.get('') ?? 0;
+    counts.delete('');
+    if (ofNode + Math.max(0, ...counts.values()) > maxHostedChecks) {
+      throw invalid(`A service can have ${maxHostedChecks} checks, including those of the node. Use fewer checks.`);
+    }
+    return this.#with({ checks });
+  }
+
+  #checksWithout(id: string): readonly OwnedCheck[] {
+    return this.record.checks.filter(({ serviceId, outlivesService }) => serviceId !== id || outlivesService);
+  }
+
+  #with(change: Partial<InventoryRecord>): Inventory {
+    return new Inventory({ ...this.record, ...change });
+  }
+}
+
+function idOf({ id }: { readonly id: string }): string {
+  return id;
+}
+
+/** An entry whose id exists replaces the earlier entry, and keeps its position. */
+function replaced<T extends { readonly id: string }>(list: readonly T[], entries: readonly T[]): readonly T[] {
+  return [...new Map([...list, ...entries].map((each) => [each.id, each])).values()];
+}

@@ -1,0 +1,28 @@
+type LogLevel = (fields: object, message: string) => void;
+
+export interface AgentLog {
+  readonly info: LogLevel;
+  readonly warn: LogLevel;
+}
+
+/** Logs a problem once when it begins and once when it ends, however often the agent meets it in between. */
+export class Problems {
+  readonly #log: AgentLog;
+  readonly #open = new Map<string, string>();
+
+  constructor(log: AgentLog) {
+    this.#log = log;
+  }
+
+  /** @param topic names the work that fails. It is never logged, so it can contain a token. */
+  begin(topic: string, message: string, fields: object): void {
+    if (this.#open.get(topic) === message) return;
+    this.#open.set(topic, message);
+    this.#log.warn(fields, message);
+  }
+
+  /** Without a message, the problem ends silently. */
+  end(topic: string, message?: string, fields: object = {}): void {
+    if (this.#open.delete(topic) && message) this.#log.info(fields, message);
+  }
+}

@@ -1,0 +1,367 @@
+/**
+ * The registrar keeps the members' copy of a host equal to the agent's. Each instance has a slot, which sends one write at
+ * a time and retries by itself, so a slow or refused instance delays no other. A slot's key is the id of its service, and
+ * is empty for the node's own instance.
+ */
+
+import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
+import { errorText } from '../../base/text/error-text.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import { type HostedInstance, type HostedResult, hostedPath } from '../../model/nodes/hosted.ts';
+import type { HeartbeatTarget } from '../../model/records.ts';
+import { NoMemberError } from '../member-link.ts';
+import { Heartbeats } from './heartbeats.ts';
+import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
+import type { Problems } from './problems.ts';
+
+export const nodeSlot = '';
+
+/** Each instance is sent again about this often, which also brings the outputs of its checks up to date. */
+export const resendMs = 300_000;
+
+/** After an outage the members may have been restored from a backup, so each instance is sent again within this time. */
+const resendAfterOutageMs = 30_000;
+
+const firstRetryMs = 500;
+const longestRetryMs = 30_000;
+
+/** Every service waits for the node's own instance, which therefore retries sooner. */
+const longestNodeRetryMs = 5_000;
+
+export interface SavedInstance {
+  readonly key: string;
+  /** The token of the instance's last owner. It is needed to remove the instance after the agent has forgotten it. */
+  readonly token?: string | undefined;
+  readonly target?: HeartbeatTarget | undefined;
+}
+
+/** What the registrar needs to know of the host. */
+export interface Registered {
+  readonly nodeName: string;
+  /** Returns how the instance should be now, or `null` if it should not exist. */
+  instanceOf(key: string): HostedInstance | null;
+  /** Returns the token to send for the token that a slot has stored. */
+  tokenFor(key: string, stored: string | undefined): string | undefined;
+  /** `saved` has changed. */
+  onChange(): void;
+}
+
+/** A change of one instance that a caller has asked for. */
+export interface Proposal {
+  /** The token with which the members judge the change. */
+  readonly token: string | undefined;
+  /** Returns the instance after the change. It throws if the change is not valid or not allowed. */
+  prepare(): Promise<HostedInstance | null>;
+  commit(): void;
+}
+
+class Slot {
+  readonly key: string;
+  readonly lane = new OneAtATime();
+  token: string | undefined;
+  target: HeartbeatTarget | undefined;
+  /** Whether the members may have the instance, even if its lease is unknown. */
+  wasWritten = false;
+  /** The number of tasks that wait or run in the lane. */
+  users = 0;
+  failures = 0;
+  /** The write of the agent's own that waits in the lane. Further changes need no further write. */
+  next: Promise<void> | undefined;
+  /** The write of the agent's own that is in progress. */
+  attempt: AbortController | undefined;
+  cancelTimer = () => {};
+
+  constructor(key: string) {
+    this.key = key;
+  }
+}
+
+export class Registrar {
+  readonly #members: MemberCalls;
+  readonly #environment: Environment;
+  readonly #problems: Problems;
+  readonly #host: Registered;
+  readonly #heartbeats: Heartbeats;
+  readonly #slots = new Map<string, Slot>();
+  /** Services are written only while the node's name is known to be this machine's, or they could replace another's. */
+  #name: 'unconfirmed' | 'ours' | 'taken' = 'unconfirmed';
+  #confirming: Promise<void> | undefined;
+  #isRunning = false;
+
+  constructor(members: MemberCalls, environment: Environment, problems: Problems, host: Registered) {
+    this.#members = members;
+    this.#environment = environment;
+    this.#problems = problems;
+    this.#host = host;
+    this.#heartbeats = new Heartbeats(members, environment, problems, {
+      leases: () =>
+        [...this.#slots.values()].flatMap(({ key, token, target }) =>
+          target ? [{ target, token: host.tokenFor(key, token) }] : [],
+        ),
+      onLost: (target, isReplaced) => this.#onLost(target, isReplaced),
+      onReconnected: () => {
+        for (const slot of this.#slots.values()) {
+          this.#syncIn(slot, environment.random() * (slot.failures > 0 ? firstRetryMs : resendAfterOutageMs));
+        }
+      },
+    });
+  }
+
+  /** The saved leases get their heartbeats at once, before any instance is written. */
+  start(instances: readonly SavedInstance[]): void {
+    this.#isRunning = true;
+    this.#name = 'unconfirmed';
+    for (const { key, token, target } of instances) Object.assign(this.#slot(key), { token, target, wasWritten: true });
+    this.#heartbeats.start();
+    void this.#confirmName();
+    for (const slot of this.#slots.values()) if (slot.key !== nodeSlot) void this.#sync(slot);
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#heartbeats.stop();
+    for (const slot of this.#slots.values()) {
+      slot.cancelTimer();
+      slot.attempt?.abort();
+    }
+  }
+
+  get saved(): readonly SavedInstance[] {
+    return [...this.#slots.values()].map(({ key, token, target }) => ({ key, token, target }));
+  }
+
+  /** Sets the token that the heartbeats and writes of an instance use from now on. */
+  setOwner(key: string, token: string | undefined): void {
+    this.#slot(key).token = token;
+  }
+
+  /** Sends an instance that has changed, unless its slot waits for a retry. Resolves after the attempt, even if it failed. */
+  async update(key: string): Promise<void> {
+    const slot = this.#slot(key);
+    if (slot.failures === 0) await this.#sync(slot);
+  }
+
+  /**
+   * Sends a caller's change to a member, and commits it unless the member refuses it. If no member responds, it commits the
+   * change and sends it later.
+   * @throws Refusal, and what the proposal throws
+   */
+  propose(key: string, proposal: Proposal): Promise<void> {
+    const slot = this.#slot(key);
+    return this.#members.forCaller((signal) => {
+      // The caller must not wait for a write of the agent's own to a silent member.
+      signal.addEventListener('abort', () => slot.attempt?.abort());
+      return this.#inLane(slot, 'caller', async () => {
+        if (key !== nodeSlot) await untilAborted(this.#confirmName(), signal);
+        const instance = await proposal.prepare();
+        try {
+          await this.#write(slot, instance, proposal.token, signal);
+        } catch (error) {
+          if (error instanceof Refusal && error.status !== 409) throw error;
+          proposal.commit();
+          return this.#retry(slot, error);
+        }
+        try {
+          proposal.commit();
+          this.#succeed(slot);
+        } catch (error) {
+          // A change of another service has made this change invalid, so the member must forget it again.
+          void this.#sync(slot);
+          throw error;
+        }
+      });
+    });
+  }
+
+  /**
+   * Stops, and removes all instances of the node from the members.
+   * @throws Refusal or NoMemberError. The registrar then keeps running, and registers again what it has removed.
+   */
+  async leave(): Promise<void> {
+    await this.#confirmName();
+    const instances = this.saved;
+    this.stop();
+    const remove = (slot: Slot) =>
+      this.#inLane(slot, 'caller', () => this.#write(slot, null, this.#host.tokenFor(slot.key, slot.token)));
+    try {
+      if (this.#name === 'taken') return;
+      for (const slot of [...this.#slots.values()]) if (slot.key !== nodeSlot) await remove(slot);
+      await remove(this.#slot(nodeSlot));
+    } catch (error) {
+      this.start(instances);
+      throw error;
+    }
+  }
+
+  #slot(key: string): Slot {
+    const slot = this.#slots.get(key) ?? new Slot(key);
+    this.#slots.set(key, slot);
+    return slot;
+  }
+
+  async #inLane(slot: Slot, user: 'agent' | 'caller', work: () => Promise<void>): Promise<void> {
+    slot.users++;
+    try {
+      await slot.lane.run(user, work);
+    } finally {
+      const isUnused = --slot.users === 0 && slot.failures === 0 && !slot.target;
+      if (isUnused && this.#isRunning && !this.#host.instanceOf(slot.key)) {
+        slot.cancelTimer();
+        this.#slots.delete(slot.key);
+        this.#problems.end(`write ${slot.key}`);
+      }
+    }
+  }
+
+  #sync(slot: Slot): Promise<void> {
+    const { key } = slot;
+    slot.next ??= this.#inLane(slot, 'agent', async () => {
+      const attempt = new AbortController();
+      slot.attempt = attempt;
+      // The node's slot awaits too, because `next` must have been assigned before it is cleared.
+      await (key === nodeSlot ? undefined : untilAborted(this.#confirmName(), attempt.signal));
+      slot.next = undefined;
+      if (!this.#isRunning) return;
+      const instance = this.#host.instanceOf(key);
+      try {
+        await this.#write(slot, instance, this.#host.tokenFor(key, slot.token), attempt.signal);
+        this.#succeed(slot);
+        if (key === nodeSlot) void this.#removeStrays();
+      } catch (error) {
+        if (instance || !(error instanceof Refusal && error.isLasting)) return this.#retry(slot, error);
+        // The instance gets no more heartbeats, so it becomes critical. `#removeStrays` tries again with the agent's token.
+        this.#problems.begin(`write ${key}`, 'the members refuse to remove a service', {
+          id: key,
+          cause: error.message,
+        });
+        slot.failures = 0;
+        this.#setTarget(slot, undefined);
+      }
+    });
+    return slot.next;
+  }
+
+  /** Resolves after an attempt to write the node's own instance, if the name is unconfirmed. All slots share the attempt. */
+  async #confirmName(): Promise<void> {
+    if (this.#name !== 'unconfirmed') return;
+    this.#confirming ??= this.#sync(this.#slot(nodeSlot)).finally(() => {
+      this.#confirming = undefined;
+    });
+    await this.#confirming;
+  }
+
+  async #write(slot: Slot, instance: HostedInstance | null, token: string | undefined, signal?: AbortSignal) {
+    const isNode = slot.key === nodeSlot;
+    if (!isNode && this.#name !== 'ours') throw new NoMemberError('The node is not registered yet.');
+    if (!instance) {
+      const { name = '', id = '' } = slot.target ?? {};
+      const path = `/v1/agent/service/deregister/${encodeURIComponent(slot.key)}?${this.#agentParameter}`;
+      if (!isNode) await this.#members.send({ method: 'PUT', path, token, signal });
+      else if (slot.target)
+        await this.#members.send({ method: 'DELETE', path: `/v1/services/${name}/${id}`, token }).catch(unlessMissing);
+      return this.#setTarget(slot, undefined);
+    }
+    try {
+      const request = { method: 'PUT', path: hostedPath, token, body: instance, isUrgent: isNode, signal } as const;
+      const { name, id, lease_id } = await this.#members.send<HostedResult>(request);
+      slot.wasWritten = true;
+      this.#setTarget(slot, { name, id, lease_id });
+      if (isNode) this.#useName();
+    } catch (error) {
+      if (isNode && error instanceof Refusal && error.status === 409) this.#loseName();
+      throw error;
+    }
+  }
+
+  #useName(): void {
+    if (this.#name === 'ours') return;
+    this.#name = 'ours';
+    for (const slot of this.#slots.values()) if (slot.key !== nodeSlot && slot.failures > 0) void this.#sync(slot);
+  }
+
+  /** The instances with this node's name are now another machine's, which must not be kept alive from here. */
+  #loseName(): void {
+    this.#name = 'taken';
+    for (const slot of this.#slots.values()) {
+      this.#setTarget(slot, undefined);
+      slot.failures ||= 1;
+    }
+  }
+
+  #onLost(target: HeartbeatTarget, isReplaced: boolean): void {
+    const slot = [...this.#slots.values()].find((each) => each.target === target);
+    if (!slot) return;
+    // The members can delay the write, for example with their rate limit. A replaced service stays alive meanwhile.
+    this.#setTarget(slot, isReplaced && slot.key !== nodeSlot ? { name: target.name, id: target.id } : undefined);
+    if (this.#name === 'ours') this.#name = 'unconfirmed';
+    void this.#sync(slot);
+  }
+
+  #setTarget(slot: Slot, target: HeartbeatTarget | undefined): void {
+    if (JSON.stringify(slot.target) === JSON.stringify(target)) return;
+    slot.target = target;
+    this.#host.onChange();
+  }
+
+  #succeed(slot: Slot): void {
+    slot.failures = 0;
+    const message =
+      slot.key === nodeSlot ? 'the node is registered' : 'the members have the current state of a service';
+    this.#problems.end(`write ${slot.key}`, message, slot.key === nodeSlot ? {} : { id: slot.key });
+    this.#syncIn(slot, resendMs * (0.75 + this.#environment.random() / 2));
+  }
+
+  #retry(slot: Slot, error: unknown): void {
+    if (!this.#isRunning) return;
+    const { key } = slot;
+    // Programs can deregister any number of ids during an outage. If a member has one after all, it is a stray.
+    if (!slot.wasWritten && !this.#host.instanceOf(key)) {
+      slot.failures = 0;
+      return;
+    }
+    const isRefused = error instanceof Refusal;
+    const cause = errorText(error);
+    if (key === nodeSlot) {
+      const otherwise = isRefused ? 'a member refuses the write' : 'no member can serve the write';
+      const why = this.#name === 'taken' ? 'another machine has its name' : otherwise;
+      this.#problems.begin(`write ${key}`, `the node is not up to date at the members, because ${why}`, { cause });
+      // The services have their own tokens, and must not fail because the token of the agent lacks a right.
+      if (isRefused && error.isLasting && error.status !== 409) this.#useName();
+    } else if (isRefused) {
+      this.#problems.begin(`write ${key}`, 'the members refuse a service, and the agent keeps trying', {
+        id: key,
+        cause,
+      });
+    }
+    const longestMs = key === nodeSlot ? longestNodeRetryMs : longestRetryMs;
+    const delayMs = Math.min(longestMs, firstRetryMs * 2 ** slot.failures++);
+    // Until the node is registered, only its slot retries. `#useName` then wakes the others.
+    if (key !== nodeSlot && this.#name !== 'ours') {
+      slot.cancelTimer();
+      return;
+    }
+    this.#syncIn(slot, delayMs * (0.5 + this.#environment.random() / 2));
+  }
+
+  #syncIn(slot: Slot, delayMs: number): void {
+    slot.cancelTimer();
+    if (this.#isRunning) slot.cancelTimer = this.#environment.after(delayMs, () => void this.#sync(slot));
+  }
+
+  /** Removes the services that the members have for this node, but the agent has not. */
+  async #removeStrays(): Promise<void> {
+    const path = `/v1/agent/services?${this.#agentParameter}`;
+    // After a failure, the next write of the node tries again.
+    const listed = await this.#members.send<object>({ method: 'GET', path }).catch(() => ({}));
+    if (!this.#isRunning) return;
+    for (const id of Object.keys(listed)) if (!this.#slots.has(id)) void this.#sync(this.#slot(id));
+  }
+
+  get #agentParameter(): string {
+    return `agent=${encodeURIComponent(this.#host.nodeName)}`;
+  }
+}
+
+function unlessMissing(error: unknown): void {
+  if (!(error instanceof Refusal && [404, 410].includes(error.status))) throw error;
+}

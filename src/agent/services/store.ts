@@ -1,0 +1,129 @@
+import { createHash } from 'node:crypto';
+import { mkdir, open, readFile, rename } from 'node:fs/promises';
+import { uptime } from 'node:os';
+import { join } from 'node:path';
+import { errorText } from '../../base/text/error-text.ts';
+import type { SavedResult } from './check-runner.ts';
+import { lockDirectory } from './directory-lock.ts';
+import type { InventoryRecord } from './inventory.ts';
+import type { AgentLog } from './problems.ts';
+import type { SavedInstance } from './registrar.ts';
+
+/** What an agent keeps through a restart. */
+export interface Saved {
+  readonly node: { readonly name: string; readonly address: string };
+  /** The cluster's datacenter, as a member last reported it. */
+  readonly datacenter: string | null;
+  readonly inventory: InventoryRecord;
+  readonly results: readonly SavedResult[];
+  readonly instances: readonly SavedInstance[];
+}
+
+export interface Opened {
+  readonly saved: Saved;
+  /** Whether the machine has not been rebooted since the state was saved. */
+  readonly isSameBoot: boolean;
+}
+
+export interface Store {
+  /** Returns `null` if nothing is saved. */
+  open(): Promise<Opened | null>;
+  /** The caller starts a save only after the previous save has ended. */
+  save(saved: Saved): Promise<void>;
+  close(): Promise<void>;
+}
+
+interface Boot {
+  /** Only Linux has a boot id. On other systems it is empty, and a lower uptime shows a reboot. */
+  readonly id: string;
+  readonly uptimeSeconds: number;
+}
+
+const format = 1;
+
+/** Keeps the state in one file, which only the agent's user can read because it has tokens. */
+export class DiskStore implements Store {
+  readonly #directory: string;
+  readonly #path: string;
+  readonly #log: AgentLog;
+  readonly #bootIdPath: string;
+  #bootId = '';
+  #unlock: (() => Promise<void>) | undefined;
+
+  constructor(directory: string, log: AgentLog, bootIdPath = '/proc/sys/kernel/random/boot_id') {
+    this.#directory = directory;
+    this.#path = join(directory, 'services.json');
+    this.#log = log;
+    this.#bootIdPath = bootIdPath;
+  }
+
+  async open(): Promise<Opened | null> {
+    try {
+      await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+      this.#unlock = await lockDirectory(this.#directory);
+      this.#bootId = (await readFile(this.#bootIdPath, 'utf8').catch(() => '')).trim();
+      return await this.#read();
+    } catch (error) {
+      await this.close();
+      const advice = 'Choose another directory with --data-dir.';
+      const cause = errorText(error).replace(/\.$/, '');
+      throw new Error(`The agent cannot use the data directory ${this.#directory}: ${cause}. ${advice}`);
+    }
+  }
+
+  async #read(): Promise<Opened | null> {
+    const text = await readFile(this.#path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return null;
+      throw error;
+    });
+    if (text === null) return null;
+    const content = contentOf(text);
+    if (!content) {
+      const aside = `${this.#path}.damaged`;
+      await rename(this.#path, aside);
+      this.#log.warn(
+        { file: aside },
+        'the file of services is damaged and was set aside: programs that registered over HTTP must register again, and any maintenance has ended',
+      );
+      return null;
+    }
+    if (content.format !== format) throw new Error('a newer release of the agent has written it');
+    const { boot, saved } = content;
+    return { saved, isSameBoot: boot.id === this.#bootId && (boot.id !== '' || boot.uptimeSeconds <= uptime()) };
+  }
+
+  async save(saved: Saved): Promise<void> {
+    const content = JSON.stringify({ format, boot: { id: this.#bootId, uptimeSeconds: uptime() }, saved });
+    const temporary = `${this.#path}.new`;
+    const file = await open(temporary, 'w', 0o600);
+    try {
+      await file.writeFile(`{"sha256":"${checksumOf(content)}","content":${content}}\n`);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await rename(temporary, this.#path);
+    if (process.platform === 'win32') return;
+    const directory = await open(this.#directory, 'r');
+    await directory.sync().finally(() => directory.close());
+  }
+
+  async close(): Promise<void> {
+    await this.#unlock?.();
+    this.#unlock = undefined;
+  }
+}
+
+function checksumOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex');
+}
+
+/** Returns `null` if the text is not what `save` has written. */
+function contentOf(text: string): { readonly format: number; readonly boot: Boot; readonly saved: Saved } | null {
+  try {
+    const { sha256, content } = JSON.parse(text);
+    return sha256 === checksumOf(JSON.stringify(content)) ? content : null;
+  } catch {
+    return null;
+  }
+}

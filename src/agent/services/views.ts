@@ -1,0 +1,70 @@
+/** This file builds the objects that Consul's agent returns for its own services and checks. */
+
+import { consulVersion, nodeIdOf, type ServiceHealth, serviceHealthOf } from '../../model/consul/agent-api.ts';
+import { nodeMaintenanceId, type OwnedService, serviceMaintenancePrefix } from './definitions.ts';
+import type { Host } from './host.ts';
+
+export function toService({ id, name, tags, meta, port, address, weights, others }: OwnedService) {
+  const Weights = { Passing: weights.passing, Warning: weights.warning };
+  const own = { ID: id, Service: name, Tags: tags, Meta: meta, Port: port, Address: address, Weights };
+  return { ...own, EnableTagOverride: false, ...others };
+}
+
+/** Returns the checks of a service, or of the node if there is no service. A maintenance is shown as a check. */
+export function toChecks(host: Host, service?: OwnedService) {
+  const { id = '', name = '', tags = [] } = service ?? {};
+  const shown = (CheckID: string, Name: string, Type: string, Notes: string, Status: string, Output: string) => ({
+    ...{ Node: host.node.name, CheckID, Name, Status, Notes, Output },
+    ...{ ServiceID: id, ServiceName: name, ServiceTags: tags, Type, Definition: {}, CreateIndex: 0, ModifyIndex: 0 },
+  });
+  const checks = host.inventory.record.checks
+    .filter(({ serviceId }) => serviceId === id)
+    .map((check) => {
+      const { status, output } = host.resultOf(check);
+      return shown(check.id, check.name, check.kind, check.notes, status, output);
+    });
+  const { maintenance } = service ?? host.inventory.record;
+  if (maintenance === null) return checks;
+  const [checkId, title] = service ? [serviceMaintenancePrefix + id, 'Service'] : [nodeMaintenanceId, 'Node'];
+  return [shown(checkId, `${title} Maintenance Mode`, 'maintenance', maintenance, 'critical', ''), ...checks];
+}
+
+export function toHealth(host: Host, service: OwnedService): ServiceHealth {
+  return serviceHealthOf(toService(service), [...toChecks(host, service), ...toChecks(host)]);
+}
+
+/** @param showsDetails is false for a caller whose token no member could check */
+export function toSelf(host: Host, leaderAddress: string, showsDetails: boolean) {
+  const { name, address, meta, version } = host.node;
+  const { httpPort, dnsPort } = host.config;
+  // Programs send this name as `?dc`, so it must be the name that the members have.
+  const Datacenter = host.datacenter ?? host.config.datacenter ?? 'dc1';
+  const NodeID = nodeIdOf(name.toLowerCase());
+  const { checks, record } = host.inventory;
+  const count = (...kinds: readonly string[]) => String(checks.filter(({ kind }) => kinds.includes(kind)).length);
+  const counts = {
+    check_monitors: count('script'),
+    check_ttls: count('ttl'),
+    checks: String(checks.length),
+    services: String(record.services.length),
+  };
+  const Tags = { build: `${consulVersion}:`, dc: Datacenter, id: NodeID, role: 'node', segment: '', vsn: '2' };
+  return {
+    Config: { Datacenter, NodeName: name, NodeID, Revision: '', Server: false, Version: consulVersion },
+    DebugConfig: {
+      ...{ Datacenter, NodeName: name, AdvertiseAddrLAN: address, AdvertiseAddrWAN: address },
+      ...{ HTTPPort: httpPort ?? -1, DNSPort: dnsPort ?? -1, ServerMode: false, Version: consulVersion },
+    },
+    Coord: null,
+    Member: { Name: name, Addr: address, Port: httpPort ?? 0, Tags, Status: 1 },
+    Stats: {
+      agent: showsDetails ? counts : {},
+      build: { prerelease: '', revision: '', version: consulVersion },
+      consul: { server: 'false', leader_addr: leaderAddress },
+      manifest: { version },
+    },
+    Meta: showsDetails ? meta : {},
+    // Consul has no such field. It tells a caller whose ids it uses, and which address its services get by default.
+    Manifest: { Agent: name, Address: address },
+  };
+}
