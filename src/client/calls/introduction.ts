@@ -1,6 +1,6 @@
 import type { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
-import type { Member } from './member.ts';
+import type { Reachable } from './member.ts';
 
 /** Who a member says it is. A discovered address gets no token until it has named the expected member and cluster. */
 export interface Introduction {
@@ -15,13 +15,13 @@ function introductionIn(error: RegistryError): Introduction {
 }
 
 /** @param options must have no token, because the address is not trusted yet */
-export function introductionOf(member: Member, options: CallOptions): Promise<Introduction> {
+export function introductionOf(member: Reachable, options: CallOptions): Promise<Introduction> {
   return member.status(options).catch(introductionIn);
 }
 
 /** Sends the token only if the member needs one, and is the expected one. */
 export function statusOfFound(
-  member: Member,
+  member: Reachable,
   expected: Introduction,
   timeoutMs: number,
   token: () => Promise<string | undefined>,

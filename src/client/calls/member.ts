@@ -1,8 +1,10 @@
 import type { LockService } from '../../model/locks/locks.ts';
 import type { AnyWatchEvent } from '../../model/records.ts';
 import type {
+  CallOptions,
   ClusterService,
   ClusterWatchQuery,
+  HealthReport,
   MemberStatus,
   RegistryService,
   ServedOptions,
@@ -30,10 +32,15 @@ export type CaSource = string | (() => string) | undefined;
 
 export const caIn = (source: CaSource): string | undefined => (typeof source === 'function' ? source() : source);
 
+/** The part of a member that is needed to choose among members. */
+export type Reachable = Pick<Member, 'status' | 'close'> & {
+  health(options?: CallOptions): Promise<Pick<HealthReport, 'status'>>;
+};
+
 /** A protocol that members speak. */
-export interface Transport {
+export interface Transport<M extends Reachable = Member> {
   /** The connection is opened by the first call. @throws RegistryError `invalid_parameter` */
-  connect(address: string, ca?: CaSource): Member;
+  connect(address: string, ca?: CaSource): M;
   /** The address at which a member serves this protocol; empty if unknown. */
   addressOf(member: MemberStatus): string;
   /** Whether the address means the machine on which it is used, such as `localhost`. */

@@ -2,7 +2,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
 import type { Environment } from './environment.ts';
 import { type Introduction, introductionOf, statusOfFound } from './introduction.ts';
-import type { Member, Transport } from './member.ts';
+import type { Member, Reachable, Transport } from './member.ts';
 import { warnFirst } from './warnings.ts';
 
 /** A member that failed is avoided for `firstRestMs`. The time doubles with each failure, up to `longestRestMs`. */
@@ -29,9 +29,9 @@ const searchAfterMs = 3_000;
 const outageMs = 30_000;
 
 /** A member as one client sees it. */
-export interface KnownMember {
+export interface KnownMember<M extends Reachable = Member> {
   readonly address: string;
-  readonly member: Member;
+  readonly member: M;
   /** Whether the user named this address. The other addresses were discovered through a member. */
   readonly isGiven: boolean;
   /** The member's name in the cluster; `null` if unknown. */
@@ -56,12 +56,12 @@ export interface KnownMember {
  * The members that a client knows, in a random order. The client uses the first member that works. So clients spread
  * over all members, and each client returns to its first member after an outage.
  */
-export class Members {
-  readonly #transport: Transport;
+export class Members<M extends Reachable = Member> {
+  readonly #transport: Transport<M>;
   readonly #environment: Environment;
   readonly #discoverEveryMs: number | null;
   readonly #token: (limitMs: number) => Promise<string | undefined>;
-  #members: readonly KnownMember[] = [];
+  #members: readonly KnownMember<M>[] = [];
   #discoverAtMs = 0;
   /** The identity of the cluster that the given addresses belong to. */
   #identity: string | null = null;
@@ -77,7 +77,7 @@ export class Members {
    * @throws RegistryError `invalid_parameter` for an address that the protocol cannot use
    */
   constructor(
-    transport: Transport,
+    transport: Transport<M>,
     addresses: readonly string[],
     discoverEveryMs: number | null,
     token: (limitMs: number) => Promise<string | undefined>,
@@ -97,8 +97,12 @@ export class Members {
     return this.#members.length;
   }
 
+  get all(): readonly KnownMember<M>[] {
+    return this.#members;
+  }
+
   /** The members whose last attempt did not fail. */
-  get working(): readonly KnownMember[] {
+  get working(): readonly KnownMember<M>[] {
     return this.#members.filter(({ failures }) => failures === 0);
   }
 
@@ -107,7 +111,7 @@ export class Members {
    * @param asked the addresses that this call has tried. They come last, because a member can pass its background check
    *   and still fail this call again
    */
-  choose(asked?: Pick<ReadonlySet<string>, 'has'>): KnownMember {
+  choose(asked?: Pick<ReadonlySet<string>, 'has'>): KnownMember<M> {
     const working = this.working.find(({ address }) => !asked?.has(address)) ?? this.working[0];
     if (working) {
       for (const known of this.#members) if (known.failures > 0) void this.#check(known);
@@ -125,7 +129,7 @@ export class Members {
    * before members that did not respond. Otherwise a rejected watch, or a rejected request of another client of a
    * gateway, would send all heartbeats to a member that is down.
    */
-  chooseFirst(): KnownMember {
+  chooseFirst(): KnownMember<M> {
     const responding = this.#members.filter(({ hasRejected }) => hasRejected);
     if (responding.length === 0 || this.working.length > 0) return this.choose();
     for (const known of this.#members) if (!known.hasRejected) void this.#check(known);
@@ -133,11 +137,11 @@ export class Members {
   }
 
   /** Returns how long the client should still avoid this member. */
-  restMs({ failures, restsUntilMs }: KnownMember): number {
+  restMs({ failures, restsUntilMs }: KnownMember<M>): number {
     return failures === 0 ? 0 : Math.max(0, restsUntilMs - this.#environment.monotonicMs());
   }
 
-  worked(known: KnownMember): void {
+  worked(known: KnownMember<M>): void {
     known.failures = 0;
     known.restsUntilMs = 0;
     this.#outageEndsAtMs = Number.NEGATIVE_INFINITY;
@@ -161,7 +165,7 @@ export class Members {
    * @param sentAtMs when the attempt began. Many calls that fail together count as one failure
    * @param error its `Retry-After` is added to the pause
    */
-  failed(known: KnownMember, sentAtMs: number, error?: RegistryError): void {
+  failed(known: KnownMember<M>, sentAtMs: number, error?: RegistryError): void {
     const now = this.#environment.monotonicMs();
     // After a first failure, all discovered addresses must prove themselves again: idle members may have moved
     // unnoticed.
@@ -183,7 +187,7 @@ export class Members {
    * @returns the milliseconds that this took
    * @throws RegistryError `service_unavailable` unless it is still the same member of the same cluster
    */
-  async prove(known: KnownMember, { timeoutMs, signal }: CallOptions): Promise<number> {
+  async prove(known: KnownMember<M>, { timeoutMs, signal }: CallOptions): Promise<number> {
     const sentAtMs = this.#environment.monotonicMs();
     const status = await introductionOf(known.member, { timeoutMs, signal }).catch((error: Error) => {
       throw new RegistryError('service_unavailable', error.message);
@@ -195,12 +199,12 @@ export class Members {
     return Math.round(this.#environment.monotonicMs() - sentAtMs);
   }
 
-  #isForeign(known: KnownMember, { cluster_identity, node }: Introduction): boolean {
+  #isForeign(known: KnownMember<M>, { cluster_identity, node }: Introduction): boolean {
     return !known.isGiven && (cluster_identity !== this.#identity || node !== known.node);
   }
 
   /** Asks a member that failed whether it works again. Calls do not wait for that. */
-  async #check(known: KnownMember): Promise<void> {
+  async #check(known: KnownMember<M>): Promise<void> {
     if (known.isChecked || this.restMs(known) > 0) return;
     known.isChecked = true;
     const sentAtMs = this.#environment.monotonicMs();
@@ -223,7 +227,7 @@ export class Members {
   }
 
   /** Finds the other members of the cluster in the background, unless it did so recently. Never fails. */
-  async discover(through: KnownMember): Promise<void> {
+  async discover(through: KnownMember<M>): Promise<void> {
     const now = this.#environment.monotonicMs();
     if (this.#discoverEveryMs === null || now < this.#discoverAtMs) return;
     this.#discoverAtMs = now + this.#discoverEveryMs;
@@ -234,7 +238,7 @@ export class Members {
     }
   }
 
-  async #statusOf(known: KnownMember): Promise<ClusterStatus> {
+  async #statusOf(known: KnownMember<M>): Promise<ClusterStatus> {
     if (known.isGiven) return known.member.status(await this.#options());
     const expected = { node: known.node, cluster_identity: this.#identity };
     return statusOfFound(known.member, expected, checkTimeoutMs, () => this.#token(checkTimeoutMs));
@@ -244,7 +248,7 @@ export class Members {
     return { timeoutMs: checkTimeoutMs, authToken: await this.#token(checkTimeoutMs) };
   }
 
-  async #discover(through: KnownMember): Promise<void> {
+  async #discover(through: KnownMember<M>): Promise<void> {
     const status = await this.#statusOf(through);
     // Only a given address can lead to another cluster.
     if (this.#isForeign(through, status)) return this.failed(through, this.#environment.monotonicMs());
@@ -287,7 +291,7 @@ export class Members {
   }
 
   /** Learns which member a given address belongs to. */
-  async #name(known: KnownMember): Promise<void> {
+  async #name(known: KnownMember<M>): Promise<void> {
     if (known.node !== null || known.failures > 0) return;
     try {
       known.node = (await this.#statusOf(known)).node;
@@ -313,7 +317,7 @@ export class Members {
     member.close();
   }
 
-  #add(address: string, member: Member, isGiven: boolean, node: string | null): void {
+  #add(address: string, member: M, isGiven: boolean, node: string | null): void {
     const known = {
       address,
       member,
@@ -330,7 +334,7 @@ export class Members {
     this.#members = this.#members.toSpliced(position, 0, known);
   }
 
-  #remove(known: KnownMember): void {
+  #remove(known: KnownMember<M>): void {
     this.#members = this.#members.filter((other) => other !== known);
     known.member.close();
   }
@@ -341,7 +345,7 @@ export class Members {
   }
 }
 
-function soonestOf(members: readonly KnownMember[]): KnownMember {
+function soonestOf<M extends Reachable>(members: readonly KnownMember<M>[]): KnownMember<M> {
   return members.reduce((best, known) => (known.restsUntilMs < best.restsUntilMs ? known : best));
 }
 
