@@ -7,6 +7,7 @@ import { membersService } from '../../model/members-service.ts';
 import type { Source } from '../../model/service.ts';
 import { type AnonymousRight, mayHoldSource } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
+import { remoteCallerMark } from './agent-protocol.ts';
 import { unknownIssuerText } from './claimed-issuer.ts';
 import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf } from './credentials.ts';
 import { grantsText, mayChange, nameIn } from './grants.ts';
@@ -178,7 +179,8 @@ export class Access {
     // A connection that was closed has no address.
     const { remoteAddress = '', localAddress } = caller.socket;
     const isOwnAddress = operator?.listensOnOneAddress && remoteAddress === localAddress;
-    if (isOwnAddress || isLoopback(remoteAddress.replace(/^::ffff:/i, ''))) return;
+    const isLocal = isOwnAddress || isLoopback(remoteAddress.replace(/^::ffff:/i, ''));
+    if (isLocal && !caller.header('via')?.includes(remoteCallerMark)) return;
     throw new RegistryError(
       'forbidden',
       'Without a cluster secret, this request is only allowed from the machine of the member.',

@@ -1,6 +1,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { secondsOf } from '../../model/consul/go-duration.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { outageHeader } from '../access/agent-protocol.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { Freshness } from '../call.ts';
 import { statusOf } from '../error-table.ts';
@@ -129,6 +130,9 @@ export function sendError(error: RegistryError, requestId: string, reply: RestRe
   const mapped = error.code === 'source_conflict' ? undefined : statuses[http];
   const status = error.code === 'not_found' ? 501 : (mapped ?? http);
   const text = status === 403 ? `Permission denied: ${error.message}` : error.message;
+  if (error.code === 'outcome_unknown' || (http === 503 && error.retryAfterSeconds !== undefined)) {
+    reply.header(outageHeader, error.code);
+  }
   return sendText(reply.header('x-request-id', requestId), status, text);
 }
 

@@ -9,6 +9,7 @@ import type { ApiOptions, CompatOptions } from '../api-options.ts';
 import { Call } from '../call.ts';
 import { operations } from '../operations.ts';
 import { Pipeline } from '../pipeline.ts';
+import { dnsClusterOf } from './over-http.ts';
 import { encodeResponse, maxQueryBytes, type Response, readQuery, responseCodes } from './packets.ts';
 import { type DnsCluster, respond } from './responder.ts';
 
@@ -49,11 +50,7 @@ export class DnsServer {
     );
     this.#pipeline = new Pipeline({ ...options, anonymous: 'read', tls: undefined, limits: { connections } }, 'DNS');
     this.#pipeline.watch(this.#tcp);
-    this.#cluster = {
-      datacenter: options.compat.datacenter,
-      hasRegion: (name) => options.compat.service.region(name) !== undefined,
-      memberAddresses: options.memberAddresses ?? (() => []),
-    };
+    this.#cluster = dnsClusterOf(options.compat, options.memberAddresses);
     this.#isAllowed = options.allowed.length > 0 ? inNetworks(options.allowed) : () => true;
   }
 

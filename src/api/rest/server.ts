@@ -16,6 +16,7 @@ import { receiveInTurn } from '../admission/socket-turns.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Call } from '../call.ts';
 import { consulRoutes, refuseMisspelledConsulWrite } from '../consul/routes.ts';
+import { dnsRoutes } from '../dns/over-http.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
 import { Compression } from '../http/compression.ts';
 import { allowEditors, allowPagesOfMembers } from '../http/cross-origin.ts';
@@ -104,6 +105,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
     mcpRoute,
     ...mcpRegistryRoutes,
     ...consulRoutes(options.compat),
+    ...dnsRoutes(options),
     ...signInRoutes(options.signIn, options.tls?.allowsPlaintext === false),
     ...resource.routes(),
   ];

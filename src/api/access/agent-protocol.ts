@@ -1,0 +1,16 @@
+/** What members and host agents tell each other about forwarded requests. */
+
+/** The path at which a member answers DNS queries over HTTP (RFC 8484, with `GET`). */
+export const dnsQueryPath = '/v1/dns-query';
+
+/**
+ * Consul's API has the status 500 both for an outage and for a refusal. For an outage, this response header has the code
+ * `service_unavailable` or `outcome_unknown`, so that an agent knows whether it may ask another member.
+ */
+export const outageHeader = 'x-manifest-outage';
+
+/**
+ * An agent adds this comment to `Via` if its caller is on another machine. A member on the agent's machine must not
+ * take such a caller for a local operator.
+ */
+export const remoteCallerMark = '(remote caller)';

@@ -1,0 +1,44 @@
+import { andThen } from '../../base/eventually.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { dnsQueryPath } from '../access/agent-protocol.ts';
+import type { ApiOptions, CompatOptions } from '../api-options.ts';
+import { queryOf } from '../http/requests.ts';
+import type { ServedRoute } from '../http/route.ts';
+import { operations } from '../operations.ts';
+import { encodeResponse, readQuery } from './packets.ts';
+import { type DnsCluster, respond } from './responder.ts';
+
+export function dnsClusterOf(compat: CompatOptions, memberAddresses = (): readonly string[] => []): DnsCluster {
+  return {
+    datacenter: compat.datacenter,
+    hasRegion: (name) => compat.service.region(name) !== undefined,
+    memberAddresses,
+  };
+}
+
+/**
+ * Serves DNS on the REST port, for host agents. They get TLS and tokens in this way, and need neither a second address
+ * nor a member with `--dns-port`. A query needs the same right as a read of the catalog.
+ */
+export function dnsRoutes({ compat, memberAddresses }: ApiOptions): ServedRoute[] {
+  if (!compat) return [];
+  const cluster = dnsClusterOf(compat, memberAddresses);
+  const path = dnsQueryPath.slice('/v1'.length);
+  return [
+    {
+      endpoint: { method: 'GET', path, prefixes: ['/v1'], operation: operations.listing, query: ['dns'] },
+      handle(request, reply) {
+        const { dns } = queryOf(request);
+        const query = typeof dns === 'string' ? readQuery(Buffer.from(dns, 'base64url'), true) : null;
+        if (!query) {
+          const message = 'The parameter "dns" must be one DNS query in Base64url, as RFC 8484 describes.';
+          throw new RegistryError('invalid_parameter', message, { field: 'dns' });
+        }
+        return andThen(respond(query, request.call, cluster), (response) => {
+          reply.header('cache-control', 'no-store').type('application/dns-message');
+          reply.send(encodeResponse(query, response));
+        });
+      },
+    },
+  ];
+}
