@@ -62,6 +62,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     doctor: async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand,
     serve: async () => (await import('./commands/cluster/serve.ts')).addServeCommand,
     join: async () => (await import('./commands/cluster/join.ts')).addJoinCommand,
+    agent: async () => (await import('./commands/agent.ts')).addAgentCommand,
     gateway: async () => (await import('./commands/cluster/gateway.ts')).addGatewayCommand,
     member: async () => (await import('./commands/cluster/member.ts')).addMemberCommand,
     snapshot: async () => (await import('./commands/cluster/snapshot.ts')).addSnapshotCommand,

@@ -60,6 +60,7 @@ describe('help', () => {
       'doctor',
       'serve',
       'join',
+      'agent',
       'gateway',
       'member',
       'snapshot',

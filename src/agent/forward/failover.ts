@@ -1,0 +1,168 @@
+import { outageHeader } from '../../api/access/agent-protocol.ts';
+import { errorText } from '../../base/text/error-text.ts';
+import { Ending } from '../../client/calls/ending.ts';
+import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { NoMemberError } from '../member-link.ts';
+import { Lane } from './lane.ts';
+import { type LaneName, laneSizes } from './limits.ts';
+import { ConnectionError, type MemberConnection, type Outgoing, objectIn, type Reply } from './member-connection.ts';
+import type { Finding, MemberPool, PoolMember } from './member-pool.ts';
+
+/** How one request is sent. */
+export interface Plan {
+  readonly lane: LaneName;
+  /** This function is called for each attempt, because the token and the remaining wait can change. */
+  request(): Outgoing;
+  /** Whether the request may be sent again although a member may have carried it out. */
+  readonly isRepeatable: boolean;
+  /** After all members have failed, they are asked again until this time has passed. */
+  readonly patienceMs: number;
+  /** The time limit of one attempt. A silent member is left earlier, because it fails its probe. */
+  attemptMs(attempt: { readonly round: number; readonly isLast: boolean }): number;
+  probeEveryMs(): number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface Served extends Reply {
+  readonly member: MemberConnection;
+}
+
+/** No member has served a request. */
+export class Outage extends NoMemberError {
+  /** Whether a member may have carried the request out. */
+  readonly mayHaveHappened: boolean;
+
+  constructor(reasons: Iterable<string>, mayHaveHappened: boolean) {
+    super(['No member of the registry has served the request.', ...reasons].join(' '));
+    this.mayHaveHappened = mayHaveHappened;
+  }
+}
+
+/** A blocking query that fails after this time has met a new failure, so its patience begins again. */
+const establishedMs = 10_000;
+
+const pauseMs = { first: 100, longest: 2_000 };
+
+/** Sends requests to the members, and moves each request to another member if that is safe. */
+export class Failover {
+  readonly #pool: MemberPool;
+  readonly #environment: Environment;
+  readonly #lanes = new Map<LaneName, Lane>();
+  readonly #closing = new AbortController();
+
+  constructor(pool: MemberPool, environment: Environment) {
+    this.#pool = pool;
+    this.#environment = environment;
+  }
+
+  /** @throws Outage, also if the signal is aborted */
+  async send(plan: Plan): Promise<Served> {
+    const reasons = new Map<PoolMember, string>();
+    let mayHaveHappened = false;
+    let failingSinceMs = this.#environment.monotonicMs();
+    const isEnded = () => plan.signal?.aborted || this.#closing.signal.aborted;
+    for (let round = 0; !isEnded(); round++) {
+      const asked = new Set<PoolMember>();
+      let refusal: Served | undefined;
+      for (let known = this.#pool.next(asked); known && !isEnded(); known = this.#pool.next(asked)) {
+        asked.add(known);
+        const sentAtMs = this.#environment.monotonicMs();
+        const limitMs = plan.attemptMs({ round, isLast: asked.size >= this.#pool.count });
+        const outcome = await this.#attempt(known, plan, limitMs);
+        if (outcome instanceof ConnectionError) {
+          reasons.set(known, `${known.address}: ${outcome.message.replace(/\.?$/, '.')}`);
+          mayHaveHappened ||= outcome.wasSent;
+        } else if (plan.isRepeatable && isWorthAnother(outcome, plan)) refusal = outcome;
+        else return outcome;
+        if (mayHaveHappened && !plan.isRepeatable) throw new Outage(reasons.values(), true);
+        const nowMs = this.#environment.monotonicMs();
+        if (plan.lane === 'blocking' && nowMs - sentAtMs > establishedMs) [failingSinceMs, round] = [nowMs, 0];
+      }
+      if (refusal) return refusal;
+      // The pause is random, so that the agents of all hosts do not return to the members at once.
+      const delayMs = Math.min(pauseMs.longest, pauseMs.first * 2 ** round) * (0.5 + this.#environment.random() / 2);
+      if (this.#environment.monotonicMs() + delayMs - failingSinceMs >= plan.patienceMs) break;
+      await sleep(this.#environment, delayMs, plan.signal);
+    }
+    throw new Outage(reasons.values(), mayHaveHappened);
+  }
+
+  async #attempt(known: PoolMember, plan: Plan, limitMs: number): Promise<Served | ConnectionError> {
+    const pool = this.#pool;
+    const leaving = new AbortController();
+    const ending = new Ending([plan.signal, this.#closing.signal, leaving.signal]);
+    let isStreaming = false;
+    let silences = 0;
+    const found = (finding: Finding) => {
+      silences = finding === 'silent' ? silences + 1 : 0;
+      // A write that cannot be repeated gets a second chance, because leaving it fails it.
+      if (silences > (plan.isRepeatable ? 0 : 1)) leaving.abort(new Error('it does not respond'));
+      // A member without a leader learns of no changes, so a blocking query would wait there in vain.
+      const isStuck = finding === 'unready' && plan.lane === 'blocking' && plan.isRepeatable && !isStreaming;
+      if (isStuck && pool.hasWorking) leaving.abort(new Error('it is not ready'));
+    };
+    const stopObserving = pool.observe(known, { probeEveryMs: plan.probeEveryMs, found });
+    const end = () => {
+      stopObserving();
+      ending.release();
+    };
+    const sentAtMs = this.#environment.monotonicMs();
+    let cancelTimer = () => {};
+    try {
+      const reply = await this.#laneOf(plan.lane).run(ending.signal, async () => {
+        cancelTimer = this.#environment.after(limitMs, () => {
+          pool.suspect(known);
+          leaving.abort(new Error(`no response within ${Math.round(limitMs)} ms`));
+        });
+        await pool.prove(known, ending.signal);
+        return known.member.send(plan.request(), ending.signal);
+      });
+      const failure = failureIn(reply);
+      if (failure) {
+        reply.rest?.destroy();
+        pool.suspect(known);
+        return failure;
+      }
+      isStreaming = reply.rest !== undefined;
+      reply.rest?.once('close', end);
+      pool.served(known);
+      return { ...reply, member: known.member };
+    } catch (error) {
+      if (!ending.signal.aborted) pool.broke(known, sentAtMs, errorText(error));
+      return error instanceof ConnectionError ? error : new ConnectionError(errorText(error), false);
+    } finally {
+      cancelTimer();
+      if (!isStreaming) end();
+    }
+  }
+
+  #laneOf(name: LaneName): Lane {
+    const lane = this.#lanes.get(name) ?? new Lane(laneSizes[name]);
+    this.#lanes.set(name, lane);
+    return lane;
+  }
+
+  close(): void {
+    this.#closing.abort(new Error('the agent is stopping'));
+  }
+}
+
+/** Returns an error if the response says that the member, or a proxy before it, could not serve the request. */
+function failureIn({ status, headers, body }: Reply): ConnectionError | null {
+  const outage = headers[outageHeader];
+  if (outage === undefined && (status < 502 || status > 504)) return null;
+  const json = objectIn(body);
+  // A health report has the status 503 too, but it is the result that its caller has asked for.
+  if (status === 503 && typeof json.status === 'string') return null;
+  const text = outage === undefined ? String(json.message ?? `status ${status}`) : String(body);
+  const isRefused = outage === 'service_unavailable' || (status === 503 && headers['retry-after'] !== undefined);
+  return new ConnectionError(text.slice(0, 500), !isRefused);
+}
+
+/**
+ * Whether another member may accept a request that this member has refused. One member can have an old token, or no
+ * room for more watches. Members of earlier releases report an outage to Consul's clients with a plain 500.
+ */
+function isWorthAnother({ status, rest }: Reply, { lane }: Plan): boolean {
+  return !rest && (status === 401 || status === 500 || (status === 429 && lane === 'blocking'));
+}

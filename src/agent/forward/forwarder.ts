@@ -1,0 +1,179 @@
+import { randomUUID } from 'node:crypto';
+import type { OutgoingHttpHeaders } from 'node:http';
+import { Ending } from '../../client/calls/ending.ts';
+import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
+import { fromMemory, httpQuestionOf, isNewerThan } from '../memory/http-answers.ts';
+import type { Question } from '../memory/questions.ts';
+import { type Failover, Outage, type Plan } from './failover.ts';
+import { LockGuard, unconfirmedMs } from './lock-guard.ts';
+import { bearer, type Reply } from './member-connection.ts';
+import type { MemberPool } from './member-pool.ts';
+import { type RequestKind, withParameter } from './request-kinds.ts';
+
+/** A request of a program on the host. Its `Host` and `Origin` have been checked. */
+export interface HostRequest {
+  readonly method: string;
+  readonly target: string;
+  readonly kind: RequestKind;
+  /** The headers to pass on. */
+  readonly headers: OutgoingHttpHeaders;
+  readonly body: Buffer;
+  /** The caller's own token. */
+  readonly token: string | undefined;
+  readonly isFromOwnPage: boolean;
+  /** This signal is aborted when the caller has gone. */
+  readonly signal: AbortSignal;
+}
+
+export interface ForwarderOptions {
+  readonly pool: MemberPool;
+  readonly failover: Failover;
+  readonly memory: AnswerMemory;
+  readonly environment: Environment;
+  readonly nodeName: string;
+  /** Returns the token for requests that have none. */
+  readonly defaultToken: () => string | undefined;
+}
+
+/** A request outlasts an election, and then fails. Members remember an idempotency key for much longer. */
+const patienceMs = 7_000;
+
+/** How long a read waits for a member before it gets its remembered response. */
+const beforeMemoryMs = { usual: 4_000, duringOutage: 300 };
+
+/** A member limits its own work, so this limit only ends a request whose connection is lost while the member runs. */
+const longestAttemptMs = 11 * 60_000;
+
+const probeEveryMs = { short: 1_000, blocking: 5_000 };
+const bufferBytes = 64 * 1024;
+
+/** Sends the HTTP requests of the host's programs to the members. */
+export class Forwarder {
+  readonly #options: ForwarderOptions;
+  readonly #guard: LockGuard;
+
+  constructor(options: ForwarderOptions) {
+    this.#options = options;
+    this.#guard = new LockGuard(options.pool, options.environment);
+  }
+
+  /** @throws RegistryError `service_unavailable` or `outcome_unknown` */
+  async forward(request: HostRequest): Promise<Reply> {
+    const { kind } = request;
+    try {
+      if (kind.isRead && kind.isForKeys && !kind.query.has('stale')) return await this.#readKeys(request);
+      const question = httpQuestionOf(request.method, kind, request.token);
+      if (question) return await this.#readOrRecall(request, question);
+      return await this.#options.failover.send(this.#planOf(request));
+    } catch (error) {
+      if (!(error instanceof Outage)) throw error;
+      if (kind.isRead || !error.mayHaveHappened) throw new RegistryError('service_unavailable', error.message);
+      throw new RegistryError('outcome_unknown', `The write may or may not have been carried out. ${error.message}`);
+    }
+  }
+
+  #planOf({ method, target, kind, headers, body, token, isFromOwnPage, signal }: HostRequest): Plan {
+    const { environment, defaultToken, nodeName } = this.#options;
+    const { path, isRead, isForKeys, waitMs, lane } = kind;
+    const beganMs = environment.monotonicMs();
+    const leftMs = (wholeMs: number) => Math.max(0, wholeMs - (environment.monotonicMs() - beganMs));
+    const named = /^\/v1\/session\/create\/?$/.test(path) ? withParameter(target, 'agent', nodeName) : target;
+    // With a key, the members carry out a write of keys only once, however often it is sent.
+    const isKeyWrite = !isRead && isForKeys && !path.startsWith('/v1/session');
+    const key = isKeyWrite ? { 'idempotency-key': headers['idempotency-key'] ?? randomUUID() } : {};
+    const targetNow = () => {
+      if (waitMs === null || waitMs - leftMs(waitMs) < 1_000) return named;
+      return withParameter(named, 'wait', `${Math.max(1, Math.ceil(leftMs(waitMs) / 1_000))}s`);
+    };
+    const usualAttemptMs = isKeyWrite || lane === 'renewal' ? patienceMs : longestAttemptMs;
+    return {
+      lane,
+      request: () => ({
+        method,
+        target: targetNow(),
+        headers: { ...headers, ...key, ...bearer(token === undefined ? defaultToken() : undefined) },
+        body,
+        isFromOwnPage,
+        bufferBytes,
+      }),
+      isRepeatable: isRead || isKeyWrite || lane === 'renewal',
+      patienceMs,
+      attemptMs: () => (waitMs === null ? usualAttemptMs : leftMs(waitMs) * 1.1 + 15_000),
+      probeEveryMs: () => (lane === 'blocking' ? probeEveryMs.blocking : probeEveryMs.short),
+      signal,
+    };
+  }
+
+  async #readKeys(request: HostRequest): Promise<Reply> {
+    const guarded = this.#guard.begin();
+    const ending = new Ending([request.signal, guarded.signal]);
+    const plan = this.#planOf(request);
+    let reply: Reply | undefined;
+    try {
+      reply = await this.#options.failover.send({
+        ...plan,
+        patienceMs: unconfirmedMs,
+        probeEveryMs: () => Math.min(plan.probeEveryMs(), this.#guard.probeEveryMs()),
+        signal: ending.signal,
+      });
+      return reply;
+    } catch (error) {
+      if (!(error instanceof Outage)) throw error;
+      // Consul's library repeats the read of a lock after a 500, for 10 s in Vault. After a 503 it gives the lock up.
+      const text = `The agent has reached no member with a leader for ${unconfirmedMs / 1_000} s, so the sessions of this host can end. ${error.message}`;
+      return { status: 503, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: Buffer.from(text) };
+    } finally {
+      guarded.end(reply?.headers['x-consul-index'] !== undefined);
+      ending.release();
+    }
+  }
+
+  async #readOrRecall(request: HostRequest, question: Question): Promise<Reply> {
+    const { failover, memory, pool, environment } = this.#options;
+    const { waitMs, query } = request.kind;
+    const usual = this.#planOf(request);
+    const plan: Plan = {
+      ...usual,
+      request: () => {
+        const outgoing = usual.request();
+        // A remembered response must suit every later caller, so it is not compressed.
+        const { 'accept-encoding': _, ...headers } = outgoing.headers ?? {};
+        return { ...outgoing, headers, bufferBytes: memoryLimits.answerBytes };
+      },
+    };
+    const endsAtMs = environment.monotonicMs() + (waitMs ?? 0);
+    for (;;) {
+      const isKnown = memory.recall(question) !== undefined;
+      const limitMs = pool.hasWorking ? beforeMemoryMs.usual : beforeMemoryMs.duringOutage;
+      const leftMs = Math.max(0, endsAtMs - environment.monotonicMs());
+      // A member ends a blocking query up to a sixteenth of its wait late.
+      const ending = new Ending([request.signal], isKnown ? leftMs * 1.07 + limitMs : undefined, environment);
+      try {
+        const patience = isKnown ? Math.min(leftMs, patienceMs) : patienceMs;
+        return await memory.learn(
+          question,
+          await failover.send({ ...plan, patienceMs: patience, signal: ending.signal }),
+        );
+      } catch (error) {
+        const recalled = error instanceof Outage && !request.signal.aborted && memory.recall(question);
+        if (!recalled) throw error;
+        // A blocking query that has the remembered result already waits as usual, so that its client does not spin.
+        if (isNewerThan(recalled, query) || !(await this.#pause(endsAtMs, request.signal))) return fromMemory(recalled);
+      } finally {
+        ending.release();
+      }
+    }
+  }
+
+  /** Waits between two searches for a member. @returns false if the wait of the query is over */
+  async #pause(endsAtMs: number, signal: AbortSignal): Promise<boolean> {
+    const { environment } = this.#options;
+    const leftMs = endsAtMs - environment.monotonicMs();
+    if (leftMs <= 0) return false;
+    const delayMs = 1_000 * (1 + environment.random());
+    await sleep(environment, Math.min(leftMs, delayMs), signal);
+    return delayMs < leftMs;
+  }
+}

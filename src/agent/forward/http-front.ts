@@ -1,0 +1,234 @@
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { pipeline } from 'node:stream';
+import { remoteCallerMark } from '../../api/access/agent-protocol.ts';
+import { HostCheck } from '../../api/access/host-check.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import { plainAddress } from '../../base/networks.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { AgentLog } from '../agent-log.ts';
+import { checkCaller, headersToPassOn, tokenIn } from './callers.ts';
+import type { HostRequest } from './forwarder.ts';
+import type { AgentLimits } from './limits.ts';
+import type { Reply } from './member-connection.ts';
+import { kindOf, type RequestKind } from './request-kinds.ts';
+
+export interface HttpFrontOptions {
+  serve(request: HostRequest): Promise<Reply>;
+  /** The host names, in lower case, that callers may use besides `localhost` and IP addresses. */
+  readonly allowedHosts: readonly string[];
+  readonly limits: AgentLimits;
+  readonly log: AgentLog;
+}
+
+/** This is longer than clients keep an idle connection, as at a member. */
+const keepAliveMs = 65_000;
+
+/** When the agent stops, requests that do not block get this long to finish. */
+const closeGraceMs = 1_000;
+
+/** A body of this size is accepted even while the agent holds too many bytes, because it can be a heartbeat. */
+const shortBodyBytes = 4 * 1024;
+
+/** The statuses of the agent's own errors, in Manifest's API and in Consul's. */
+const statuses: Partial<Record<RegistryError['code'], readonly [own: number, consul: number]>> = {
+  invalid_parameter: [400, 400],
+  forbidden: [403, 403],
+  payload_too_large: [413, 413],
+  rate_limit_exceeded: [429, 429],
+  service_unavailable: [503, 500],
+  outcome_unknown: [504, 500],
+};
+
+/** The agent's HTTP port. It checks callers and limits, and leaves the requests that pass to `serve`. */
+export class HttpFront {
+  readonly #options: HttpFrontOptions;
+  readonly #servers: Server[] = [];
+  /** The agent's name in `Via`, by which it recognizes a request that has come back to it. */
+  readonly #name = `manifest-agent-${randomUUID().slice(0, 8)}`;
+  readonly #open = { requests: new Set<ServerResponse>(), blockingQueries: new Set<ServerResponse>() };
+  #heldBytes = 0;
+  #writes = 0;
+  #writeBytes = 0;
+
+  constructor(options: HttpFrontOptions) {
+    this.#options = options;
+  }
+
+  /** @returns the port */
+  async listen(host: string, port: number): Promise<number> {
+    const { allowedHosts, limits, log } = this.#options;
+    const hosts = new HostCheck(allowedHosts);
+    const times = { requestTimeout: limits.receiveMs, headersTimeout: limits.receiveMs, keepAliveTimeout: keepAliveMs };
+    const server = createServer(times, (request, response) => void this.#serve(hosts, request, response));
+    server.maxConnections = limits.connections;
+    hosts.watch(server);
+    this.#servers.push(server);
+    await once(server.listen(port, host), 'listening');
+    server.on('error', (err) => log.warn({ err }, 'cannot accept a connection'));
+    return (server.address() as AddressInfo).port;
+  }
+
+  async #serve(hosts: HostCheck, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { method = 'GET', url: target = '', socket } = request;
+    const kind = kindOf(method, target);
+    const open = this.#open[kind.lane === 'blocking' ? 'blockingQueries' : 'requests'];
+    const gone = new AbortController();
+    let held = 0;
+    let isOver = false;
+    const hold = (bytes: number) => {
+      if (isOver) return;
+      held += bytes;
+      this.#heldBytes += bytes;
+    };
+    const end = () => {
+      hold(-held);
+      isOver = true;
+      open.delete(response);
+      socket.off('close', end);
+      if (!response.writableFinished) gone.abort(new Error('the caller has gone'));
+    };
+    // A pipelined response that still waits for its turn gets no event when its connection closes.
+    socket.setMaxListeners(0).once('close', end);
+    response.once('close', end);
+    try {
+      const isFromOwnPage = checkCaller(hosts, request, kind);
+      const via = this.#viaOf(request);
+      this.#requireRoom(kind);
+      open.add(response);
+      const body = await this.#bodyOf(request, hold);
+      const { 'content-length': _, ...passed } = headersToPassOn(request.headers);
+      const [headers, token] = [{ ...passed, via }, tokenIn(request.headers, kind)];
+      // A write goes on without its caller, because a program can send its deregistration and exit.
+      const signal = kind.isRead || kind.lane === 'blocking' ? gone.signal : new AbortController().signal;
+      const reply = await this.#holding({ method, target, kind, headers, body, token, isFromOwnPage, signal });
+      hold(reply.body.length);
+      send(response, reply, isOver);
+    } catch (error) {
+      if (!request.complete) response.setHeader('connection', 'close');
+      if (response.headersSent) response.destroy();
+      else if (!isOver) send(response, this.#replyTo(error, kind), false);
+    }
+  }
+
+  /** A write keeps its place and its bytes until it has ended, so that callers gain nothing by disconnecting. */
+  async #holding(request: HostRequest): Promise<Reply> {
+    const [{ isRead }, { body }] = [request.kind, request];
+    this.#writes += Number(!isRead);
+    this.#writeBytes += body.length;
+    try {
+      return await this.#options.serve(request);
+    } finally {
+      this.#writes -= Number(!isRead);
+      this.#writeBytes -= body.length;
+    }
+  }
+
+  #viaOf({ url, headers, socket }: IncomingMessage): string {
+    if (!url?.startsWith('/')) {
+      throw new RegistryError(
+        'invalid_parameter',
+        'The host agent is no general proxy. Send a path, and no whole URL.',
+      );
+    }
+    if (headers.via?.includes(this.#name)) {
+      const message =
+        'The request has come back to this agent. Set MANIFEST_URL of the agent to the members themselves.';
+      throw new RegistryError('invalid_parameter', message);
+    }
+    const isLocal = isLoopback(plainAddress(socket.remoteAddress ?? ''));
+    return [headers.via ?? [], `1.1 ${this.#name}${isLocal ? '' : ` ${remoteCallerMark}`}`].flat().join(', ');
+  }
+
+  #requireRoom({ lane }: RequestKind): void {
+    const { limits } = this.#options;
+    const { requests, blockingQueries } = this.#open;
+    // Renewals have a reserve, so that a flood from one program does not end the sessions and leases of the others.
+    const share = lane === 'renewal' ? 1.25 : 1;
+    if (lane === 'blocking') {
+      if (blockingQueries.size >= limits.blockingQueries) throw full(`${limits.blockingQueries} blocking queries`);
+    } else if (Math.max(requests.size, this.#writes) >= limits.requests * share)
+      throw full(`${limits.requests} requests`);
+    if (lane !== 'renewal' && this.#isHeavy) throw this.#tooHeavy();
+  }
+
+  get #isHeavy(): boolean {
+    return Math.max(this.#heldBytes, this.#writeBytes) > this.#options.limits.heldBytes;
+  }
+
+  #tooHeavy(): RegistryError {
+    return full(`${this.#options.limits.heldBytes} bytes of requests and unread responses`);
+  }
+
+  #bodyOf(request: IncomingMessage, hold: (bytes: number) => void): Promise<Buffer> {
+    const { bodyBytes } = this.#options.limits;
+    const tooLarge = () =>
+      new RegistryError('payload_too_large', `The body has more than ${bodyBytes} bytes. Send less in one request.`);
+    return new Promise((resolve, reject) => {
+      if (Number(request.headers['content-length']) > bodyBytes) return reject(tooLarge());
+      // The chunks are copied, because a chunk of one byte would take hundreds of bytes as an object.
+      let body = Buffer.alloc(0);
+      let bytes = 0;
+      const add = (chunk: Buffer) => {
+        const needed = bytes + chunk.length;
+        if (needed > bodyBytes || (needed > shortBodyBytes && this.#isHeavy)) {
+          request.off('data', add);
+          return reject(needed > bodyBytes ? tooLarge() : this.#tooHeavy());
+        }
+        if (needed > body.length) {
+          const size = Math.min(bodyBytes, Math.max(needed, 2 * body.length));
+          hold(size - body.length);
+          body = Buffer.concat([body], size);
+        }
+        bytes += chunk.copy(body, bytes);
+      };
+      request.on('data', add).once('end', () => resolve(body.subarray(0, bytes)));
+      request.on('error', () => reject(new RegistryError('invalid_parameter', 'The request is incomplete.')));
+    });
+  }
+
+  #replyTo(thrown: unknown, { isConsul }: RequestKind): Reply {
+    const isExpected = thrown instanceof RegistryError;
+    if (!isExpected) this.#options.log.error({ err: thrown }, 'a request failed with an unexpected error');
+    const { code, message, retryable } = isExpected
+      ? thrown
+      : new RegistryError('internal_error', 'Unexpected error in the host agent. See its log.');
+    const status = statuses[code]?.[Number(isConsul)] ?? 500;
+    const json = JSON.stringify({ error: code, message, request_id: randomUUID(), retryable });
+    const headers = {
+      'content-type': isConsul ? 'text/plain; charset=utf-8' : 'application/json; charset=utf-8',
+      'x-content-type-options': 'nosniff',
+      ...((status === 429 || status === 503) && { 'retry-after': '1' }),
+    };
+    return { status, headers, body: Buffer.from(isConsul ? message : json) };
+  }
+
+  async close(): Promise<void> {
+    const closed = this.#servers.map((server) => new Promise((done) => server.close(done)));
+    for (const response of this.#open.blockingQueries) response.destroy();
+    for (const response of this.#open.requests) response.shouldKeepAlive = false;
+    const timer = setTimeout(() => {
+      for (const server of this.#servers) server.closeAllConnections();
+    }, closeGraceMs);
+    await Promise.all(closed);
+    clearTimeout(timer);
+  }
+}
+
+function full(what: string): RegistryError {
+  const message = `The host agent has ${what} in progress, which is its limit. Retry in a moment, and look for a program on this host that floods the agent.`;
+  return new RegistryError('rate_limit_exceeded', message);
+}
+
+function send(response: ServerResponse, { status, headers, body, rest }: Reply, isGone: boolean): void {
+  if (isGone) return void rest?.destroy();
+  response.statusCode = status;
+  for (const [name, value] of Object.entries(headersToPassOn(headers))) response.setHeader(name, value ?? '');
+  if (!rest) return void response.end(body);
+  response.flushHeaders();
+  if (body.length > 0) response.write(body);
+  // If the member fails, the caller's connection breaks. The client of a watch then resumes after its last event.
+  pipeline(rest, response, () => {});
+}

@@ -1,0 +1,71 @@
+import type { Environment } from '../../client/calls/environment.ts';
+import { type MemberPool, probeTickMs } from './member-pool.ts';
+
+/**
+ * Reads of keys and sessions fail when no member with a leader has been in reach for this time. A session can end 12 s
+ * after its host is cut off: the node is critical 15 s after its last heartbeat, which may be 3 s old. A member can
+ * take 2 s to notice that it has lost its leader. An election is much shorter than the time that is left.
+ */
+export const unconfirmedMs = 8_000;
+
+/** Even during an outage, a read gets this long, so that it can find that the outage is over. */
+const leastMs = 1_000;
+
+/** A program that reads again within this time has been following its key all along. */
+const gapMs = 3_000;
+
+const calmProbeMs = 2_000;
+
+export interface GuardedRead {
+  /** This signal is aborted when the read must fail. */
+  readonly signal: AbortSignal;
+  /** @param isServed whether a member has served the read, which it does only after it has reached its leader */
+  end(isServed: boolean): void;
+}
+
+/**
+ * Fails the reads of a lock before the lock can pass on. Vault and `consul lock` learn that they have lost a lock only
+ * from a failed read, and a connection that is cut fails no read by itself.
+ */
+export class LockGuard {
+  readonly #pool: Pick<MemberPool, 'confirm' | 'confirmedAtMs'>;
+  readonly #environment: Environment;
+  #reads = 0;
+  #lastEndMs = Number.NEGATIVE_INFINITY;
+  /** No probes run while nobody reads, so the time before this one does not count. */
+  #guardsSinceMs = 0;
+
+  constructor(pool: Pick<MemberPool, 'confirm' | 'confirmedAtMs'>, environment: Environment) {
+    this.#pool = pool;
+    this.#environment = environment;
+  }
+
+  /** Probes are frequent once a confirmation is overdue, so that the end of an election is noticed at once. */
+  readonly probeEveryMs = (): number => (this.#silentMs() > calmProbeMs + 2 * probeTickMs ? probeTickMs : calmProbeMs);
+
+  begin(): GuardedRead {
+    const environment = this.#environment;
+    const beganMs = environment.monotonicMs();
+    if (this.#reads++ === 0 && beganMs - this.#lastEndMs > gapMs) this.#guardsSinceMs = beganMs;
+    const failing = new AbortController();
+    const check = () => {
+      const leftMs = unconfirmedMs - this.#silentMs();
+      if (leftMs > 0) cancel = environment.after(leftMs, check);
+      else failing.abort(new Error('no member with a leader is in reach'));
+    };
+    let cancel = environment.after(leastMs, check);
+    return {
+      signal: failing.signal,
+      end: (isServed) => {
+        cancel();
+        this.#reads--;
+        this.#lastEndMs = environment.monotonicMs();
+        if (isServed) this.#pool.confirm(beganMs);
+      },
+    };
+  }
+
+  #silentMs(): number {
+    return this.#environment.monotonicMs() - Math.max(this.#pool.confirmedAtMs, this.#guardsSinceMs);
+  }
+}

@@ -1,0 +1,198 @@
+import http, { type IncomingHttpHeaders, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
+import https from 'node:https';
+import { errorText } from '../../base/text/error-text.ts';
+import { Ending, onAbort } from '../../client/calls/ending.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import { introductionOf } from '../../client/calls/introduction.ts';
+import { type CaSource, caIn, type Reachable } from '../../client/calls/member.ts';
+import { isErrorCode, RegistryError } from '../../model/errors.ts';
+import type { CallOptions, ClusterStatus, HealthReport } from '../../model/service.ts';
+
+export interface Outgoing {
+  readonly method: string;
+  /** The path with its query. */
+  readonly target: string;
+  readonly headers?: OutgoingHttpHeaders;
+  readonly body?: Buffer | undefined;
+  /** If true, the request comes from a page that the agent has served, and gets the member's origin as `Origin`. */
+  readonly isFromOwnPage?: boolean;
+  /** Whether the request is the agent's own. Such requests have connections of their own. */
+  readonly isOwn?: boolean;
+  /** A longer response is not read to its end, but returned with a `rest`. */
+  readonly bufferBytes: number;
+}
+
+export interface Reply {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+  /** The unread part of a long response or of a stream. Its receiver must read or destroy it. */
+  readonly rest?: IncomingMessage;
+}
+
+/** A request got no complete response. */
+export class ConnectionError extends Error {
+  override readonly name = 'ConnectionError';
+  /** If this is false, the request cannot have been carried out. */
+  readonly wasSent: boolean;
+
+  constructor(message: string, wasSent: boolean) {
+    super(message);
+    this.wasSent = wasSent;
+  }
+}
+
+/** Members close an idle connection after 65 s. The agent closes it earlier, so that no request meets that close. */
+const idleMs = 30_000;
+
+const identityMs = { least: 1_000, most: 60_000, timeout: 2_000 };
+
+/** The HTTP connections to one member. */
+export class MemberConnection implements Reachable {
+  readonly #url: URL;
+  readonly #ca: CaSource;
+  readonly #environment: Environment;
+  readonly #protocol: typeof http | typeof https;
+  readonly #own: http.Agent;
+  readonly #forwarded: http.Agent;
+  #identity: { readonly value: Promise<string | null>; readonly askedAtMs: number } | null = null;
+  #connectedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** @param address a URL without a slash at its end */
+  constructor(address: string, ca: CaSource, environment: Environment) {
+    this.#url = new URL(address);
+    this.#ca = ca;
+    this.#environment = environment;
+    this.#protocol = this.#url.protocol === 'https:' ? https : http;
+    this.#own = new this.#protocol.Agent({ keepAlive: true, timeout: idleMs, maxFreeSockets: 4 });
+    this.#forwarded = new this.#protocol.Agent({ keepAlive: true, timeout: idleMs, maxFreeSockets: 64 });
+  }
+
+  /**
+   * Makes one attempt. The signal also ends the `rest` of the reply.
+   * @throws ConnectionError
+   */
+  send(outgoing: Outgoing, signal: AbortSignal): Promise<Reply> {
+    const { method, target, body, isFromOwnPage, isOwn, bufferBytes } = outgoing;
+    return new Promise((resolve, reject) => {
+      let wasSent = false;
+      const fail = (error: unknown) => reject(new ConnectionError(errorText(error), wasSent));
+      if (signal.aborted) return fail(signal.reason);
+      const request = this.#protocol.request(this.#url, {
+        method,
+        path: this.#url.pathname.replace(/\/$/, '') + target,
+        headers: {
+          ...outgoing.headers,
+          ...(isFromOwnPage && { origin: this.#url.origin }),
+          ...(body?.length && { 'content-length': body.length }),
+        },
+        agent: isOwn ? this.#own : this.#forwarded,
+        ca: caIn(this.#ca),
+      });
+      const stopListening = onAbort(signal, () => {
+        fail(signal.reason);
+        request.destroy();
+      });
+      request.on('error', fail).once('close', stopListening);
+      request.once('socket', (socket) => {
+        wasSent = request.reusedSocket;
+        if (wasSent) return;
+        socket.once(this.#protocol === https ? 'secureConnect' : 'connect', () => {
+          wasSent = true;
+          if (!isOwn) this.#connectedAtMs = this.#environment.monotonicMs();
+        });
+      });
+      request.once('response', (response) => read(response.on('error', fail), bufferBytes, resolve));
+      request.end(body?.length ? body : undefined);
+    });
+  }
+
+  /** @throws RegistryError */
+  async status(options: CallOptions = {}): Promise<ClusterStatus> {
+    const { status, body } = await this.#get('/v1/cluster', options);
+    const json = objectIn(body);
+    if (status === 200 && Array.isArray(json.members)) return json as unknown as ClusterStatus;
+    const code = typeof json.error === 'string' && isErrorCode(json.error) ? json.error : 'service_unavailable';
+    const details = json.details as RegistryError['details'];
+    throw new RegistryError(code, String(json.message ?? `The response has the status ${status}.`), { details });
+  }
+
+  /** Asks whether the member has a leader and is up to date, which needs no token. @throws RegistryError */
+  async health({ timeoutMs }: CallOptions = {}): Promise<Pick<HealthReport, 'status' | 'reason'>> {
+    const { status, body } = await this.#get('/readyz', { timeoutMs });
+    if (status === 200) return { status: 'healthy' };
+    return { status: 'unhealthy', reason: String(objectIn(body).reason ?? `/readyz has the status ${status}.`) };
+  }
+
+  /**
+   * Returns the identity of the member's cluster, or `null` if the member does not tell it. The identity can change only
+   * with a restart, which ends all connections, so it is asked for again after a new connection.
+   */
+  identity(mustBeFresh: boolean): Promise<string | null> {
+    const nowMs = this.#environment.monotonicMs();
+    const known = this.#identity;
+    if (known && !mustBeFresh) {
+      const keepMs = this.#connectedAtMs > known.askedAtMs ? identityMs.least : identityMs.most;
+      if (nowMs - known.askedAtMs < keepMs) return known.value;
+    }
+    const value = introductionOf(this, { timeoutMs: identityMs.timeout }).then(
+      ({ cluster_identity }) => cluster_identity ?? null,
+      () => null,
+    );
+    this.#identity = { value, askedAtMs: nowMs };
+    return value;
+  }
+
+  async #get(target: string, { timeoutMs, authToken, signal }: CallOptions): Promise<Reply> {
+    const ending = new Ending([signal], timeoutMs, this.#environment);
+    try {
+      const request = { method: 'GET', target, headers: bearer(authToken), isOwn: true, bufferBytes: 1024 * 1024 };
+      const reply = await this.send(request, ending.signal);
+      reply.rest?.destroy();
+      return reply;
+    } catch (error) {
+      const message = ending.timedOut ? `no response within ${timeoutMs} ms` : errorText(error);
+      throw new RegistryError('service_unavailable', message);
+    } finally {
+      ending.release();
+    }
+  }
+
+  close(): void {
+    this.#own.destroy();
+    this.#forwarded.destroy();
+  }
+}
+
+export function bearer(token: string | undefined): OutgoingHttpHeaders {
+  return token ? { authorization: `Bearer ${token}` } : {};
+}
+
+/** Returns an empty object for anything but a JSON object. */
+export function objectIn(body: Buffer): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(String(body));
+    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
+  } catch {
+    return {};
+  }
+}
+
+/** Reads a short response to its end, so that a member that fails halfway can still be replaced by another. */
+function read(response: IncomingMessage, bufferBytes: number, done: (reply: Reply) => void): void {
+  const { statusCode: status = 502, headers } = response;
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  const end = () => done({ status, headers, body: Buffer.concat(chunks) });
+  const handOver = () => {
+    response.pause().off('data', add).off('end', end);
+    done({ status, headers, body: Buffer.concat(chunks), rest: response });
+  };
+  const add = (chunk: Buffer) => {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > bufferBytes) handOver();
+  };
+  if (headers['content-type']?.startsWith('text/event-stream')) handOver();
+  else response.on('data', add).on('end', end);
+}

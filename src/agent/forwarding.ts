@@ -1,0 +1,60 @@
+import { join } from 'node:path';
+import type { Environment } from '../client/calls/environment.ts';
+import type { CaSource } from '../client/calls/member.ts';
+import type { AgentLog } from './agent-log.ts';
+import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';
+import { Failover } from './forward/failover.ts';
+import { Forwarder } from './forward/forwarder.ts';
+import { MemberPool } from './forward/member-pool.ts';
+import { ownLink } from './forward/own-link.ts';
+import type { MemberLink } from './member-link.ts';
+import { AnswerMemory } from './memory/answer-memory.ts';
+import { MemoryKeeper } from './memory/memory-keeper.ts';
+
+export interface ForwardingOptions {
+  /** The URLs of members, each without a slash at its end. */
+  readonly urls: readonly string[];
+  readonly ca?: CaSource;
+  readonly nodeName: string;
+  readonly dataDirectory: string;
+  /** Returns the token for the requests of programs that send none. */
+  readonly defaultToken: () => string | undefined;
+  /** Returns the token for the agent's own requests. */
+  readonly agentToken: () => string | undefined;
+  readonly dnsSettings: DnsResolverOptions['settings'];
+  readonly environment: Environment;
+  readonly wallMs: () => number;
+  readonly log: AgentLog;
+}
+
+/** Everything in the agent that talks to the members. */
+export interface Forwarding {
+  readonly link: MemberLink;
+  readonly http: Forwarder;
+  readonly dns: DnsResolver;
+  /** Reads the remembered answers. */
+  start(): Promise<void>;
+  /** Ends all requests to members, and saves the remembered answers. */
+  stop(): Promise<void>;
+}
+
+export function createForwarding(options: ForwardingOptions): Forwarding {
+  const { urls, ca, nodeName, dataDirectory, defaultToken, agentToken, dnsSettings, environment, wallMs, log } =
+    options;
+  const pool = new MemberPool({ urls, ca, token: agentToken, environment, log });
+  const failover = new Failover(pool, environment);
+  const memory = new AnswerMemory(environment, wallMs);
+  const shared = { pool, failover, memory, defaultToken, environment, log };
+  const keeper = new MemoryKeeper({ ...shared, file: join(dataDirectory, 'answers') });
+  return {
+    link: ownLink(failover, agentToken),
+    http: new Forwarder({ ...shared, nodeName }),
+    dns: new DnsResolver({ ...shared, settings: dnsSettings }),
+    start: () => keeper.start(),
+    async stop() {
+      failover.close();
+      pool.close();
+      await keeper.stop();
+    },
+  };
+}

@@ -1,0 +1,189 @@
+import { access, constants, mkdir } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { errorText } from '../base/text/error-text.ts';
+import { type Environment, systemEnvironment } from '../client/calls/environment.ts';
+import type { CaSource } from '../client/calls/member.ts';
+import type { AgentLog } from './agent-log.ts';
+import type { AgentConfig } from './config/agent-config.ts';
+import { DnsFront } from './forward/dns-front.ts';
+import type { HostRequest } from './forward/forwarder.ts';
+import { HttpFront } from './forward/http-front.ts';
+import { agentLimits } from './forward/limits.ts';
+import type { Reply } from './forward/member-connection.ts';
+import { createForwarding, type Forwarding } from './forwarding.ts';
+import { listenOnAll, localUrlOf } from './listening.ts';
+import { HostServices } from './services/host-services.ts';
+import { StartError } from './start-error.ts';
+import { type RunningWatches, startWatches } from './watches/watches.ts';
+
+export interface HostAgentOptions {
+  /** The URLs of members, each without a slash at its end. */
+  readonly urls: readonly string[];
+  readonly ca?: CaSource;
+  /** Returns the token from the agent's options, which has priority over the tokens in the files. */
+  readonly token?: (() => string | undefined) | undefined;
+  readonly config: AgentConfig;
+  /** Reads the files again, for a reload. */
+  readonly readConfig: () => Promise<AgentConfig>;
+  readonly dataDirectory: string;
+  /** The host names, in lower case, that callers may use besides `localhost` and IP addresses. */
+  readonly allowedHosts?: readonly string[];
+  readonly log: AgentLog;
+  readonly environment?: Environment;
+}
+
+/** A reload leaves these settings as they are. Each has the name under which the files know it. */
+const fixedSettings = {
+  nodeName: 'node_name',
+  address: 'advertise_addr',
+  httpAddresses: 'client_addr',
+  dnsAddresses: 'client_addr',
+  httpPort: 'ports.http',
+  dnsPort: 'ports.dns',
+} as const;
+
+/** The host agent: it serves `/v1/agent/…` for its host, and forwards all other requests to the members. */
+export class HostAgent {
+  /** Resolves when a caller of `agent/leave` has removed the node. */
+  readonly left: Promise<void>;
+  /** These two ports are set by `start`. They stay `null` for a listener that is turned off. */
+  httpPort: number | null = null;
+  dnsPort: number | null = null;
+  readonly #options: HostAgentOptions;
+  readonly #forwarding: Forwarding;
+  readonly #services: HostServices;
+  readonly #http: HttpFront;
+  readonly #dns: DnsFront;
+  #config: AgentConfig;
+  #watches: RunningWatches | null = null;
+  #starting: Promise<void> | null = null;
+  /** The start, the reloads and the stop run one after the other. This is the latest of them. */
+  #latest: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(options: HostAgentOptions) {
+    const { urls, ca, token, config, dataDirectory, allowedHosts = [], log, environment = systemEnvironment } = options;
+    this.#options = options;
+    this.#config = config;
+    const defaultToken = () => token?.() || this.#config.tokens.default;
+    this.#forwarding = createForwarding({
+      urls,
+      ca,
+      nodeName: config.nodeName,
+      dataDirectory,
+      defaultToken,
+      agentToken: () => token?.() || this.#config.tokens.agent || defaultToken(),
+      dnsSettings: () => this.#config,
+      environment,
+      wallMs: Date.now,
+      log,
+    });
+    let onLeave = () => {};
+    this.left = new Promise((resolve) => {
+      onLeave = resolve;
+    });
+    const [{ link }, onReload] = [this.#forwarding, () => this.reload()];
+    this.#services = new HostServices({ link, environment, log, dataDirectory, config, onReload, onLeave });
+    this.#http = new HttpFront({ serve: (request) => this.#serve(request), allowedHosts, limits: agentLimits, log });
+    this.#dns = new DnsFront(this.#forwarding.dns, agentLimits);
+  }
+
+  /** It does not wait for a member. @throws if the agent cannot start; nothing is left running then */
+  async start(): Promise<void> {
+    this.#starting = this.#inTurn(() => this.#start());
+    try {
+      await this.#starting;
+    } catch (error) {
+      this.#isStopped = true;
+      await Promise.all([this.#http.close(), this.#dns.close(), this.#forwarding.stop()]);
+      throw error;
+    }
+  }
+
+  async #start(): Promise<void> {
+    const { dataDirectory } = this.#options;
+    const { httpAddresses, httpPort, dnsAddresses, dnsPort } = this.#config;
+    // The port comes first, so that a second agent that is started by mistake touches no file of the first.
+    this.httpPort = await listenOnAll(this.#http, 'http', httpAddresses, httpPort);
+    try {
+      await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
+      await access(dataDirectory, constants.R_OK | constants.W_OK | constants.X_OK);
+    } catch (error) {
+      const message = `cannot use the data directory ${dataDirectory}: ${errorText(error)}`;
+      throw new StartError(message, 'choose a directory that this user may write with --data-dir');
+    }
+    await this.#forwarding.start();
+    this.dnsPort = await listenOnAll(this.#dns, 'dns', dnsAddresses, dnsPort);
+    await this.#services.start();
+    this.#startWatches();
+  }
+
+  async #serve(request: HostRequest): Promise<Reply> {
+    await this.#starting;
+    const { method, kind, token, body, headers, signal } = request;
+    if (kind.path.startsWith('/v1/agent/')) {
+      const accept = headers.accept?.toString();
+      const own = await this.#services.handle({
+        method,
+        path: kind.rawPath,
+        query: kind.query,
+        token,
+        body,
+        accept,
+        signal,
+      });
+      if (own) return { status: own.status, headers: own.headers ?? {}, body: Buffer.from(own.body) };
+    }
+    return this.#forwarding.http.forward(request);
+  }
+
+  /** Reads the files again. @throws if a file has an error; nothing has changed then */
+  reload(): Promise<void> {
+    const { readConfig, log } = this.#options;
+    return this.#inTurn(async () => {
+      if (this.#isStopped) throw new Error('The agent is stopping.');
+      const [old, read] = [this.#config, await readConfig()];
+      const fixed = Object.keys(fixedSettings) as (keyof typeof fixedSettings)[];
+      const config: AgentConfig = { ...read, ...Object.fromEntries(fixed.map((name) => [name, old[name]])) };
+      await this.#services.reload(config);
+      this.#config = config;
+      const changed = fixed.filter((name) => !isDeepStrictEqual(old[name], read[name]));
+      const settings = [...new Set(changed.map((name) => fixedSettings[name]))];
+      if (settings.length > 0) log.warn({ settings }, 'these settings change only when the agent restarts');
+      if (!isDeepStrictEqual(old.watches, config.watches)) {
+        await this.#watches?.stop();
+        this.#startWatches();
+      }
+      log.info({ files: config.files.length, services: config.services.length }, 'the configuration is reloaded');
+    }).catch((error: unknown) => {
+      log.error({ reason: errorText(error) }, 'cannot reload the configuration, so the earlier one stays in effect');
+      throw error;
+    });
+  }
+
+  #startWatches(): void {
+    const { log, environment = systemEnvironment } = this.#options;
+    const { watches, httpAddresses } = this.#config;
+    if (this.httpPort !== null) {
+      this.#watches = startWatches(watches, localUrlOf(httpAddresses, this.httpPort), { logger: log, environment });
+    } else if (watches.length > 0) log.warn({}, 'the watches do not run, because ports.http turns the API off');
+  }
+
+  /** Stops the agent, and deregisters nothing. */
+  stop(): Promise<void> {
+    return this.#inTurn(async () => {
+      if (this.#isStopped) return;
+      this.#isStopped = true;
+      await this.#watches?.stop();
+      await Promise.all([this.#http.close(), this.#dns.close()]);
+      await this.#services.stop();
+      await this.#forwarding.stop();
+    });
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#latest.then(work);
+    this.#latest = done.catch(() => {});
+    return done;
+  }
+}

@@ -1,0 +1,60 @@
+import { networkInterfaces } from 'node:os';
+import { isLoopback } from '../base/loopback.ts';
+import { errorText } from '../base/text/error-text.ts';
+import { endpointText } from '../model/endpoints.ts';
+import type { AgentConfig } from './config/agent-config.ts';
+import { StartError } from './start-error.ts';
+
+const isEveryInterface = (host: string): boolean => host === '0.0.0.0' || host === '::';
+
+/**
+ * Listens on all addresses with one port.
+ * @returns the port, or `null` if the listener is turned off
+ * @throws StartError
+ */
+export async function listenOnAll(
+  front: { listen(host: string, port: number): Promise<number> },
+  what: 'http' | 'dns',
+  hosts: readonly string[],
+  wanted: number | null,
+): Promise<number | null> {
+  if (wanted === null) return null;
+  let port = wanted;
+  for (const host of hosts) {
+    port = await front.listen(host, port).catch((error: NodeJS.ErrnoException) => {
+      const place = `cannot serve ${what.toUpperCase()} on ${endpointText({ host, port })}`;
+      const otherPort = `set ports.${what} in a configuration file to another port`;
+      if (error.code === 'EADDRINUSE') {
+        const hint = `Consul's agent probably still runs: stop it with "systemctl disable --now consul". If a member or another program needs the port, ${otherPort}`;
+        throw new StartError(`${place}: the port is in use`, hint);
+      }
+      if (error.code === 'EACCES') {
+        const hint = `give the agent the capability CAP_NET_BIND_SERVICE, or ${otherPort}`;
+        throw new StartError(`${place}: this user may not use the port`, hint);
+      }
+      throw new StartError(`${place}: ${errorText(error)}`, 'set client_addr to an address of this machine');
+    });
+  }
+  return port;
+}
+
+/** Returns the URL at which programs on this machine reach a listener. */
+export function localUrlOf([host = '127.0.0.1']: readonly string[], port: number): string {
+  const loopback = host === '::' ? '::1' : '127.0.0.1';
+  return `http://${endpointText({ host: isEveryInterface(host) ? loopback : host, port })}`;
+}
+
+/** Whether a URL leads to the agent itself. A loop through another host name or a proxy is refused for each request. */
+export function isOwnUrl(
+  url: string,
+  { httpAddresses, httpPort }: Pick<AgentConfig, 'httpAddresses' | 'httpPort'>,
+): boolean {
+  const { hostname, port, protocol } = new URL(url);
+  if (Number(port || (protocol === 'https:' ? 443 : 80)) !== httpPort) return false;
+  const host = hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[|\]$/g, '');
+  if (httpAddresses.includes(host)) return true;
+  if (!httpAddresses.some(isEveryInterface)) return false;
+  return (
+    isLoopback(host) || Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === host))
+  );
+}

@@ -1,0 +1,73 @@
+import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { crc32 } from 'node:zlib';
+import type { Answer } from './questions.ts';
+
+export interface SavedAnswer extends Answer {
+  readonly key: string;
+  /** The identity of the cluster that gave the answer; `null` if it is unknown. */
+  identity: string | null;
+  /** This time and the next one are times of the wall clock, because they must last through a reboot. */
+  readonly answeredAtMs: number;
+  askedAtMs: number;
+}
+
+/**
+ * The file begins with this line. Each answer follows as a checksum, two lengths, its fields as JSON, and its body. The
+ * checksum covers everything after itself.
+ */
+const signature = Buffer.from('manifest answers 1\n');
+const headBytes = 12;
+
+/** Returns the answers up to the first damaged one. A missing file has none. */
+export async function readAnswers(file: string): Promise<{ answers: SavedAnswer[]; isDamaged: boolean }> {
+  const bytes = await readFile(file).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return signature;
+    throw error;
+  });
+  const answers: SavedAnswer[] = [];
+  if (!bytes.subarray(0, signature.length).equals(signature)) return { answers, isDamaged: true };
+  let at = signature.length;
+  while (at + headBytes <= bytes.length) {
+    const bodyAt = at + headBytes + bytes.readUInt32BE(at + 4);
+    const end = bodyAt + bytes.readUInt32BE(at + 8);
+    if (bodyAt === at + headBytes || crc32(bytes.subarray(at + 4, end)) !== bytes.readUInt32BE(at)) break;
+    const fields = JSON.parse(bytes.toString('utf8', at + headBytes, bodyAt));
+    answers.push({ ...fields, body: copyOf(bytes.subarray(bodyAt, end)) });
+    at = end;
+  }
+  return { answers, isDamaged: at !== bytes.length };
+}
+
+/** Replaces the file in one step. Only its owner can read it. */
+export async function writeAnswers(file: string, answers: readonly SavedAnswer[]): Promise<void> {
+  const parts = answers.flatMap(({ key, status, headers, identity, answeredAtMs, askedAtMs, body }) => {
+    const fields = Buffer.from(JSON.stringify({ key, status, headers, identity, answeredAtMs, askedAtMs }));
+    const head = Buffer.concat([Buffer.alloc(headBytes), fields]);
+    head.writeUInt32BE(fields.length, 4);
+    head.writeUInt32BE(body.length, 8);
+    const checksum = crc32(head.subarray(4));
+    head.writeUInt32BE(body.length > 0 ? crc32(body, checksum) : checksum);
+    return [head, body];
+  });
+  const temporary = `${file}.new`;
+  await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+  await rm(temporary, { force: true });
+  const handle = await open(temporary, 'wx', 0o600);
+  try {
+    const all = [signature, ...parts];
+    const { bytesWritten } = await handle.writev(all);
+    if (bytesWritten < all.reduce((sum, { length }) => sum + length, 0)) throw new Error('the disk is full');
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+  await rename(temporary, file);
+}
+
+/** A small buffer is usually a part of a larger one, which it would keep in memory. */
+export function copyOf(bytes: Buffer): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  bytes.copy(copy);
+  return copy;
+}

@@ -1,0 +1,212 @@
+import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import { isResponse } from '../forward/dns-messages.ts';
+import type { MemberConnection, Reply } from '../forward/member-connection.ts';
+import { copyOf, type SavedAnswer } from './answer-file.ts';
+import { fromMemory, type Recalled } from './http-answers.ts';
+import { type Answer, isEmpty, type Question, savedQuestionOf, withOldResult } from './questions.ts';
+
+const mebibyte = 1024 * 1024;
+const hourMs = 3_600_000;
+
+export const memoryLimits = {
+  answers: 2_000,
+  bytes: 8 * mebibyte,
+  answerBytes: mebibyte,
+  /** An answer is used for this long after a member gave it. */
+  useMs: 24 * hourMs,
+  /** A question is forgotten if no program has asked it for this long. */
+  keepMs: 7 * 24 * hourMs,
+  refreshMs: 60_000,
+  /** For this time after the cluster has got a new identity, an empty result does not replace a remembered one. */
+  newClusterMs: 5 * 60_000,
+};
+
+/** The headers that are remembered with a body. */
+const keptHeaders = [
+  'content-type',
+  'x-consul-index',
+  'x-consul-lastcontact',
+  'x-manifest-copy-age-ms',
+  'x-manifest-cursor',
+  'x-manifest-index',
+  'x-manifest-staleness-ms',
+  'x-total-count',
+  'link',
+];
+
+/** The estimated memory of an entry besides its key and its body. */
+const bytesPerEntry = 512;
+
+interface Entry extends SavedAnswer {
+  /** It is `null` after a restart until a program has asked the question again with its token. */
+  question: Question | null;
+  readonly isEmpty: boolean;
+  /** This time is on the monotonic clock. */
+  refreshAtMs: number;
+}
+
+type MemberReply = Reply & { readonly member: Pick<MemberConnection, 'identity'> };
+
+/** The last answer to each question, for the time in which no member gives one. It does no I/O itself. */
+export class AnswerMemory {
+  readonly #environment: Environment;
+  readonly #wallMs: () => number;
+  /** The entries in the order in which they were last asked for. */
+  readonly #entries = new Map<string, Entry>();
+  #bytes = 0;
+  /** The identity that a member has last reported, and when the agent first saw it. */
+  #cluster: { readonly identity: string; readonly sinceMs: number } | null = null;
+  /** What has happened since the last call of `toSave`. */
+  unsaved: 'nothing' | 'answers' | 'questions' = 'nothing';
+
+  constructor(environment: Environment, wallMs: () => number) {
+    this.#environment = environment;
+    this.#wallMs = wallMs;
+  }
+
+  restore(answers: readonly SavedAnswer[]): void {
+    for (const saved of answers) {
+      const target = saved.key.slice(saved.key.indexOf(' ') + 1);
+      const refreshAtMs = this.#environment.monotonicMs() + memoryLimits.refreshMs * this.#environment.random();
+      const question = savedQuestionOf(saved.key);
+      if (!this.#entries.has(saved.key))
+        this.#put({ ...saved, question, isEmpty: isEmpty(target, saved), refreshAtMs });
+    }
+  }
+
+  toSave(): readonly SavedAnswer[] {
+    this.unsaved = 'nothing';
+    return [...this.#entries.values()];
+  }
+
+  /** Notes that a program asks the question, and returns its answer if that is young enough. */
+  recall(question: Question): Recalled | undefined {
+    const entry = this.#entries.get(question.key);
+    if (!entry) return undefined;
+    this.#entries.delete(entry.key);
+    this.#entries.set(entry.key, entry);
+    entry.askedAtMs = this.#wallMs();
+    entry.question = question;
+    return this.#usable(entry);
+  }
+
+  #usable(entry: Entry): Recalled | undefined {
+    const { status, headers, body, answeredAtMs } = entry;
+    const ageMs = Math.max(0, this.#wallMs() - answeredAtMs);
+    return ageMs <= memoryLimits.useMs ? { status, headers, body, ageMs } : undefined;
+  }
+
+  /**
+   * Remembers a member's response.
+   * @returns the response for the caller, which differs from the member's only while a new cluster is still empty
+   */
+  async learn(question: Question, reply: MemberReply): Promise<Reply> {
+    const { key, target } = question;
+    const answer = answerIn(target, reply);
+    if (!answer) {
+      // A caller that the members refuse must not get its old answers during the next outage.
+      if (reply.rest || reply.status === 401 || reply.status === 403) this.#forget(key);
+      return reply;
+    }
+    const old = this.#entries.get(key);
+    const recalled = old?.identity && this.#usable(old);
+    const completed = recalled && withOldResult(target, answer, recalled);
+    if (completed) {
+      const isNew = await this.#isNewCluster(old, reply);
+      if (isNew) return fromMemory({ ...completed, ageMs: recalled.ageMs });
+      // Another response has replaced the entry during the wait, and that response is at least as new.
+      if (this.#entries.get(key) !== old) return reply;
+    }
+    const entry: Entry = {
+      ...answer,
+      body: old?.body.equals(answer.body) ? old.body : copyOf(answer.body),
+      key,
+      question,
+      identity: this.#cluster?.identity ?? null,
+      isEmpty: isEmpty(target, answer),
+      answeredAtMs: this.#wallMs(),
+      askedAtMs: old?.askedAtMs ?? this.#wallMs(),
+      refreshAtMs: this.#nextRefreshMs(),
+    };
+    this.#put(entry);
+    this.#changed(old?.isEmpty === entry.isEmpty ? 'answers' : 'questions');
+    void reply.member.identity(false).then((identity) => {
+      entry.identity = this.#see(identity) ?? entry.identity;
+    });
+    return reply;
+  }
+
+  async #isNewCluster(old: Entry, { member }: MemberReply): Promise<boolean> {
+    const isKnownAsNew = this.#cluster !== null && this.#cluster.identity !== old.identity;
+    const identity = this.#see(await member.identity(!isKnownAsNew));
+    // A member that does not tell its identity may be founding a new cluster.
+    if (identity === null) return this.#wallMs() - old.answeredAtMs < memoryLimits.newClusterMs;
+    const sinceMs = this.#cluster?.sinceMs ?? 0;
+    return identity !== old.identity && this.#environment.monotonicMs() - sinceMs < memoryLimits.newClusterMs;
+  }
+
+  #see(identity: string | null): string | null {
+    if (identity !== null && identity !== this.#cluster?.identity) {
+      this.#cluster = { identity, sinceMs: this.#environment.monotonicMs() };
+    }
+    return identity;
+  }
+
+  /** Yields the questions that must be asked again, and forgets those that nobody asks any more. */
+  *due(): Generator<Question> {
+    for (const { key } of [...this.#entries.values()]) {
+      const entry = this.#entries.get(key);
+      if (!entry) continue;
+      if (this.#wallMs() - entry.askedAtMs > memoryLimits.keepMs) this.#forget(key);
+      else if (entry.question && entry.refreshAtMs <= this.#environment.monotonicMs()) {
+        entry.refreshAtMs = this.#nextRefreshMs();
+        yield entry.question;
+      }
+    }
+  }
+
+  #nextRefreshMs(): number {
+    return this.#environment.monotonicMs() + memoryLimits.refreshMs * (0.75 + this.#environment.random() / 2);
+  }
+
+  #put(entry: Entry): void {
+    const old = this.#entries.get(entry.key);
+    this.#bytes += bytesOf(entry) - (old ? bytesOf(old) : 0);
+    this.#entries.set(entry.key, entry);
+    while (this.#entries.size > memoryLimits.answers || this.#bytes > memoryLimits.bytes)
+      this.#forget(this.#leastUseful());
+  }
+
+  /** Empty answers go first, so that a program that asks for many unknown names displaces nothing useful. */
+  #leastUseful(): string {
+    for (const { key, isEmpty } of this.#entries.values()) if (isEmpty) return key;
+    const [oldest = ''] = this.#entries.keys();
+    return oldest;
+  }
+
+  #forget(key: string): void {
+    const entry = this.#entries.get(key);
+    if (!entry) return;
+    this.#entries.delete(key);
+    this.#bytes -= bytesOf(entry);
+    this.#changed('questions');
+  }
+
+  #changed(what: 'answers' | 'questions'): void {
+    if (this.unsaved !== 'questions') this.unsaved = what;
+  }
+}
+
+function bytesOf({ key, body }: Entry): number {
+  return bytesPerEntry + 2 * key.length + body.length;
+}
+
+/** Returns `null` for a response that is no complete result. */
+function answerIn(target: string, { status, headers, body, rest }: Reply): Answer | null {
+  // Manifest's own API reports a service without instances with 404.
+  const isResult = status === 200 || (status === 404 && String(body).includes('"service_not_found"'));
+  if (rest || !isResult || (target.startsWith(dnsQueryPath) && !isResponse(body))) return null;
+  const kept = keptHeaders.flatMap((name) => (headers[name] === undefined ? [] : [[name, String(headers[name])]]));
+  return { status, headers: Object.fromEntries(kept), body };
+}

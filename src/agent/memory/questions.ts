@@ -1,0 +1,55 @@
+import { createHash } from 'node:crypto';
+import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
+import { hasAnswers } from '../forward/dns-messages.ts';
+import { objectIn } from '../forward/member-connection.ts';
+
+/** A read whose response may be remembered. A DNS question is a read of the members' route for DNS. */
+export interface Question {
+  /** The hash of the token, and the target. */
+  readonly key: string;
+  /** The path and the query, without a token and without the parameters of a blocking query. */
+  readonly target: string;
+  /** The caller's own token. It is never saved. */
+  readonly token: string | undefined;
+}
+
+export interface Answer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Buffer;
+}
+
+export function questionOf(target: string, token: string | undefined): Question {
+  const hash = token === undefined ? '' : createHash('sha256').update(token).digest('base64url');
+  return { key: `${hash} ${target}`, target, token };
+}
+
+/** Returns the question of a saved key, or `null` if it was asked with a token, of which only the hash is known. */
+export function savedQuestionOf(key: string): Question | null {
+  return key.startsWith(' ') ? questionOf(key.slice(1), undefined) : null;
+}
+
+/** Whether a label of a DNS name, or the name or value of a parameter, can ask who leads a service. */
+export function namesLeader(text: string): boolean {
+  return /(?<![a-z\d-])leader(?![a-z\d-])/i.test(text);
+}
+
+export function isEmpty(target: string, { status, body }: Answer): boolean {
+  if (target.startsWith(dnsQueryPath)) return !hasAnswers(body);
+  return status === 404 || (body.length < 16 && /^(\[\]|\{\}|null)$/.test(String(body).trim()));
+}
+
+/**
+ * Returns the answer of a new cluster together with what it lacks of the old answer, or `null` if it lacks
+ * nothing. The names of services return one by one, and a proxy drops the routes of each name that it misses.
+ */
+export function withOldResult(target: string, fresh: Answer, old: Answer): Answer | null {
+  if (isEmpty(target, old)) return null;
+  // The new index lets the caller's next blocking query wait at the new cluster.
+  const headers = { ...old.headers, ...fresh.headers };
+  if (isEmpty(target, fresh)) return { ...old, headers };
+  if (!/^\/v1\/catalog\/services(\?|$)/.test(target)) return null;
+  const [names, oldNames] = [objectIn(fresh.body), objectIn(old.body)];
+  if (Object.keys(oldNames).every((name) => Object.hasOwn(names, name))) return null;
+  return { ...old, headers, body: Buffer.from(JSON.stringify({ ...oldNames, ...names })) };
+}

@@ -1,0 +1,46 @@
+import { readFileSync } from 'node:fs';
+import { secretsIn } from '../base/text/literal-text.ts';
+import { decodeSavedText } from '../base/text/saved-text.ts';
+import type { Environment } from '../client/calls/environment.ts';
+
+/** The agent forwards too many requests to read the file for each. */
+const readEveryMs = 1_000;
+
+/** @throws Error that quotes no token */
+export function checkedToken(token: string): string {
+  if (/^[\x21-\x7e]+$/.test(token)) return token;
+  throw new Error('the token has a space or a character that is not printable ASCII; check how it was copied');
+}
+
+/**
+ * Returns a function that follows the changes of the file. While the file cannot be used, the last token stays.
+ * @throws Error if the file cannot be used now. The message omits its name, which can be the token itself by mistake
+ */
+export function followTokenFile(file: string, environment: Pick<Environment, 'monotonicMs'>): () => string {
+  let latest = tokenIn(file);
+  let readAtMs = environment.monotonicMs();
+  return () => {
+    if (environment.monotonicMs() - readAtMs < readEveryMs) return latest;
+    readAtMs = environment.monotonicMs();
+    try {
+      latest = tokenIn(file);
+    } catch {
+      // The file is probably being replaced.
+    }
+    return latest;
+  };
+}
+
+function tokenIn(file: string): string {
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(file);
+  } catch (error) {
+    throw new Error(
+      `the file cannot be read (${(error as NodeJS.ErrnoException).code}); check its name and permissions`,
+    );
+  }
+  const [first] = secretsIn(decodeSavedText(bytes), () => {});
+  if (first === undefined) throw new Error('the file has no token; write the token into it');
+  return checkedToken(first);
+}

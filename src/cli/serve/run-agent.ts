@@ -1,0 +1,131 @@
+import { isatty } from 'node:tty';
+import { type AgentConfig, ConfigError } from '../../agent/config/agent-config.ts';
+import { dryRunText, problemLines, worksCompletely } from '../../agent/config/dry-run.ts';
+import { readConfiguration } from '../../agent/config/read-configuration.ts';
+import { HostAgent } from '../../agent/host-agent.ts';
+import { isOwnUrl } from '../../agent/listening.ts';
+import { StartError } from '../../agent/start-error.ts';
+import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
+import { version } from '../../base/runtime/version.ts';
+import { errorText } from '../../base/text/error-text.ts';
+import { systemEnvironment } from '../../client/calls/environment.ts';
+import { certificatesIn } from '../../client/environment-settings.ts';
+import { createLogger } from '../../config/logger.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { watchStopSignals } from '../terminal/stop-signals.ts';
+
+export interface AgentFlags {
+  readonly url?: string;
+  readonly ca?: string;
+  readonly tokenFile?: string;
+  readonly configDir?: readonly string[];
+  readonly configFile?: readonly string[];
+  readonly dataDir: string;
+  readonly node?: string;
+  readonly allowedHosts: string;
+  readonly logLevel: string;
+  readonly dryRun?: boolean;
+}
+
+const urlHint = 'set MANIFEST_URL or --url to the members, such as http://10.0.0.1:8500,http://10.0.0.2:8500';
+
+/** Runs the host agent until a signal or `agent/leave` stops it. */
+export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> {
+  const token = tokenOf(flags);
+  const report = { hasToken: token !== undefined };
+  const config = await configOf(flags).catch((error: unknown) => {
+    throw error instanceof ConfigError ? new CommandError(error.message, exitCodes.usage) : error;
+  });
+  const urls = urlsOf(flags, config);
+  const ca = flags.ca ? usable('', () => certificatesIn(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
+  const allowedHosts = hostNamesOf(flags);
+  if (flags.dryRun) {
+    io.write(dryRunText(config, report));
+    if (worksCompletely(config)) return;
+    throw new CommandEnded(exitCodes.failure);
+  }
+  if (urls.length === 0)
+    throw new CommandError('the agent does not know where the members are', exitCodes.usage, urlHint);
+
+  const log = createLogger(flags.logLevel, { node: config.nodeName });
+  const withProblemsLogged = (read: AgentConfig) => {
+    for (const line of problemLines(read, report)) log.warn(line);
+    return read;
+  };
+  log.info({ version, pid: process.pid, members: urls }, 'starting');
+  const agent = new HostAgent({
+    urls,
+    ca,
+    token,
+    config: withProblemsLogged(config),
+    readConfig: async () => withProblemsLogged(await configOf(flags)),
+    dataDirectory: flags.dataDir || '.manifest/agent',
+    allowedHosts,
+    log,
+  });
+  const signals = watchStopSignals(io.signals, undefined, false);
+  const hadTerminal = isatty(0);
+  const terminalClosed = new Promise<string>((resolve) => {
+    io.signals.on('SIGHUP', () => {
+      // A closed terminal sends SIGHUP too. The agent logs the error of a reload itself.
+      if (hadTerminal && !isatty(0)) resolve('the terminal was closed');
+      else agent.reload().catch(() => {});
+    });
+  });
+  await agent.start().catch((error: unknown) => {
+    throw new CommandError(errorText(error), exitCodes.failure, error instanceof StartError ? error.hint : null);
+  });
+  log.info({ address: config.address, http: agent.httpPort, dns: agent.dnsPort }, 'the agent is ready');
+  const reason = await Promise.race([signals.first, terminalClosed, agent.left.then(() => null)]);
+  if (reason === null) log.info('stopping; the node has left');
+  else log.info({ reason }, 'stopping; the services stay registered');
+  await Promise.race([agent.stop(), signals.again]);
+}
+
+/** @throws ConfigError */
+async function configOf({ configDir = [], configFile = [], node }: AgentFlags): Promise<AgentConfig> {
+  const config = await readConfiguration({ directories: configDir, files: configFile });
+  const nodeName = node || config.nodeName;
+  if (/^[\w.:-]{1,253}$/.test(nodeName)) return { ...config, nodeName };
+  throw new ConfigError(
+    `The node's name "${nodeName.slice(0, 100)}" must have 1 to 253 letters, digits, ".", ":", "_" or "-". Choose another name with --node or node_name.`,
+  );
+}
+
+function urlsOf({ url = '' }: AgentFlags, config: AgentConfig): readonly string[] {
+  const urls = url.split(',').flatMap((each) => each.trim() || []);
+  for (const each of urls) {
+    const refuse = (problem: string) =>
+      new CommandError(`--url (or MANIFEST_URL): ${problem}`, exitCodes.usage, urlHint);
+    // Such a URL is not shown, because it can have a password.
+    if (/[@?#]/.test(each)) throw refuse('an address must have no user name, password, query or fragment');
+    if (!/^https?:\/\/\S+$/i.test(each) || !URL.canParse(each)) throw refuse(`"${each}" is no URL`);
+    if (isOwnUrl(each, config)) throw refuse(`${each} is the address of the agent itself`);
+  }
+  return [...new Set(urls.map((each) => each.replace(/\/+$/, '').replace(/\/v1$/, '')))];
+}
+
+function tokenOf({ tokenFile }: AgentFlags): (() => string) | undefined {
+  if (tokenFile) {
+    return usable('--token-file (or MANIFEST_AUTH_TOKEN_FILE): ', () => followTokenFile(tokenFile, systemEnvironment));
+  }
+  const given = process.env.MANIFEST_AUTH_TOKEN?.trim();
+  const token = given && usable('MANIFEST_AUTH_TOKEN: ', () => checkedToken(given));
+  return token ? () => token : undefined;
+}
+
+function hostNamesOf({ allowedHosts }: AgentFlags): readonly string[] {
+  const names = allowedHosts.split(',').flatMap((name) => name.trim().toLowerCase() || []);
+  const wrong = names.find((name) => !/^[a-z0-9._-]+$/.test(name));
+  if (wrong === undefined) return names;
+  throw new CommandError(`--allowed-hosts: "${wrong}" must be a host name without scheme and port`, exitCodes.usage);
+}
+
+function usable<T>(prefix: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw new CommandError(prefix + errorText(error), exitCodes.usage);
+  }
+}

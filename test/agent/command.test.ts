@@ -1,0 +1,70 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { followTokenFile } from '../../src/agent/token-file.ts';
+import { remoteCallerMark } from '../../src/api/access/agent-protocol.ts';
+import { startInside } from '../api/servers.ts';
+import { run } from '../cli/command-line.ts';
+import { filesBelow, follow, read, typeScriptImports } from '../structure/imports.ts';
+import { SteppedTime, scriptedMember, send, temporaryDirectory } from './forward/bench.ts';
+
+function fileWith(name: string, text: string): string {
+  const file = join(temporaryDirectory(), name);
+  writeFileSync(file, text);
+  return file;
+}
+
+test.each([
+  [[], 'set MANIFEST_URL'],
+  [['--url', 'http://localhost:8500'], 'the agent itself'],
+  [['--url', '10.0.0.1:8500'], 'is no URL'],
+  [['--node', 'a b'], '--node'],
+  [['--token-file', '/no/such/file'], 'cannot be read (ENOENT)'],
+])('the agent does not start with %j', async (args, text) => {
+  expect(await run(['agent', ...args])).toMatchObject({ code: 2, err: expect.stringContaining(text) });
+});
+
+test('a taken port names Consul as the likely cause', async () => {
+  const [taker, member] = [await scriptedMember(), await scriptedMember()];
+  const file = fileWith('ports.hcl', `ports { http = ${new URL(taker.url).port}, dns = -1 }`);
+  const { code, err } = await run(['agent', '--url', member.url, '--config-file', file, '--log-level', 'silent']);
+  expect([code, err]).toEqual([
+    1,
+    expect.stringMatching(/the port is in use\nhint: Consul's agent probably still runs/),
+  ]);
+});
+
+test('a dry run needs no member', async () => {
+  const file = fileWith('web.hcl', 'service { name = "web" }');
+  const { code, out } = await run(['agent', '--config-file', file, '--node', 'web-4', '--dry-run']);
+  expect([code, out]).toEqual([0, expect.stringMatching(/^node web-4 at .*\nweb +web +web\.hcl/s)]);
+});
+
+test('the token follows its file, and stays while the file is empty', () => {
+  const [file, time] = [fileWith('token', 'first\n'), new SteppedTime()];
+  const token = followTokenFile(file, time);
+  const tokens = ['', 'second'].map((text) => {
+    writeFileSync(file, text);
+    time.nowMs += 1_000;
+    return token();
+  });
+  expect(tokens).toEqual(['first', 'second']);
+});
+
+test("a member does not take the remote caller of its machine's agent for a local operator", async () => {
+  const member = await startInside();
+  const statusWith = async (via: string) =>
+    (await send(Number(new URL(member.url).port), '/v1/snapshot', { headers: { via } })).status;
+  const statuses = [await statusWith('1.1 agent'), await statusWith(`1.1 agent ${remoteCallerMark}`)];
+  await member.close();
+  expect(statuses).toEqual([200, 403]);
+});
+
+test('the agent loads no server, no storage and no other command', () => {
+  const modules = filesBelow('src').filter((file) => file.endsWith('.ts'));
+  const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
+  const { loaded } = follow(['cli/commands/agent.ts'], imports);
+  expect(loaded).toContain('agent/forward/forwarder.ts');
+  const heavy = /^(fastify|@grpc\/|protobufjs|level|undici|(node|server|storage|raft)\/|cli\/commands\/(?!agent))/;
+  expect(loaded.filter((name) => heavy.test(name))).toEqual([]);
+});
