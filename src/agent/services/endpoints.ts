@@ -10,7 +10,6 @@ import { hashOf } from '../../model/consul/mapping.ts';
 import type { Result } from './check-runner.ts';
 import { readCheck, readService } from './definitions.ts';
 import type { Host } from './host.ts';
-import type { MemberCalls } from './member-calls.ts';
 import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, bodyOf, flagOf, json } from './requests.ts';
 import { toChecks, toHealth, toSelf, toService } from './views.ts';
@@ -83,7 +82,7 @@ export function writeEndpoints(host: Host): Endpoint[] {
   ];
 }
 
-export function readEndpoints(host: Host, members: MemberCalls, environment: Environment): Endpoint[] {
+export function readEndpoints(host: Host, environment: Environment): Endpoint[] {
   const read = (path: string, serve: Endpoint['serve'], rest?: string): Endpoint => ({
     method: 'GET',
     path,
@@ -129,8 +128,8 @@ export function readEndpoints(host: Host, members: MemberCalls, environment: Env
   };
   return [
     read('self', async (request) => {
-      const [{ seesNode }, leader] = await Promise.all([visible(request), askForCluster(host, members, request)]);
-      return json(toSelf(host, leader, seesNode));
+      const [{ seesNode }] = await Promise.all([visible(request), host.cluster.refresh()]);
+      return json(toSelf(host, seesNode));
     }),
     read('services', async (request) =>
       byKey(request, serviceShape, 'ID', (await visible(request)).services.map(toService)),
@@ -144,19 +143,4 @@ export function readEndpoints(host: Host, members: MemberCalls, environment: Env
     read('health/service/id', health('id'), 'service ID'),
     read('service', oneService, 'service ID'),
   ];
-}
-
-interface MemberSelf {
-  readonly Config?: { readonly Datacenter?: string };
-  readonly Stats?: { readonly consul?: { readonly leader_addr?: string } };
-}
-
-/** Learns the cluster's datacenter, and returns the address of its leader, which is empty if no member responds. */
-async function askForCluster(host: Host, members: MemberCalls, request: AgentRequest): Promise<string> {
-  const token = host.tokenOfCaller(request.token);
-  const { Config, Stats } = await members
-    .forCaller((signal) => members.send<MemberSelf>({ method: 'GET', path: '/v1/agent/self', token, signal }))
-    .catch((): MemberSelf => ({}));
-  host.datacenter = Config?.Datacenter ?? host.datacenter;
-  return Stats?.consul?.leader_addr ?? '';
 }

@@ -48,7 +48,7 @@ export class HostServices {
     this.#host = host;
     this.#endpoints = [
       ...writeEndpoints(host),
-      ...readEndpoints(host, members, environment),
+      ...readEndpoints(host, environment),
       write('reload', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
         await onReload().catch((error) => Promise.reject(new Refusal(500, errorText(error))));

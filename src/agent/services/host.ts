@@ -9,6 +9,7 @@ import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { AgentConfig } from '../config/agent-config.ts';
 import { Callers } from './callers.ts';
 import { CheckRunner, type Probe, type Result } from './check-runner.ts';
+import { ClusterFacts } from './cluster-facts.ts';
 import type { OwnedCheck } from './definitions.ts';
 import { Inventory } from './inventory.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
@@ -45,8 +46,7 @@ export interface HostParts {
 export class Host {
   config: HostConfig;
   inventory = new Inventory();
-  /** The cluster's datacenter, as a member last reported it. */
-  datacenter: string | null = null;
+  readonly cluster: ClusterFacts;
   readonly #parts: HostParts;
   readonly #problems: Problems;
   readonly #callers: Callers;
@@ -64,6 +64,7 @@ export class Host {
   constructor(parts: HostParts, config: HostConfig) {
     const { members, environment, log, probe } = parts;
     this.config = config;
+    this.cluster = new ClusterFacts(members, environment);
     this.#parts = parts;
     this.#problems = new Problems(log);
     this.#callers = new Callers(members, environment);
@@ -82,7 +83,7 @@ export class Host {
       },
     });
     this.#registrar = new Registrar(members, environment, this.#problems, {
-      nodeName: config.nodeName,
+      node: () => this.node,
       instanceOf: (key) => this.#instanceIn(this.inventory, key),
       tokenFor: (key, stored) => this.#tokenOfOwner(key, stored),
       onChange: () => this.#saveSoon(),
@@ -114,7 +115,7 @@ export class Host {
     }
     this.#isOpen = true;
     this.#isRunning = true;
-    this.datacenter = saved?.datacenter ?? null;
+    this.cluster.datacenter = saved?.datacenter ?? null;
     this.#checks.run(this.inventory.checks, isSameBoot ? saved?.results : []);
     // A heartbeat would revive the old results after a reboot, and would keep the old address after a move.
     const keepsLeases = isSameBoot && saved?.node.name === this.node.name && saved.node.address === this.node.address;
@@ -124,6 +125,8 @@ export class Host {
     for (const { id: key, token } of this.inventory.record.services)
       instances.set(key, { ...instances.get(key), key, token });
     this.#registrar.start([...instances.values()]);
+    // The datacenter must be known before an outage, because a program that starts in the outage needs it.
+    void this.cluster.refresh().then(() => this.#saveSoon());
     // A full disk must not take the services of the files out of the registry.
     await this.#saving.result().catch(() => {});
   }
@@ -308,7 +311,7 @@ export class Host {
     const { name, address } = this.node;
     const state = { inventory: this.inventory.record, results: this.#checks.saved, instances: this.#registrar.saved };
     try {
-      await this.#parts.store.save({ node: { name, address }, datacenter: this.datacenter, ...state });
+      await this.#parts.store.save({ node: { name, address }, datacenter: this.cluster.datacenter, ...state });
       this.#problems.end('store', 'the agent can write to its data directory again');
     } catch (error) {
       const cause = errorText(error);

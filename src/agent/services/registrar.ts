@@ -8,11 +8,13 @@ import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import { type HostedInstance, type HostedResult, hostedPath } from '../../model/nodes/hosted.ts';
+import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
 import { NoMemberError } from '../member-link.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
 import type { Problems } from './problems.ts';
+import { agentParameter, findStrays } from './strays.ts';
 
 export const nodeSlot = '';
 
@@ -37,7 +39,7 @@ export interface SavedInstance {
 
 /** What the registrar needs to know of the host. */
 export interface Registered {
-  readonly nodeName: string;
+  node(): HostNode;
   /** Returns how the instance should be now, or `null` if it should not exist. */
   instanceOf(key: string): HostedInstance | null;
   /** Returns the token to send for the token that a slot has stored. */
@@ -255,7 +257,7 @@ export class Registrar {
     if (!isNode && this.#name !== 'ours') throw new NoMemberError('The node is not registered yet.');
     if (!instance) {
       const { name = '', id = '' } = slot.target ?? {};
-      const path = `/v1/agent/service/deregister/${encodeURIComponent(slot.key)}?${this.#agentParameter}`;
+      const path = `/v1/agent/service/deregister/${encodeURIComponent(slot.key)}?${agentParameter(this.#host.node())}`;
       if (!isNode) await this.#members.send({ method: 'PUT', path, token, signal });
       else if (slot.target)
         await this.#members.send({ method: 'DELETE', path: `/v1/services/${name}/${id}`, token }).catch(unlessMissing);
@@ -350,15 +352,10 @@ export class Registrar {
 
   /** Removes the services that the members have for this node, but the agent has not. */
   async #removeStrays(): Promise<void> {
-    const path = `/v1/agent/services?${this.#agentParameter}`;
+    const isKnown = (id: string) => this.#slots.has(id);
     // After a failure, the next write of the node tries again.
-    const listed = await this.#members.send<object>({ method: 'GET', path }).catch(() => ({}));
-    if (!this.#isRunning) return;
-    for (const id of Object.keys(listed)) if (!this.#slots.has(id)) void this.#sync(this.#slot(id));
-  }
-
-  get #agentParameter(): string {
-    return `agent=${encodeURIComponent(this.#host.nodeName)}`;
+    const strays = await findStrays(this.#members, this.#host.node(), isKnown).catch(() => []);
+    if (this.#isRunning) for (const id of strays) void this.#sync(this.#slot(id));
   }
 }
 

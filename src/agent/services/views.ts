@@ -34,11 +34,11 @@ export function toHealth(host: Host, service: OwnedService): ServiceHealth {
 }
 
 /** @param showsDetails is false for a caller whose token no member could check */
-export function toSelf(host: Host, leaderAddress: string, showsDetails: boolean) {
+export function toSelf(host: Host, showsDetails: boolean) {
   const { name, address, meta, version } = host.node;
   const { httpPort, dnsPort } = host.config;
   // Programs send this name as `?dc`, so it must be the name that the members have.
-  const Datacenter = host.datacenter ?? host.config.datacenter ?? 'dc1';
+  const Datacenter = host.cluster.datacenter ?? host.config.datacenter ?? 'dc1';
   const NodeID = nodeIdOf(name.toLowerCase());
   const { checks, record } = host.inventory;
   const count = (...kinds: readonly string[]) => String(checks.filter(({ kind }) => kinds.includes(kind)).length);
@@ -60,7 +60,7 @@ export function toSelf(host: Host, leaderAddress: string, showsDetails: boolean)
     Stats: {
       agent: showsDetails ? counts : {},
       build: { prerelease: '', revision: '', version: consulVersion },
-      consul: { server: 'false', leader_addr: leaderAddress },
+      consul: { server: 'false', leader_addr: showsDetails ? host.cluster.leaderAddress : '' },
       manifest: { version },
     },
     Meta: showsDetails ? meta : {},

@@ -1,0 +1,88 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
+import type { AddressInfo, Server } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import protobuf from 'protobufjs';
+import { expect, onTestFinished, test } from 'vitest';
+import { CheckRunner, type Probe, type Result } from '../../../src/agent/services/check-runner.ts';
+import { readCheck } from '../../../src/agent/services/definitions.ts';
+import { systemProbe } from '../../../src/agent/services/probing.ts';
+import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { ManualTime } from './manual-time.ts';
+
+const checkOf = (body: object) => readCheck({ Name: 'a', Interval: '1s', ...body }, { isFromFile: true });
+const probed = (body: object) => systemProbe(systemEnvironment)(checkOf(body), new AbortController().signal);
+
+async function portOf(server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return (server.address() as AddressInfo).port;
+}
+
+function runnerWith(probe: Probe) {
+  const [time, changes] = [new ManualTime(), [] as string[]];
+  const runner: CheckRunner = new CheckRunner(time, probe, {
+    onChange: (check) => void changes.push(runner.resultOf(check).status),
+    onOverdue() {},
+  });
+  return { time, changes, runner };
+}
+
+test('probes HTTP and TCP on loopback', async () => {
+  const server = createServer(({ url }, response) => response.writeHead(Number(url?.slice(1))).end());
+  const port = await portOf(server);
+  expect(await probed({ HTTP: `http://0.0.0.0:${port}/200` })).toEqual({ status: 'passing', output: 'HTTP 200' });
+  expect(await probed({ HTTP: `http://localhost:${port}/429` })).toMatchObject({ status: 'warning' });
+  expect(await probed({ HTTP: `http://127.0.0.1:${port}/500` })).toMatchObject({ status: 'critical' });
+  expect(await probed({ TCP: `:${port}` })).toMatchObject({ status: 'passing' });
+});
+
+test('sends the name of a gRPC service as protobuf does, also a long one', async () => {
+  const service = 's'.repeat(300);
+  const expected = protobuf.Writer.create().uint32(0x0a).string(service).finish();
+  const server = createHttp2Server(async (request, response) => {
+    const isKnown = (await buffer(request)).subarray(5).equals(expected);
+    response.writeHead(200, { 'grpc-status': isKnown ? 0 : 5 }).end(Buffer.from([0, 0, 0, 0, 2, 8, 1]));
+  });
+  expect(await probed({ GRPC: `127.0.0.1:${await portOf(server)}/${service}` })).toMatchObject({ status: 'passing' });
+});
+
+test.each([
+  [['sh', '-c', 'echo fine'], 'passing', /^fine/],
+  [['sh', '-c', 'exit 1'], 'warning', /^$/],
+  [['sh', '-c', 'exit 2'], 'critical', /^$/],
+  [['/no/such/program'], 'critical', /did not start/],
+])('the script %j is %s', async (Args, status, output) => {
+  expect(await probed({ Args })).toEqual({ status, output: expect.stringMatching(output) });
+});
+
+test('a script ends at its timeout, although its child keeps the output open', async () => {
+  const result = await probed({ Args: ['sh', '-c', 'sleep 100 & wait'], Timeout: '50ms' });
+  expect(result).toEqual({ status: 'critical', output: 'Timed out (0.05s) running check' });
+});
+
+test('the thresholds apply after the first result, also to a script without output', async () => {
+  const statuses = ['passing', 'critical', 'passing', 'critical', 'critical', 'passing', 'passing'] as const;
+  const left = [...statuses];
+  const { time, runner, changes } = runnerWith(async () => ({ status: left.shift() ?? 'passing', output: '' }));
+  const check = checkOf({ Args: ['x'], FailuresBeforeCritical: 2, SuccessBeforePassing: 2 });
+  runner.run([check]);
+  const seen: string[] = [];
+  for (const _ of statuses) seen.push(await time.pass(1_000).then(() => runner.resultOf(check).status));
+  expect(seen).toEqual(['passing', 'passing', 'passing', 'passing', 'critical', 'critical', 'passing']);
+  expect(changes).toEqual(['passing', 'critical', 'passing']);
+});
+
+test('a changed check starts only after its earlier run has ended, whose result does not count', async () => {
+  const runs: { signal: AbortSignal; end: (result: Result) => void }[] = [];
+  const { time, runner, changes } = runnerWith((_, signal) => new Promise((end) => runs.push({ signal, end })));
+  runner.run([checkOf({ Args: ['old'] })]);
+  await time.pass(5_000);
+  runner.run([checkOf({ Args: ['new'] })]);
+  await time.pass(5_000);
+  expect(runs.map(({ signal }) => signal.aborted)).toEqual([true]);
+  runs[0]?.end({ status: 'passing', output: '' });
+  await time.pass(0);
+  expect([runs.length, changes]).toEqual([2, []]);
+});

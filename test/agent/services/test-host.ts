@@ -1,0 +1,128 @@
+import { setImmediate } from 'node:timers/promises';
+import { onTestFinished } from 'vitest';
+import type { Body } from '../../../src/agent/config/agent-config.ts';
+import { type MemberLink, type MemberRequest, NoMemberError } from '../../../src/agent/member-link.ts';
+import type { HostConfig } from '../../../src/agent/services/host.ts';
+import { HostServices } from '../../../src/agent/services/host-services.ts';
+import { DiskStore } from '../../../src/agent/services/store.ts';
+import { adminToken, ask, type Secured, temporaryDirectory } from '../../server/security/secured.ts';
+import { ManualTime } from './manual-time.ts';
+
+export const inFile = (body: Body, token?: string) => ({
+  ...{ file: 'web.json', line: 3, id: String(body.ID ?? body.Name), name: String(body.Name), body },
+  ...(token && { token }),
+});
+
+let nodes = 0;
+
+/** A real `HostServices` with a real data directory, whose link leads to a real member until the test breaks it. */
+export class TestHost {
+  readonly time = new ManualTime();
+  readonly directory = temporaryDirectory();
+  readonly sent: MemberRequest[] = [];
+  readonly warnings: string[] = [];
+  readonly #pending = new Set<Promise<unknown>>();
+  config: HostConfig;
+  /** Without a member, no request gets a response. */
+  member: Secured | null;
+  /** These requests wait until they are aborted. */
+  hangs: (request: MemberRequest) => boolean = () => false;
+  isRebooted = false;
+  services!: HostServices;
+
+  constructor(member: Secured | null, config: Partial<HostConfig> = {}) {
+    this.member = member;
+    const node = { nodeName: `host-${++nodes}`, address: '10.0.0.7', nodeMeta: { rack: 'a' }, datacenter: null };
+    this.config = {
+      ...node,
+      tokens: { default: adminToken },
+      allowsScripts: false,
+      services: [],
+      checks: [],
+      ...config,
+    };
+    onTestFinished(async () => {
+      await this.services?.stop();
+      await this.settle();
+      this.directory.remove();
+    });
+  }
+
+  async start(): Promise<this> {
+    const log = { info() {}, warn: (_: object, message: string) => void this.warnings.push(message) };
+    const disk = new DiskStore(this.directory.path, log);
+    this.services = new HostServices({
+      ...{ link: this.#link, environment: this.time, log, dataDirectory: this.directory.path, config: this.config },
+      onReload: () => this.services.reload(this.config),
+      onLeave() {},
+      store: {
+        open: () =>
+          disk.open().then((opened) => (opened && this.isRebooted ? { ...opened, isSameBoot: false } : opened)),
+        save: (saved) => disk.save(saved),
+        close: () => disk.close(),
+      },
+    });
+    await this.services.start();
+    await this.settle();
+    return this;
+  }
+
+  async restart(): Promise<void> {
+    await this.services.stop();
+    await this.start();
+  }
+
+  readonly #link: MemberLink = {
+    call: async (request) => {
+      const { method, path, token = this.config.tokens.agent ?? adminToken, body, signal } = request;
+      this.sent.push(request);
+      if (this.hangs(request)) await new Promise((resolve) => signal?.addEventListener('abort', resolve));
+      if (!this.member || signal?.aborted) throw new NoMemberError('The members are down.');
+      const asking = ask(this.member.url + path, token || null, method, body);
+      this.#pending.add(asking);
+      const response = await asking.finally(() => this.#pending.delete(asking));
+      const text = typeof response.body === 'string' ? response.body : JSON.stringify(response.body);
+      return { status: response.status ?? 0, headers: {}, body: text };
+    },
+  };
+
+  readonly settle = async (): Promise<void> => {
+    do await Promise.allSettled(this.#pending).then(() => setImmediate());
+    while (this.#pending.size > 0);
+  };
+
+  pass(seconds: number): Promise<void> {
+    return this.time.pass(seconds * 1_000, this.settle);
+  }
+
+  async send(method: string, target: string, body?: unknown, token?: string) {
+    const { pathname: path, searchParams: query } = new URL(`http://agent/v1/agent/${target}`);
+    const bytes = Buffer.from(typeof body === 'string' ? body : (JSON.stringify(body) ?? ''));
+    const response = await this.services.handle({ method, path, query, token, body: bytes });
+    if (!response) throw new Error(`The agent does not serve ${target}.`);
+    return response;
+  }
+
+  async put(target: string, body?: unknown, token?: string): Promise<number> {
+    return (await this.send('PUT', target, body, token)).status;
+  }
+
+  async get(target: string, token?: string) {
+    return JSON.parse((await this.send('GET', target, undefined, token)).body);
+  }
+
+  async atMember(path: string) {
+    return (await this.member?.ask(adminToken, 'GET', `/v1/${path}`))?.body;
+  }
+
+  /** Returns the ids of the services that the member has for this node. */
+  async listed(): Promise<string[]> {
+    return Object.keys(await this.atMember(`agent/services?agent=${this.config.nodeName}`)).sort();
+  }
+
+  /** Returns the status of each check that the member has for this node. */
+  async statuses(): Promise<Record<string, string>> {
+    const checks: Record<string, string>[] = await this.atMember(`health/node/${this.config.nodeName}`);
+    return Object.fromEntries(checks.map(({ CheckID, Status }) => [CheckID, Status]));
+  }
+}
