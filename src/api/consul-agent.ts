@@ -62,7 +62,7 @@ export class ConsulAgent {
       this.#find('service', serviceId, this.#options, agent),
       findNode(this.#compat, hosted.node.name, this.#options),
     ]);
-    refuseTakenName(hosted.node, holder);
+    refuseTakenName(hosted.node, holder, this.#services.registry);
     let instance = before;
     if (!before || !isRegisteredAs(before, wanted)) {
       const isRenamed = before !== undefined && before.registration.name !== name;

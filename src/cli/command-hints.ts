@@ -6,7 +6,7 @@ const hints: readonly (readonly [guesses: readonly string[], hint: string])[] = 
   [['backup', 'save'], 'to save a backup, run: chora-manifest snapshot save FILE'],
   [['restore'], 'to restore a backup, run: chora-manifest snapshot restore FILE --data-dir DIR'],
   [
-    ['members', 'nodes', 'cluster', 'health', 'info', 'member list', 'member ls', 'member status'],
+    ['members', 'cluster', 'health', 'info', 'member list', 'member ls', 'member status'],
     'to see the members and their health, run: chora-manifest status',
   ],
   [['invite', 'member add', 'member join'], 'to add a member, run: chora-manifest member invite'],
@@ -23,7 +23,7 @@ const hints: readonly (readonly [guesses: readonly string[], hint: string])[] = 
   [['explain', 'diagnose', 'outage'], 'to explain an outage, run: chora-manifest why NAME'],
   [['unlock', 'release', 'revoke'], 'to take a lock from its holder, run: chora-manifest locks revoke NAME'],
   [['leader', 'leaders', 'elect'], 'to find the leaders of services, run: chora-manifest list --leader'],
-  [['start', 'run', 'agent'], 'run "chora-manifest dev" for development, or "chora-manifest serve" for production'],
+  [['start', 'run'], 'run "chora-manifest dev" for development, or "chora-manifest serve" for production'],
   [['login', 'acl'], 'create a token with "chora-manifest token create", and give it to commands with --token-file'],
   [['token revoke', 'token remove', 'token rm'], 'to revoke a token, run: chora-manifest token delete NAME'],
 ];

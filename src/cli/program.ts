@@ -59,6 +59,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
   },
   Cluster: {
     status: async () => (await import('./commands/cluster/status.ts')).addStatusCommand,
+    nodes: async () => (await import('./commands/cluster/nodes.ts')).addNodesCommand,
     doctor: async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand,
     serve: async () => (await import('./commands/cluster/serve.ts')).addServeCommand,
     join: async () => (await import('./commands/cluster/join.ts')).addJoinCommand,

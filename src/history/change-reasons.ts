@@ -1,6 +1,7 @@
 import { writeReason } from '../model/causes/recorded-reasons.ts';
 import type { CheckState } from '../model/checks/checks.ts';
 import type { RegistryEvent } from '../model/machine.ts';
+import { isSilence } from '../model/nodes/node-problems.ts';
 import { agentCheckId, nodeNameOf } from '../model/nodes/nodes.ts';
 import { heartbeatsMissing, noResult } from '../registry/check-states.ts';
 
@@ -41,7 +42,7 @@ function failingCheck(
     const position = checks.findIndex((state) => state.status === status && isSelected(state));
     const [check, state] = [registration.checks?.[position], checks[position]];
     if (!check || !state) continue;
-    const node = check.id === agentCheckId && status === 'critical' ? nodeNameOf(registration) : undefined;
+    const node = check.id === agentCheckId && isSilence(state) ? nodeNameOf(registration) : undefined;
     if (node !== undefined) return writeReason({ kind: 'agent-silent', node });
     if (check.type === 'ttl' && state.output === heartbeatsMissing.output) return noHeartbeat;
     return writeReason({ kind, check: check.id, output: withOutput ? state.output : '' });

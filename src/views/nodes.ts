@@ -6,12 +6,12 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { Refusals } from '../model/causes/refused-heartbeats.ts';
+import { keyOfNodeInstance } from '../model/compat.ts';
 import type { Instance } from '../model/machine.ts';
-import type { NodeProblem } from '../model/nodes/node-problems.ts';
-import { agentCheckId, agentService, nodeNameOf, nodeOfRecord } from '../model/nodes/nodes.ts';
+import { isSilence, type NodeProblem } from '../model/nodes/node-problems.ts';
+import { agentService, nodeNameOf, nodeOfRecord } from '../model/nodes/nodes.ts';
 import type { Overview } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { failingCheckOf } from './why/losses.ts';
 
@@ -20,36 +20,28 @@ const maxNodeProblems = 10;
 /** A refused agent keeps asking, so a conflict is over when no member has refused it for this long. */
 const conflictMs = 120_000;
 
-/** Each change of a service raises its revision, except for a removal, which lowers its size. */
-const indexes = new WeakMap<ListedService, { revision: number; size: number; ids: Map<string | undefined, string> }>();
-
 /** Returns the instance that stands for the node of a hosted instance. */
 export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
   const node = nodeNameOf(registration);
-  const agents = node === undefined ? undefined : catalog.service(agentService);
-  if (!agents) return undefined;
-  let index = indexes.get(agents);
-  if (index?.revision !== agents.revision || index.size !== agents.size) {
-    index = { revision: agents.revision, size: agents.size, ids: new Map() };
-    for (const { instance } of agents.entries())
-      index.ids.set(nodeNameOf(instance.registration), instance.registration.id);
-    indexes.set(agents, index);
-  }
-  return agents.find(index.ids.get(node) ?? '')?.instance;
+  const [leaseId] = node === undefined ? [] : catalog.checked.withConsulKey(keyOfNodeInstance(node));
+  return leaseId === undefined ? undefined : catalog.byLease(leaseId);
 }
 
-function silentSince({ registration, checks }: Instance): number | undefined {
-  const state = checks?.[registration.checks?.findIndex(({ id }) => id === agentCheckId) ?? -1];
-  return state?.status === 'critical' ? state.sinceMs : undefined;
+/** Returns when the heartbeats of an instance's agent were missed. The check of the agent is the first one. */
+function silentSince({ registration, checks: [state] = [] }: Instance): number | undefined {
+  return registration.compat?.consul.hosted && state && isSilence(state) ? state.sinceMs : undefined;
 }
 
 /** Returns the node of an instance if the instance failed through it: its agent is silent, or a check of the node fails. */
-export function failedNodeOf(catalog: ReadonlyCatalog, instance: Instance): string | undefined {
-  const node = nodeNameOf(instance.registration);
-  if (node === undefined) return undefined;
-  const check = failingCheckOf(instance);
-  if (!check) return silentSince(instance) === undefined ? undefined : node;
-  return nodeInstanceOf(catalog, instance)?.registration.checks?.some(({ id }) => id === check.id) ? node : undefined;
+export function failedNodeOf(instance: Instance): string | undefined {
+  const { registration } = instance;
+  const failing = registration.compat?.consul.hosted && failingCheckOf(instance);
+  const position = registration.checks?.findIndex(({ id }) => id === failing?.id) ?? -1;
+  const isOfNode =
+    position < 0
+      ? silentSince(instance) !== undefined
+      : position > 0 && registration.compat?.consul.checks[position]?.ofNode;
+  return isOfNode ? nodeNameOf(registration) : undefined;
 }
 
 /** Returns the overview's fields on nodes. They are absent while no node needs attention. */
@@ -78,12 +70,14 @@ export function* findingNodeProblems(
     if (instance.status !== 'unhealthy') continue;
     const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];
     if (silentMs !== undefined) add(instance, silentMs, { kind: 'heartbeats' });
-    else if (check) add(instance, check.sinceMs, { kind: 'check', check: check.id });
+    else if (check && failedNodeOf(instance) !== undefined)
+      add(instance, check.sinceMs, { kind: 'check', check: check.id });
   }
   for (const { id, address, firstMs } of rivals) {
     if (slice.isOver()) yield;
     const instance = agents.find(id)?.instance;
-    if (instance) add(instance, firstMs, { kind: 'conflict', claimed_from: address });
+    if (instance && silentSince(instance) === undefined)
+      add(instance, firstMs, { kind: 'conflict', claimed_from: address });
   }
   return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
 }

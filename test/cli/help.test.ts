@@ -57,6 +57,7 @@ describe('help', () => {
       'lock',
       'locks',
       'status',
+      'nodes',
       'doctor',
       'serve',
       'join',

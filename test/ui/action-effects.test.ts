@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { nodeKey } from '../../src/model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
 import type { ActionKind } from '../../src/ui/pages/service/actions/actions.ts';
 import { effectsOf } from '../../src/ui/pages/service/actions/effects.ts';
@@ -17,6 +18,13 @@ function warningsOf(kind: ActionKind, instance: InstanceRecord, ...others: Insta
 
 it('warns of nothing if an equal instance stays up', () => {
   expect(warningsOf('deregister', instanceWith('a'), instanceWith('b'))).toEqual([]);
+});
+
+it('names the agent that registers a deregistered instance again', () => {
+  const instance = instanceWith('a', { metadata: { [nodeKey]: 'web-4' } });
+  expect(effectsOf({ kind: 'deregister', instance }, [instance], 100).at(-1)?.text).toMatch(
+    /The agent of web-4 owns this instance.*"consul services deregister" on web-4/,
+  );
 });
 
 it("warns that a drain of the last instance hides it from Consul's API, but not from DNS", () => {

@@ -1,5 +1,6 @@
 /** What can be wrong with a node, and the words in which every report says so. */
 
+import type { CheckResult } from '../checks/checks.ts';
 import type { InstanceRecord } from '../records.ts';
 import { agentCheckId, nodeNameOf } from './nodes.ts';
 
@@ -36,9 +37,17 @@ export function nodeProblemText({ kind, check, claimed_from, services }: NodePro
   return `${what[kind] ?? kind}${effect}`;
 }
 
+/**
+ * Returns whether a result of the check `serfHealth` means that heartbeats are missing. The check is also critical, without
+ * an output, for the moment between the registration of an instance in maintenance and its drain.
+ */
+export function isSilence({ status, output }: CheckResult): boolean {
+  return status === 'critical' && output !== '';
+}
+
 /** Returns the node of an instance if its agent is silent. Reports then name the node, and not the check `serfHealth`. */
 export function silentNodeOf(record: Pick<InstanceRecord, 'metadata' | 'checks'>): string | undefined {
-  const isSilent = record.checks?.some(({ id, status }) => id === agentCheckId && status === 'critical');
+  const isSilent = record.checks?.some((check) => check.id === agentCheckId && isSilence(check));
   return isSilent ? nodeNameOf(record) : undefined;
 }
 

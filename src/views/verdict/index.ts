@@ -215,7 +215,7 @@ export class Verdicts {
     const { id, source } = instance.registration;
     if (lowest === null && loss?.type === 'deregistered') return { kind: 'crash', instance: id, reason: loss.reason };
     if (source !== undefined) return { kind: 'source', instance: id };
-    const node = failedNodeOf(this.#records.catalog, instance);
+    const node = failedNodeOf(instance);
     const failed = { instance: id, ...(node !== undefined && { node }) };
     if (failingCheckOf(instance)) return { kind: 'check', ...failed };
     const refused_from = this.#records.refusals?.of(instance, unhealthySince(instance))?.address;

@@ -3,7 +3,6 @@ import type { Cause } from '../../model/causes/explanation.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { Refusals, RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
@@ -36,11 +35,10 @@ export interface OwnCause {
 export interface RegistryFacts {
   readonly clusterEvents: readonly ClusterEvent[];
   readonly refusals: Refusals;
-  readonly catalog: ReadonlyCatalog;
 }
 
 /** Names the cause of an outage without regard to the dependencies of the service. */
-export function ownCauseOf(outage: Outage, { clusterEvents, refusals, catalog }: RegistryFacts): OwnCause {
+export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: RegistryFacts): OwnCause {
   const { loss, losses } = outage;
   const { kind, release, instance } = loss;
   const isSilent = kind === 'heartbeats' || (kind === 'restart' && loss.removal?.type === 'expired');
@@ -50,7 +48,7 @@ export function ownCauseOf(outage: Outage, { clusterEvents, refusals, catalog }:
   if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   if (gap) return { cause: 'registry', clause: clauseOf(loss), guess: gapClauseOf(gap) };
-  const ofNode = nodeClauseOf(catalog, loss);
+  const ofNode = nodeClauseOf(loss);
   if (ofNode) return { cause: 'node', clause: ofNode };
   // The new version is not the cause if instances of another version failed in the same way, after its release
   // or shortly before it.

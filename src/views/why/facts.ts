@@ -3,7 +3,6 @@ import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Fact } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, isRemoval, type Loss } from './losses.ts';
@@ -33,7 +32,6 @@ export interface Findings {
   readonly affected: readonly Loss[];
   readonly clusterEvents: readonly ClusterEvent[];
   readonly refusal: RefusedHeartbeats | undefined;
-  readonly catalog: ReadonlyCatalog;
 }
 
 /** Selects the facts that explain an outage, oldest first. */
@@ -44,7 +42,6 @@ export function* collectingFacts({
   affected,
   clusterEvents,
   refusal,
-  catalog,
 }: Findings): Sliced<readonly Fact[]> {
   const facts = new Map<RegistryEvent, Fact>();
   const add = (kind: Fact['kind'], event: RegistryEvent | undefined, clause: string) => {
@@ -55,7 +52,7 @@ export function* collectingFacts({
     facts.set(event, { kind, at: formatTimestamp(atMs), service, ...(actor && { actor }), text });
   };
   const addLoss = (kind: Fact['kind'], loss: Loss) => {
-    const ofNode = nodeClauseOf(catalog, loss);
+    const ofNode = nodeClauseOf(loss);
     const clause = ofNode
       ? `instance ${loss.instance.registration.id} stopped serving, because ${ofNode}`
       : clauseOf(loss);

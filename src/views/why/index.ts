@@ -131,7 +131,7 @@ async function explainOutage(
   const { service, nowMs } = inquiry;
   const { catalog, copies } = state;
   const sources = { catalog, reader, copies, servedAbroad: new Map<string, string>() };
-  const registry = { clusterEvents: state.clusterEvents(), refusals, catalog };
+  const registry = { clusterEvents: state.clusterEvents(), refusals };
   const { clusterEvents } = registry;
   const { timeline, past, searchedMs, hasLater } = investigation;
   const verdict = present?.verdict;
@@ -182,9 +182,7 @@ async function explainOutage(
     ...(begin && { began_at: formatTimestamp(begin.atMs) }),
     ...(end && { ended_at: formatTimestamp(end.atMs) }),
     ...(cause && { cause }),
-    facts: await reader.run(
-      collectingFacts({ outage, events: past.events, chain, affected, clusterEvents, refusal, catalog }),
-    ),
+    facts: await reader.run(collectingFacts({ outage, events: past.events, chain, affected, clusterEvents, refusal })),
     affected: affected.map(({ instance }) => instance.registration.name).sort(),
   };
 }

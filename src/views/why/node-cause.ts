@@ -27,8 +27,8 @@ export interface NodeCause {
 }
 
 /** Returns a clause on the node if an instance failed through its node. */
-export function nodeClauseOf(catalog: ReadonlyCatalog, { kind, instance }: Loss): string | undefined {
-  const node = kind === 'heartbeats' || kind === 'check' ? failedNodeOf(catalog, instance) : undefined;
+export function nodeClauseOf({ kind, instance }: Loss): string | undefined {
+  const node = kind === 'heartbeats' || kind === 'check' ? failedNodeOf(instance) : undefined;
   if (node === undefined) return undefined;
   const check = failingCheckOf(instance);
   if (!check) return silenceText(node);
@@ -49,7 +49,7 @@ function maintenanceOf({ registration, maintenance }: Instance): string {
 export async function findNodeCause(sources: Sources, loss: Loss, budget: Budget): Promise<NodeCause | undefined> {
   const { kind, instance, event } = loss;
   const node = nodeNameOf(instance.registration);
-  const failure = nodeClauseOf(sources.catalog, loss);
+  const failure = nodeClauseOf(loss);
   const isMaintenance = kind === 'drain' && instance.maintenance?.reason !== undefined;
   if (node === undefined || (failure === undefined && !isMaintenance)) return undefined;
   const isAlike = (other: RegistryEvent) =>

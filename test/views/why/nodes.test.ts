@@ -2,14 +2,25 @@ import { describe, expect, it } from 'vitest';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { reasonOf } from '../../../src/history/change-reasons.ts';
-import { agentCheckId, agentService, metadataOfNode, nodeKey } from '../../../src/model/nodes/nodes.ts';
-import type { Metadata } from '../../../src/model/records.ts';
+import type { HostedCheck, HostedInstance } from '../../../src/model/nodes/hosted.ts';
+import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { agentCheckId, agentService } from '../../../src/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { searching } from '../../../src/views/search.ts';
 import { registration } from '../../registry/machine-driver.ts';
 import { Incidents } from './incidents.ts';
 
-const checkIds = ['disk', 'own', agentCheckId];
+const disk: HostedCheck = {
+  id: 'disk',
+  name: '',
+  notes: '',
+  kind: 'script',
+  status: 'passing',
+  output: '',
+  of_node: true,
+};
+const own: HostedCheck = { ...disk, id: 'own', of_node: false };
+const checkIds = [agentCheckId, disk.id, own.id];
 
 /** `shop` runs on four nodes, and needs `db`. Only web-4 runs `db` and `mail`. Each node has the check `disk`. */
 class Hosts extends Incidents {
@@ -19,20 +30,22 @@ class Hosts extends Incidents {
     super();
     for (const at of [1, 2, 3, 4]) {
       const name = `web-${at}`;
-      this.#host(agentService, name, metadataOfNode({ name, address: `10.0.0.${at}`, meta: {} }));
-      for (const service of at === 4 ? ['db', 'shop', 'mail'] : ['shop'])
-        this.#host(service, `${service}-${at}`, { [nodeKey]: name, dependencies: service === 'shop' ? ['db'] : [] });
+      const node = { name, address: `10.0.0.${at}`, meta: {}, version: '0.3.0' };
+      this.#host(name, { node, service: null, checks: [disk], maintenance: null });
+      for (const Name of at === 4 ? ['db', 'shop', 'mail'] : ['shop'])
+        this.#host(`${Name}-${at}`, { node, service: { Name, Port: 80 }, checks: [disk, own], maintenance: null });
     }
     this.wait(900);
   }
 
-  #host(name: string, id: string, metadata: Metadata): void {
-    const checks = checkIds
-      .filter((each) => each !== 'own' || name !== agentService)
-      .map((each) => ({ id: each, interval: 3, timeout: 1, ...(each === agentCheckId ? ttl : probe) }));
-    const record = { ...registration(name, id, metadata), checks };
-    this.apply({ type: 'register', registration: record, validateDependencies: false });
-    for (const check of checks.slice(0, -1)) this.set(`${name}/${id}`, check.id, 'passing');
+  #host(id: string, hosted: HostedInstance): void {
+    const { body, own } = toHostedRegistration(hosted);
+    const metadata = { ...body.metadata, dependencies: body.name === 'shop' ? ['db'] : [] };
+    this.apply({
+      type: 'register',
+      registration: { ...registration(body.name, id, metadata), ...own },
+      validateDependencies: false,
+    });
   }
 
   set(instance: string, check: string, status: 'passing' | 'critical', output = ''): void {
@@ -57,9 +70,6 @@ class Hosts extends Incidents {
     return this.now.replace(/\.\d+Z$/, 'Z');
   }
 }
-
-const ttl = { type: 'ttl', target: '' } as const;
-const probe = { type: 'tcp', target: '10.0.0.9:80' } as const;
 
 describe('a node in the reports', () => {
   it('is the one cause of all that a dead host takes with it', async () => {

@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { RegistryError } from '../../../model/errors.ts';
 import { ownerAdviceOf } from '../../../model/nodes/owner-advice.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { instanceOf } from '../../options/flag-values.ts';
@@ -11,6 +10,9 @@ import { printable, renderData } from '../../terminal/output.ts';
 interface DeregisterFlags extends ConnectionFlags {
   readonly reason?: string;
 }
+
+/** The command waits at most this long for the read that tells whether an agent owns the instance. */
+const adviceMs = 2_000;
 
 export function addDeregisterCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('deregister'))
@@ -47,10 +49,9 @@ async function deregister(name: string, id: string, flags: DeregisterFlags, io: 
 /** The history still has the removed record. The deregistration has succeeded, so a failed read only omits the advice. */
 async function adviceAfter(client: ManifestClient, name: string, id: string): Promise<string | null> {
   try {
-    const { changes } = await client.history({ services: [name], instance_id: id, limit: 1 });
+    const { changes } = await client.history({ services: [name], instance_id: id, limit: 1 }, { timeoutMs: adviceMs });
     return changes[0] ? ownerAdviceOf(changes[0].record) : null;
-  } catch (error) {
-    if (error instanceof RegistryError) return null;
-    throw error;
+  } catch {
+    return null;
   }
 }

@@ -217,7 +217,7 @@ describe('deregister', () => {
       out: 'deregistered a/a-1\n',
       err: '',
     });
-    expect(fake?.last).toMatchObject({ method: 'DELETE', url: { pathname: '/v1/services/a/a-1' } });
+    expect(fake?.requests[0]).toMatchObject({ method: 'DELETE', url: { pathname: '/v1/services/a/a-1' } });
     const { out } = await run(['deregister', 'a', 'a-1', '-o', 'json', '--url', url]);
     expect(JSON.parse(out)).toEqual({ name: 'a', id: 'a-1', deregistered: true });
   });

@@ -1,0 +1,64 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { HostedInstance } from '../../../../src/model/nodes/hosted.ts';
+import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
+import { call } from '../../../process/rest.ts';
+import { run } from '../../command-line.ts';
+
+let registry: TestRegistry;
+beforeAll(async () => {
+  registry = await startTestRegistry();
+});
+afterAll(() => registry.close());
+
+const command = (...args: readonly string[]) => run([...args, '--url', registry.url]);
+
+function host(name: string, address: string, more: Partial<HostedInstance> = {}) {
+  const node = { name, address, meta: { rack: 'a' }, version: '0.3.0' };
+  return call(registry.url, 'PUT', '/v1/agent/hosted', { node, service: null, checks: [], maintenance: null, ...more });
+}
+
+it('says that no machine runs an agent', async () => {
+  expect(await command('nodes', '--json')).toMatchObject({ code: 0, out: '[]\n' });
+  expect(await command('nodes')).toMatchObject({ code: 0, out: '' });
+});
+
+it('lists the nodes with their services and their maintenance', async () => {
+  await host('web-10', '10.0.0.10', { maintenance: 'new kernel' });
+  await host('web-4', '10.0.0.4');
+  for (const Name of ['shop', 'mail']) await host('web-4', '10.0.0.4', { service: { Name, Port: 80 } });
+  expect((await command('nodes')).out).toBe(
+    'NAME    ADDRESS    STATUS          SERVICES  VERSION\n' +
+      'web-4   10.0.0.4   up              2         0.3.0\n' +
+      'web-10  10.0.0.10  up,maintenance  0         0.3.0\n',
+  );
+  const [first] = JSON.parse((await command('nodes', '--json')).out);
+  expect(first).toMatchObject({ name: 'web-4', meta: { rack: 'a' }, status: 'up', maintenance: false, services: 2 });
+  expect((await command('get', 'shop')).out).toMatch(/NODE.*\nshop .* web-4 /);
+});
+
+it('names both addresses in the status when a second agent asks for a name', async () => {
+  expect((await host('WEB-4', '10.0.0.99')).status).toBe(409);
+  await expect
+    .poll(async () => (await command('status')).out, { timeout: 20_000 })
+    .toContain('node web-4 at 10.0.0.4: the agent at 10.0.0.99 asks for the same name');
+});
+
+it('names the agent that will register a deregistered instance again', async () => {
+  const { id } = Object((await host('web-4', '10.0.0.4', { service: { Name: 'cron', Port: 81 } })).body);
+  expect(await command('deregister', 'cron', id)).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(
+      /^warning: The agent of web-4 owns this instance.*"consul services deregister" on web-4/,
+    ),
+  });
+});
+
+it('names the node of a silent agent in every report, and never its check', async () => {
+  await registry.advance(20_000);
+  expect((await command('nodes')).out).toMatch(/web-4 +10.0.0.4 +unhealthy +2/);
+  for (const args of [['status'], ['why', 'shop'], ['get', 'shop'], ['history', 'shop']]) {
+    const { out } = await command(...args);
+    expect(out, args.join(' ')).toMatch(/(the agent of web-4|web-4 at 10.0.0.4: its agent) stopped\s+sending/);
+    expect(out, args.join(' ')).not.toMatch(/serfHealth|manifest-agent/);
+  }
+});
