@@ -3,12 +3,15 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { whyNoDebianRoot } from '../../test/process/debian-root.ts';
 import { findDockerHost } from '../../test/process/docker-host.ts';
 import { buildWheel, packNpmPackages, project } from './artifacts.ts';
+import { buildLinuxPackages } from './linux/packages.ts';
 
 const help = `Builds and checks everything that a release publishes.
 
-  npm run release -- --dry-run    builds the npm packages, the Python wheel and the container image, and tests them
+  npm run release -- --dry-run    builds and tests the npm packages, the Python wheel, the container image, and a
+                                  .tar.gz and a .deb that contain this machine's Node.js
   npm run release                 prints the commands that publish them; it never publishes anything itself
 `;
 
@@ -37,9 +40,17 @@ async function dryRun(version: string): Promise<void> {
   console.log(`Building version ${version} in release/ …`);
   for (const file of [...(await packNpmPackages(directory)), await buildWheel(directory)])
     console.log(`  ${basename(file)}`);
+  const linux = await buildLinuxPackages({ directory, version, compression: 'smallest' });
+  for (const file of linux.files) console.log(`  ${basename(file)}`);
+  const untestedLinux = linux.problem ?? whyNoDebianRoot();
   const docker = await findDockerHost();
   // The test of the containers builds the image, if necessary from a base image that it makes itself.
-  const tests = ['package', 'wheel', ...(docker.kind === 'none' ? [] : ['docker'])];
+  const tests = [
+    'package',
+    'wheel',
+    ...(docker.kind === 'none' ? [] : ['docker']),
+    ...(untestedLinux ? [] : ['linux-packages']),
+  ];
   const vitest = join(project, 'node_modules/vitest/vitest.mjs');
   const files = tests.map((name) => `test/process/${name}.test.ts`);
   const child = spawn(process.execPath, [vitest, 'run', '--project', 'process', ...files], {
@@ -50,6 +61,7 @@ async function dryRun(version: string): Promise<void> {
   const [code] = await once(child, 'exit');
   if (code !== 0) throw new Error('This version is not ready: see the failed tests.');
   if (docker.kind === 'none') console.log(`The container image was not built and tested: ${docker.reason}.\n`);
+  if (untestedLinux) console.log(`${untestedLinux}\n`);
 }
 
 function publishingCommands(version: string): string {
@@ -62,7 +74,9 @@ function publishingCommands(version: string): string {
   docker push REGISTRY/chora-manifest:${version}
   npx buf build --exclude-source-info -o test/proto/released.binpb
   git commit --allow-empty --message "Release ${version}" test/proto/released.binpb
-  git tag v${version} && git push origin v${version}`;
+  git tag v${version} && git push origin v${version}
+
+The tag starts the release workflow, which builds the .deb and the .tar.gz for amd64 and arm64.`;
 }
 
 try {

@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { Agent, request } from 'undici';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { units } from '../../scripts/release/linux/tree.ts';
 import { readBackup } from '../../src/node/backup/backup-files.ts';
 import { Cluster, fastProgram, freePorts } from './cluster.ts';
 import { projectDirectory } from './python.ts';
@@ -36,7 +37,6 @@ beforeAll(() => {
   const commands = {
     'chora-manifest': `exec '${process.execPath}' '${fastProgram()}' "$@"`,
     // These would change the machine, or need the user of the member.
-    useradd: '',
     chown: '',
     systemctl: '',
     install: 'for last; do :; done; mkdir -p "$last"',
@@ -64,14 +64,13 @@ async function securedCalls(port?: number) {
   };
 }
 
-const [unit = ''] = blocksOf('linux.md', 'ini');
+const unitFile = (name: string) => join(projectDirectory, 'deploy/linux', `${name}.service`);
+const unit = readFileSync(unitFile('manifest'), 'utf8');
 
 test.skipIf(spawnSync('systemd-analyze', ['--version']).status !== 0)(
-  'systemd accepts the unit (needs systemd)',
+  'systemd accepts the units (needs systemd)',
   () => {
-    const file = join(root, 'manifest.service');
-    writeFileSync(file, unit);
-    const { status, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
+    const { status, stderr } = spawnSync('systemd-analyze', ['verify', ...units.map(unitFile)], { encoding: 'utf8' });
     // Unknown keys and invalid values are only warnings. Those about other units of this machine do not count.
     expect([status, stderr.split('\n').filter((line) => line.includes('manifest'))]).toEqual([0, []]);
   },

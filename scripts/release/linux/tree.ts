@@ -1,0 +1,85 @@
+/**
+ * This file lays out what both Linux packages contain. The tree has the folders `bin`, `lib` and `share`, and works below
+ * any prefix: the Debian package puts it into /usr, and users unpack the archive into /usr/local.
+ */
+
+import { execFile } from 'node:child_process';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { project } from '../artifacts.ts';
+import type { Runtime } from './runtime.ts';
+
+const run = promisify(execFile);
+
+/** Each name has a unit and a file for /etc/default in `deploy/linux`. */
+export const units = ['manifest', 'chora-manifest-agent'] as const;
+
+export const programFolder = 'lib/chora-manifest';
+export const runtimeProgram = `${programFolder}/runtime/bin/node`;
+export const zshCompletion = 'share/zsh/site-functions/_chora-manifest';
+
+export function writeInto(root: string, path: string, content: string | Buffer, mode = 0o644): void {
+  const file = join(root, path);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, content);
+  chmodSync(file, mode);
+}
+
+export function filesBelow(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name));
+}
+
+/** Fills `prefix` with the program of `npmPackage`, and with everything that the program needs to run. */
+export async function layOutTree(prefix: string, npmPackage: string, runtime: Runtime): Promise<void> {
+  const program = join(prefix, programFolder);
+  mkdirSync(program, { recursive: true });
+  await run('tar', ['-xzf', npmPackage, '-C', program, '--strip-components=1', '--no-same-owner']);
+  await installDependencies(program);
+  for (const file of filesBelow(program)) chmodSync(file, 0o644);
+
+  writeInto(prefix, runtimeProgram, readFileSync(runtime.program), 0o755);
+  writeInto(program, 'runtime/LICENSE', readFileSync(runtime.licence));
+  writeInto(prefix, 'bin/chora-manifest', readFileSync(join(import.meta.dirname, 'launcher.sh')), 0o755);
+
+  const deployed = (name: string) => readFileSync(join(program, 'deploy/linux', name));
+  for (const unit of units) writeInto(prefix, `lib/systemd/system/${unit}.service`, deployed(`${unit}.service`));
+  writeInto(prefix, 'lib/sysusers.d/chora-manifest.conf', deployed('sysusers.conf'));
+
+  await writeCompletions(prefix);
+  // Printing the completions has filled the cache of compiled code, which is valid only for this machine's processor.
+  rmSync(join(program, 'dist/bundle/cache'), { recursive: true, force: true });
+
+  mkdirSync(join(prefix, 'share/doc/chora-manifest'), { recursive: true });
+  symlinkSync(`../../../${programFolder}/dist/manual`, join(prefix, 'share/doc/chora-manifest/manual'));
+}
+
+/** Installs the locked production dependencies, without the files that this platform never loads. */
+async function installDependencies(program: string): Promise<void> {
+  writeInto(program, 'package-lock.json', readFileSync(join(project, 'package-lock.json')));
+  const options = ['--omit=dev', '--ignore-scripts', '--no-bin-links', '--prefer-offline', '--no-audit', '--no-fund'];
+  await run('npm', ['ci', '--prefix', program, ...options], { cwd: program });
+  rmSync(join(program, 'package-lock.json'));
+
+  const modules = join(program, 'node_modules');
+  const isForOtherPlatform = (path: string) =>
+    /\bmusl\b/.test(path) || (path.includes('/prebuilds/') && !path.includes(`/prebuilds/linux-${process.arch}/`));
+  // This matches types, source maps, the sources of native modules, and hidden files such as .eslintrc.
+  const isForDevelopers = (path: string) => /\.([cm]?ts|map|cc?|h)$|\/\./.test(path);
+  for (const file of filesBelow(modules)) {
+    const path = file.slice(modules.length);
+    if (isForOtherPlatform(path) || isForDevelopers(path)) rmSync(file);
+  }
+  await run('find', [modules, '-type', 'd', '-empty', '-delete']);
+}
+
+/** The launcher prints the scripts, which also shows that the tree can run. */
+async function writeCompletions(prefix: string): Promise<void> {
+  const script = async (shell: string) => (await run(join(prefix, 'bin/chora-manifest'), ['completion', shell])).stdout;
+  writeInto(prefix, 'share/bash-completion/completions/chora-manifest', await script('bash'));
+  writeInto(prefix, 'share/fish/vendor_completions.d/chora-manifest.fish', await script('fish'));
+  // zsh loads the file at the first Tab. The script only registers a completion, so the added line also runs it.
+  writeInto(prefix, zshCompletion, `${await script('zsh')}eval "$_comps[chora-manifest]"\n`);
+}

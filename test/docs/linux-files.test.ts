@@ -1,0 +1,60 @@
+/** These tests check the parts of the Linux packages without building them. `process/linux-packages` installs them. */
+
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { project } from '../../scripts/release/artifacts.ts';
+import { controlFile, requireDpkgDeb } from '../../scripts/release/linux/debian.ts';
+import { packagesOfLibraries } from '../../scripts/release/linux/runtime.ts';
+import { programFolder, runtimeProgram, units, writeInto } from '../../scripts/release/linux/tree.ts';
+
+const read = (path: string) => readFileSync(join(project, path), 'utf8');
+const lddOutput = (...names: string[]) =>
+  `\tlinux-vdso.so.1 (0x1)\n${names.map((name) => `\t${name} => /lib/${name} (0x2)\n`).join('')}`;
+
+test('the Debian package depends on the libraries of its Node.js, and sorts a prerelease before its release', () => {
+  const libraries = packagesOfLibraries('node', lddOutput('libstdc++.so.6', 'libm.so.6', 'libc.so.6'));
+  const runtime = { architecture: 'arm64', libraries };
+  const control = controlFile({ version: '1.0.0-rc.1', runtime, glibc: '2.28', installedKiB: 1 });
+  expect(control).toContain('\nVersion: 1.0.0~rc.1\nArchitecture: arm64\n');
+  expect(control).toContain('\nDepends: libc6 (>= 2.28), libstdc++6, systemd |');
+});
+
+test('the build refuses a Node.js that needs the libraries of its distribution', () => {
+  expect(() => packagesOfLibraries('/usr/bin/node', lddOutput('libnode.so.108', 'libc.so.6', 'libuv.so.1'))).toThrow(
+    /^\/usr\/bin\/node needs .* \(libnode\.so\.108, libuv\.so\.1\).* nodejs\.org/,
+  );
+});
+
+test('the build names the fix for a missing dpkg-deb', () => {
+  vi.stubEnv('PATH', import.meta.dirname);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(requireDpkgDeb).toThrow('Install the package dpkg');
+});
+
+test.each(units)('the package creates the user of %s.service, and a purge names its data', (name) => {
+  const unit = read(`deploy/linux/${name}.service`);
+  const setting = (key: string) => new RegExp(`^${key}=(.*)$`, 'm').exec(unit)?.[1];
+  expect(read('deploy/linux/sysusers.conf')).toContain(`\nu ${setting('User')} `);
+  expect(read('scripts/release/linux/debian-files/postrm').split(/[ ;]/)).toContain(
+    `/var/lib/${setting('StateDirectory')}`,
+  );
+  expect(unit).toContain(`\nEnvironmentFile=-/etc/default/${name}\n`);
+});
+
+test.runIf(process.platform === 'linux')('the launcher works through a link, and with an empty PATH', () => {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'manifest launcher ')));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const prefix = join(folder, 'prefix');
+  writeInto(prefix, 'bin/chora-manifest', read('scripts/release/linux/launcher.sh'), 0o755);
+  writeInto(prefix, `${programFolder}/runtime/bin/.keep`, '');
+  symlinkSync(process.execPath, join(prefix, runtimeProgram));
+  const program = "console.log(JSON.stringify([process.argv.slice(2), process.env.PATH, process.env['a.b']]))";
+  writeInto(prefix, `${programFolder}/bin/chora-manifest.js`, program);
+  symlinkSync('prefix/bin/chora-manifest', join(folder, 'link'));
+
+  const output = execFileSync(join(folder, 'link'), ['two words', ''], { env: { PATH: '', 'a.b': 'kept' } });
+  expect(JSON.parse(`${output}`)).toEqual([['two words', ''], join(prefix, 'bin'), 'kept']);
+});
