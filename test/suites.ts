@@ -123,6 +123,11 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: null,
   },
   {
+    file: 'process/linux-packages',
+    coveredBy: ['docs/linux-files', 'process/installation', 'process/package'],
+    knownBug: null,
+  },
+  {
     file: 'process/install-from-git',
     titles: ['a global install from a git URL'],
     coveredBy: ['process/package'],
