@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { secondsOf } from '../../model/consul/go-duration.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -101,8 +102,9 @@ export function setContactHeaders(reply: RestReply, lastContactMs: number, copyA
 
 /** Returns the agent within which the ids of a request are unique: its source address, or this member's name for loopback. */
 export function agentOf(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
-  if (consulIds === 'cluster') return '';
   const [named] = valuesOf(request, 'agent');
+  // A host agent sends the name of its node, and has its own ids in any cluster.
+  if (consulIds === 'cluster' && (!named || isIP(named) !== 0 || isLoopback(named))) return '';
   if (named && !/^[\w.:-]{1,253}$/.test(named)) {
     throw new RegistryError('invalid_parameter', 'Invalid value for ?agent. Use the address of the machine.');
   }

@@ -240,3 +240,17 @@ test('a token changes only the services, the nodes and the environments for whic
   expect((await read('catalog/node/db-1')).Node.Meta.rack).toBe('a');
   expect(await read('health/state/critical')).toEqual([]);
 });
+
+test('a host agent has its own ids, although the ids of other clients are unique in the cluster', async () => {
+  const secured = await startSecured({ 'consul-ids': 'cluster' });
+  onTestFinished(() => secured.stop());
+  const ask = (method: string, path: string, body?: object) => secured.ask(adminToken, method, `/v1/${path}`, body);
+  const idsOf = async (query: string) => Object.keys((await ask('GET', `agent/services${query}`)).body);
+  await ask('PUT', 'agent/service/register?agent=10.0.0.9', { Name: 'web' });
+  expect(await idsOf('?agent=Db-1')).toEqual([]);
+  await ask('PUT', 'agent/hosted', { ...own, ...pg });
+  expect([await idsOf(''), await idsOf('?agent=Db-1')]).toEqual([['web'], ['pg']]);
+  await ask('PUT', 'agent/service/deregister/pg?agent=Db-1');
+  expect(await idsOf('?agent=Db-1')).toEqual([]);
+  expect((await ask('PUT', 'agent/hosted', { ...own, node: { ...node, name: node.address } })).status).toBe(400);
+});
