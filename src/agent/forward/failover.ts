@@ -41,6 +41,9 @@ export class Outage extends NoMemberError {
 /** A blocking query that fails after this time has met a new failure, so its patience begins again. */
 const establishedMs = 10_000;
 
+/** A member that fails this many probes in a row loses all its requests. */
+const mostSilences = 3;
+
 const pauseMs = { first: 100, longest: 2_000 };
 
 /** Sends requests to the members, and moves each request to another member if that is safe. */
@@ -95,11 +98,11 @@ export class Failover {
     let silences = 0;
     const found = (finding: Finding) => {
       silences = finding === 'silent' ? silences + 1 : 0;
-      // A write that cannot be repeated gets a second chance, because leaving it fails it.
-      if (silences > (plan.isRepeatable ? 0 : 1)) leaving.abort(new Error('it does not respond'));
+      // A request that cannot move gives its member more chances, because the member may only be overloaded.
+      const canMove = plan.isRepeatable && !isStreaming && pool.hasWorking;
+      if (silences >= (canMove ? 1 : mostSilences)) leaving.abort(new Error('it does not respond'));
       // A member without a leader learns of no changes, so a blocking query would wait there in vain.
-      const isStuck = finding === 'unready' && plan.lane === 'blocking' && plan.isRepeatable && !isStreaming;
-      if (isStuck && pool.hasWorking) leaving.abort(new Error('it is not ready'));
+      if (canMove && finding === 'unready' && plan.lane === 'blocking') leaving.abort(new Error('it is not ready'));
     };
     const stopObserving = pool.observe(known, { probeEveryMs: plan.probeEveryMs, found });
     const end = () => {

@@ -40,6 +40,18 @@ describe('a forwarded request', () => {
     expect([status, keys]).toEqual([200, [expect.any(String), keys[0]]]);
   });
 
+  test('stays at the only member while that member is slow', async () => {
+    const held: ServerResponse[] = [];
+    const member = await scriptedMember((_, response) => held.push(response));
+    const agent = await startForwarder([member]);
+    const response = agent.send('/v1/services');
+    await agent.time.pass(0);
+    member.state = 'silent';
+    await agent.time.pass(4_000);
+    held[0]?.end('late');
+    expect((await agent.time.until(response)).text).toBe('late');
+  });
+
   test('outlasts an election', async () => {
     const member = await scriptedMember((_, response) => {
       response.writeHead(500, { 'x-manifest-outage': 'service_unavailable' }).end('No leader.');
@@ -60,7 +72,7 @@ describe('a forwarded request', () => {
     expect(String((await events.next()).value)).toBe('data: 1\n\n');
     member.state = 'silent';
     await expect(agent.time.until(events.next())).rejects.toThrow('aborted');
-    expect(agent.time.nowMs).toBeLessThan(7_000);
+    expect(agent.time.nowMs).toBeLessThan(20_000);
   });
 
   test('gets the token of the agent only if it has none', async () => {
