@@ -110,7 +110,7 @@ export function Search() {
         aria-keyshortcuts={(isMac ? 'Meta+K' : 'Control+K') + (usesSlash ? ' /' : '')}
         aria-expanded={wanted !== ''}
         aria-controls="search-hits"
-        aria-activedescendant={hits[position]?.link}
+        aria-activedescendant={wanted === '' ? undefined : hits[position]?.link}
         autocomplete="off"
         list={undefined}
         placeholder="Search by name, task, ID, address, version, tag or owner"
