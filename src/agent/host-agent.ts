@@ -83,7 +83,7 @@ export class HostAgent {
       onLeave = resolve;
     });
     const [{ link }, onReload] = [this.#forwarding, () => this.reload()];
-    this.#services = new HostServices({ link, environment, log, dataDirectory, config, onReload, onLeave });
+    this.#services = new HostServices({ link, environment, log, dataDirectory, config, token, onReload, onLeave });
     this.#http = new HttpFront({ serve: (request) => this.#serve(request), allowedHosts, limits: agentLimits, log });
     this.#dns = new DnsFront(this.#forwarding.dns, agentLimits);
   }

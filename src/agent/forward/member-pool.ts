@@ -27,6 +27,8 @@ export interface PoolOptions {
   readonly token: () => string | undefined;
   readonly environment: Environment;
   readonly log: AgentLog;
+  /** The simulator replaces the connections. */
+  readonly connect?: (address: string) => MemberConnection;
 }
 
 export const probeTimeoutMs = 1_500;
@@ -60,9 +62,9 @@ export class MemberPool {
   /** The latest time at which a member is known to have had a leader, and to have been in reach. */
   confirmedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ urls, ca, token, environment, log }: PoolOptions) {
+  constructor({ urls, ca, token, environment, log, connect }: PoolOptions) {
     const transport: Transport<MemberConnection> = {
-      connect: (address) => new MemberConnection(address, ca, environment),
+      connect: connect ?? ((address) => new MemberConnection(address, ca, environment)),
       addressOf: ({ rest_address }) => (URL.canParse(rest_address) ? rest_address : ''),
       isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
       isAsSafe: (address, discovered) => /^https:/i.test(discovered) || !/^https:/i.test(address),

@@ -21,7 +21,7 @@ export function ownLink(failover: Failover, agentToken: () => string | undefined
         request: () => ({
           method,
           target: path,
-          headers: { ...bearer(token || agentToken()), ...(json && { 'content-type': 'application/json' }) },
+          headers: { ...bearer(token ?? agentToken()), ...(json && { 'content-type': 'application/json' }) },
           body: json,
           isOwn: true,
           bufferBytes: maxResponseBytes,

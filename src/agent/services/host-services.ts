@@ -9,7 +9,7 @@ import { type Endpoint, readEndpoints, write, writeEndpoints } from './endpoints
 import { Host, type HostConfig, type HostParts } from './host.ts';
 import { MemberCalls, Refusal } from './member-calls.ts';
 import { systemProbe } from './probing.ts';
-import type { AgentLog } from './problems.ts';
+import type { Log } from './problems.ts';
 import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, errorResponse } from './requests.ts';
 import { DiskStore, type Store } from './store.ts';
@@ -19,7 +19,7 @@ export type { AgentRequest, AgentResponse };
 export interface HostServicesOptions {
   readonly link: MemberLink;
   readonly environment: Environment;
-  readonly log: AgentLog;
+  readonly log: Log;
   readonly dataDirectory: string;
   /** The configuration, with the final name and address of the node. */
   readonly config: HostConfig;

@@ -13,7 +13,7 @@ import { ClusterFacts } from './cluster-facts.ts';
 import type { OwnedCheck } from './definitions.ts';
 import { Inventory } from './inventory.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
-import { type AgentLog, Problems } from './problems.ts';
+import { type Log, Problems } from './problems.ts';
 import { nodeSlot, Registrar } from './registrar.ts';
 import type { Store } from './store.ts';
 
@@ -32,7 +32,7 @@ export type HostConfig = Pick<
 export interface HostParts {
   readonly members: MemberCalls;
   readonly environment: Environment;
-  readonly log: AgentLog;
+  readonly log: Log;
   readonly store: Store;
   readonly probe: Probe;
   /** Returns the token from the agent's options, which has priority over the tokens in the files. */

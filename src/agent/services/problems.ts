@@ -1,16 +1,13 @@
-type LogLevel = (fields: object, message: string) => void;
+import type { AgentLog } from '../agent-log.ts';
 
-export interface AgentLog {
-  readonly info: LogLevel;
-  readonly warn: LogLevel;
-}
+export type Log = Pick<AgentLog, 'info' | 'warn'>;
 
 /** Logs a problem once when it begins and once when it ends, however often the agent meets it in between. */
 export class Problems {
-  readonly #log: AgentLog;
+  readonly #log: Log;
   readonly #open = new Map<string, string>();
 
-  constructor(log: AgentLog) {
+  constructor(log: Log) {
     this.#log = log;
   }
 

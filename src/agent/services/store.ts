@@ -6,7 +6,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import type { SavedResult } from './check-runner.ts';
 import { lockDirectory } from './directory-lock.ts';
 import type { InventoryRecord } from './inventory.ts';
-import type { AgentLog } from './problems.ts';
+import type { Log } from './problems.ts';
 import type { SavedInstance } from './registrar.ts';
 
 /** What an agent keeps through a restart. */
@@ -45,12 +45,12 @@ const format = 1;
 export class DiskStore implements Store {
   readonly #directory: string;
   readonly #path: string;
-  readonly #log: AgentLog;
+  readonly #log: Log;
   readonly #bootIdPath: string;
   #bootId = '';
   #unlock: (() => Promise<void>) | undefined;
 
-  constructor(directory: string, log: AgentLog, bootIdPath = '/proc/sys/kernel/random/boot_id') {
+  constructor(directory: string, log: Log, bootIdPath = '/proc/sys/kernel/random/boot_id') {
     this.#directory = directory;
     this.#path = join(directory, 'services.json');
     this.#log = log;

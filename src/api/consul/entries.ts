@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import type { CheckState } from '../../model/checks/checks.ts';
 import type { ConsulCheck } from '../../model/compat.ts';
+import { nodeIdOf } from '../../model/consul/agent-api.ts';
 import { indexOfRevision } from '../../model/consul/indexes.ts';
 import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
@@ -80,8 +80,7 @@ export function toNode(entry: Entry) {
 export function nodeObjectOf({ name, address }: ShownNode, datacenter: string, key = name.toLowerCase()) {
   const TaggedAddresses = { lan: address, wan: address };
   // Traefik tells instances with the same id apart by the id of their node.
-  const hash = createHash('sha256').update(key).digest('hex');
-  const ID = hash.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
+  const ID = nodeIdOf(key);
   return { ID, Node: name, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
 }
 
