@@ -1,5 +1,6 @@
 import type { RegistryInput, RegistryOutput } from '../linearizability/models/registry-operations.ts';
 import type { HistoryRecorder } from '../linearizability/recorder.ts';
+import { AgentsRun } from './agents-run.ts';
 import { ClientNetwork } from './calls.ts';
 import { CatchUp } from './catch-up.ts';
 import { ChecksRun } from './checks-run.ts';
@@ -59,6 +60,7 @@ const operatorRuns = {
   locks: LocksRun,
   sources: SourcesRun,
   regions: RegionsRun,
+  agents: AgentsRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

@@ -132,6 +132,7 @@ export const worldKinds = [
   'locks',
   'sources',
   'regions',
+  'agents',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
@@ -139,6 +140,7 @@ export type WorldKind = (typeof worldKinds)[number];
 /** These kinds run after another kind in its turn, because a new turn would change what each seed shows. */
 const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
   levels: ['tokens', 'checks', 'regions'],
+  'old-copy': ['agents'],
   'hanging-disk': ['locks'],
   'slow-link': ['sources'],
 };

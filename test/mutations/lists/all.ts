@@ -1,4 +1,5 @@
 import type { Mutation } from '../mutation.ts';
+import { agentMutations } from './agents.ts';
 import { apiMutations } from './apis.ts';
 import { checkMutations } from './checks.ts';
 import { healingMutations } from './healing.ts';
@@ -30,6 +31,7 @@ const layers = [
   lockMutations,
   sourceMutations,
   regionMutations,
+  agentMutations,
   registryMutations,
   presumptionMutations,
   verdictMutations,

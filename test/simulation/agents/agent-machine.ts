@@ -1,0 +1,124 @@
+import { Failover } from '../../../src/agent/forward/failover.ts';
+import {
+  ConnectionError,
+  MemberConnection,
+  type Outgoing,
+  type Reply,
+} from '../../../src/agent/forward/member-connection.ts';
+import { MemberPool } from '../../../src/agent/forward/member-pool.ts';
+import { ownLink } from '../../../src/agent/forward/own-link.ts';
+import type { HostConfig } from '../../../src/agent/services/host.ts';
+import { HostServices } from '../../../src/agent/services/host-services.ts';
+import type { Saved, Store } from '../../../src/agent/services/store.ts';
+import type { Environment } from '../../../src/client/calls/environment.ts';
+import type { Host } from '../hosts.ts';
+import { never, SimulatedProcess } from '../process.ts';
+import type { SimulatedRandom } from '../random.ts';
+import type { SimulatedWorld } from '../world.ts';
+import { serve } from './member-api.ts';
+
+const silent = { info() {}, warn() {}, error() {} };
+
+type Send = (outgoing: Outgoing, signal: AbortSignal) => Promise<Reply>;
+
+class SimulatedConnection extends MemberConnection {
+  override readonly send: Send;
+
+  constructor(address: string, environment: Environment, send: Send) {
+    super(address, undefined, environment);
+    this.send = send;
+  }
+}
+
+/** A machine whose agent has the real `HostServices` and the real choice of members. Its connections and disk are simulated. */
+export class AgentMachine {
+  /** The packets between the agent and this member are lost. */
+  unreachable: Host | null = null;
+  /** A member takes this long for each request other than a heartbeat or a probe, as it does under load. */
+  slownessMs = 0;
+  readonly #world: SimulatedWorld;
+  readonly #random: SimulatedRandom;
+  readonly #members: readonly Host[];
+  readonly #config: HostConfig;
+  #saved: Saved | null = null;
+  #running: { readonly process: SimulatedProcess; readonly services: HostServices } | null = null;
+
+  constructor(world: SimulatedWorld, random: SimulatedRandom, members: readonly Host[], config: HostConfig) {
+    this.#world = world;
+    this.#random = random;
+    this.#members = members;
+    this.#config = config;
+  }
+
+  start(): void {
+    const clock = { rate: 1, wallOffsetMs: 0, turnMs: 0.1 };
+    const process = new SimulatedProcess(
+      'agent',
+      this.#world,
+      clock,
+      () => 0,
+      () => {},
+    );
+    const environment: Environment = { ...process.clock, random: () => this.#random.fraction() };
+    const byUrl = new Map(this.#members.map((member) => [`http://${member.id}`, member]));
+    const connect = (url: string) =>
+      new SimulatedConnection(url, environment, (...request) =>
+        this.#send(process, byUrl.get(url) as Host, ...request),
+      );
+    const token = () => undefined;
+    const pool = new MemberPool({ urls: [...byUrl.keys()], token, environment, log: silent, connect });
+    const store: Store = {
+      open: async () => this.#saved && { saved: this.#saved, isSameBoot: true },
+      save: async (saved) => {
+        if (process.isAlive) this.#saved = saved;
+      },
+      async close() {},
+    };
+    const services = new HostServices({
+      ...{ link: ownLink(new Failover(pool, environment), token), environment, log: silent, config: this.#config },
+      ...{ store, dataDirectory: '', async onReload() {}, onLeave() {} },
+      probe: async () => ({ status: 'passing', output: 'Connected' }),
+    });
+    this.#world.trace('the agent starts');
+    this.#running = { process, services };
+    process.clock.after(0, () => void services.start());
+  }
+
+  kill(): void {
+    this.#world.trace('the agent is killed');
+    this.#running?.process.kill();
+    this.#running = null;
+  }
+
+  /** Sends a request of a program on the machine, which does not wait for the response. */
+  put(path: string, body?: object): void {
+    const request = { method: 'PUT', path: `/v1/agent/${path}`, query: new URLSearchParams() };
+    void this.#running?.services.handle({ ...request, body: Buffer.from(JSON.stringify(body) ?? '') });
+  }
+
+  #send(agent: SimulatedProcess, host: Host, { target, body }: Outgoing, signal: AbortSignal): Promise<Reply> {
+    if (!agent.isAlive) return never();
+    return new Promise((resolve, reject) => {
+      const fail = (cause: string, wasSent: boolean) => agent.run(() => reject(new ConnectionError(cause, wasSent)));
+      if (signal.aborted) return fail('aborted', false);
+      signal.addEventListener('abort', () => fail('aborted', true));
+      if (host === this.unreachable) return;
+      const isSlow = target !== '/v1/heartbeats' && target !== '/readyz';
+      this.#world.after(this.#random.between(0.1, 2) + (isSlow ? this.slownessMs : 0), () => {
+        const { process, member } = host;
+        if (!process || !member) return fail('connection refused', false);
+        const disconnect = process.whenDead(() => this.#world.after(1, () => fail('connection reset', true)));
+        process.run(() =>
+          serve(member, target, body && JSON.parse(String(body))).then(
+            ({ status, json }) => {
+              disconnect();
+              const reply = { status, headers: {}, body: Buffer.from(JSON.stringify(json)) };
+              if (process.act()) this.#world.after(1, () => agent.run(() => resolve(reply)));
+            },
+            (error: Error) => this.#world.violate('client-error', `${host.id} fails ${target} with ${error.stack}`),
+          ),
+        );
+      });
+    });
+  }
+}
