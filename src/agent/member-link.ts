@@ -9,6 +9,8 @@ export interface MemberRequest {
   readonly body?: unknown;
   /** An urgent request, such as a heartbeat, never waits behind other requests, and leaves a silent member sooner. */
   readonly isUrgent?: boolean;
+  /** Such a request keeps the host registered, and so does not wait behind the requests that programs have caused. */
+  readonly isRecovery?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -25,6 +25,8 @@ export type AgentLimits = typeof agentLimits;
  */
 export const laneSizes = {
   heartbeat: Number.POSITIVE_INFINITY,
+  /** These writes give the members what they have lost, before its lease ends. Programs cannot cause them. */
+  recovery: 16,
   own: 8,
   renewal: 32,
   dns: 32,

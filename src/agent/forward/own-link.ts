@@ -14,10 +14,10 @@ const maxResponseBytes = 16 * 1024 * 1024;
 /** @param agentToken returns the token for requests that have none */
 export function ownLink(failover: Failover, agentToken: () => string | undefined): MemberLink {
   return {
-    async call({ method, path, token, body, isUrgent = false, signal }) {
+    async call({ method, path, token, body, isUrgent = false, isRecovery, signal }) {
       const json = body === undefined ? undefined : Buffer.from(JSON.stringify(body));
       const reply = await failover.send({
-        lane: isUrgent ? 'heartbeat' : 'own',
+        lane: isUrgent ? 'heartbeat' : isRecovery ? 'recovery' : 'own',
         request: () => ({
           method,
           target: path,

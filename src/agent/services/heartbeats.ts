@@ -12,8 +12,8 @@ export interface Lease {
 
 export interface HeartbeatEvents {
   leases(): readonly Lease[];
-  /** @param isReplaced is true if the members have the instance with another lease, and false if they do not have it */
-  onLost(target: HeartbeatTarget, isReplaced: boolean): void;
+  /** The members do not have the instance, or have it with another lease. */
+  onLost(target: HeartbeatTarget): void;
   /** A member has responded after a time in which none did. */
   onReconnected(): void;
 }
@@ -73,7 +73,7 @@ export class Heartbeats {
       const others = failed.filter(({ name, id, error }) => {
         const target = instances.find((each) => each.name === name && each.id === id);
         const isLost = ['service_not_found', 'service_gone', 'lease_mismatch'].includes(error);
-        if (target && isLost) this.#events.onLost(target, error === 'lease_mismatch');
+        if (target && isLost) this.#events.onLost(target);
         return !isLost;
       });
       if (others[0]) refused(others, others[0].message);

@@ -64,6 +64,10 @@ class Slot {
   target: HeartbeatTarget | undefined;
   /** Whether the members may have the instance, even if its lease is unknown. */
   wasWritten = false;
+  /** A heartbeat has shown that the members need the instance again, as they do after a restart of the cluster. */
+  isLost = false;
+  /** A write is in progress that can be waiting behind the writes of programs. */
+  canBeQueued = false;
   /** The number of tasks that wait or run in the lane. */
   users = 0;
   failures = 0;
@@ -100,7 +104,7 @@ export class Registrar {
         [...this.#slots.values()].flatMap(({ key, token, target }) =>
           target ? [{ target, token: host.tokenFor(key, token) }] : [],
         ),
-      onLost: (target, isReplaced) => this.#onLost(target, isReplaced),
+      onLost: (target) => this.#onLost(target),
       onReconnected: () => {
         for (const slot of this.#slots.values()) {
           this.#syncIn(slot, environment.random() * (slot.failures > 0 ? firstRetryMs : resendAfterOutageMs));
@@ -263,15 +267,20 @@ export class Registrar {
         await this.#members.send({ method: 'DELETE', path: `/v1/services/${name}/${id}`, token }).catch(unlessMissing);
       return this.#setTarget(slot, undefined);
     }
+    const isRecovery = slot.isLost || (isNode && this.#name !== 'ours');
+    slot.canBeQueued = !isRecovery;
     try {
-      const request = { method: 'PUT', path: hostedPath, token, body: instance, isUrgent: isNode, signal } as const;
+      const request = { method: 'PUT', path: hostedPath, token, body: instance, isRecovery, signal } as const;
       const { name, id, lease_id } = await this.#members.send<HostedResult>(request);
       slot.wasWritten = true;
+      slot.isLost = false;
       this.#setTarget(slot, { name, id, lease_id });
       if (isNode) this.#useName();
     } catch (error) {
       if (isNode && error instanceof Refusal && error.status === 409) this.#loseName();
       throw error;
+    } finally {
+      slot.canBeQueued = false;
     }
   }
 
@@ -287,15 +296,19 @@ export class Registrar {
     for (const slot of this.#slots.values()) {
       this.#setTarget(slot, undefined);
       slot.failures ||= 1;
+      slot.isLost = false;
     }
   }
 
-  #onLost(target: HeartbeatTarget, isReplaced: boolean): void {
+  /** The heartbeats continue, because a write can take effect although its response is lost. */
+  #onLost(target: HeartbeatTarget): void {
     const slot = [...this.#slots.values()].find((each) => each.target === target);
-    if (!slot) return;
-    // The members can delay the write, for example with their rate limit. A replaced service stays alive meanwhile.
-    this.#setTarget(slot, isReplaced && slot.key !== nodeSlot ? { name: target.name, id: target.id } : undefined);
+    if (!slot || slot.isLost) return;
+    slot.isLost = true;
+    // A service stays alive under any lease. The node's lease can be that of another machine with the same name.
+    if (slot.key !== nodeSlot) this.#setTarget(slot, { name: target.name, id: target.id });
     if (this.#name === 'ours') this.#name = 'unconfirmed';
+    if (slot.canBeQueued) slot.attempt?.abort();
     void this.#sync(slot);
   }
 
