@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
+import { consulStatusOf, parseFlag } from '../../model/consul/agent-api.ts';
 import { secondsOf } from '../../model/consul/go-duration.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { outageHeader } from '../access/agent-protocol.ts';
@@ -22,10 +23,7 @@ export function valuesOf(request: RestRequest, name: string): readonly string[] 
 
 /** A parameter without a value, such as `?passing`, is true. @throws RegistryError `invalid_parameter` */
 export function flagOf(request: RestRequest, name: string): boolean {
-  const [value = 'false'] = valuesOf(request, name);
-  if (/^(|1|t|true)$/i.test(value)) return true;
-  if (/^(0|f|false)$/i.test(value)) return false;
-  throw new RegistryError('invalid_parameter', `Invalid value for ?${name}. Use true or false.`);
+  return parseFlag(name, valuesOf(request, name)[0]);
 }
 
 /** Returns the name or id at the end of the path, which can contain slashes. @throws RegistryError `invalid_parameter` if it is empty */
@@ -122,15 +120,12 @@ export function prepare(request: RestRequest): void {
   if (token) headers['x-consul-token'] = token;
 }
 
-/** Maps the HTTP statuses of Manifest's errors to those that Consul uses for the same cause. */
-const statuses: Readonly<Record<number, number>> = { 401: 403, 409: 500, 422: 400, 503: 500, 504: 500 };
-
 /** Sends an error as plain text. An unsupported endpoint gets 501, because Consul's clients take 404 for an empty result. */
 export function sendError(error: RegistryError, requestId: string, reply: RestReply): RestReply {
   const { http } = statusOf(error);
   // Consul has no sources. Their refusal keeps its 409, because clients repeat a request after a 500.
-  const mapped = error.code === 'source_conflict' ? undefined : statuses[http];
-  const status = error.code === 'not_found' ? 501 : (mapped ?? http);
+  const mapped = error.code === 'source_conflict' ? http : consulStatusOf(http);
+  const status = error.code === 'not_found' ? 501 : mapped;
   const text = status === 403 ? `Permission denied: ${error.message}` : error.message;
   if (error.code === 'outcome_unknown' || (http === 503 && error.retryAfterSeconds !== undefined)) {
     reply.header(outageHeader, error.code);
