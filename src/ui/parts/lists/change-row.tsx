@@ -144,8 +144,8 @@ function showsCheck({ checks, changed }: PastChange['record']): boolean {
 
 /** Shows why a change happened, unless `What` has already shown the missing heartbeats or the failing check. */
 function Reason({ change: { type, reason, record } }: { readonly change: PastChange }) {
-  if (!reason || type === 'expired' || (type === 'status' && record.status !== 'unknown' && showsCheck(record)))
-    return null;
+  const isOfCheck = type === 'status' ? record.status !== 'unknown' : record.changed?.length === 1;
+  if (!reason || type === 'expired' || (isOfCheck && showsCheck(record))) return null;
   return (
     <>
       {' ('}
