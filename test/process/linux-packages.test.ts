@@ -119,13 +119,15 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
   });
 
   test('the member forks the process that runs its checks', async () => {
+    root.start(`exec ${program}/runtime/bin/node --eval 'net.createServer((socket) => socket.destroy()).listen(9000)'`);
     await root.run(
       cli(
-        'register probed --id probed-1 --version 1.0.0 --permanent --interface REST=http://10.0.0.1:8500 --check tcp=10.0.0.1:8502',
+        'register probed --id probed-1 --version 1.0.0 --permanent --interface REST=http://10.0.0.1:9000 --check tcp --check-interval 1s',
       ),
     );
     await untilPrinted(cli('get probed'), /probed-1 +up/);
-    expect(await root.run('grep -ls "probe-mai[n]" /proc/[0-9]*/cmdline || true')).not.toBe('');
+    const children = `grep -lsx 'PPid:.${member?.pid}' /proc/[0-9]*/status | sed s/status/cmdline/ | xargs cat`;
+    expect(await root.run(children)).toContain('chora-manifest probes');
   });
 
   test('a command under a lock can call chora-manifest', async () => {

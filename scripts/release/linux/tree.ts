@@ -66,8 +66,8 @@ async function installDependencies(program: string): Promise<void> {
   const modules = join(program, 'node_modules');
   const isForOtherPlatform = (path: string) =>
     /\bmusl\b/.test(path) || (path.includes('/prebuilds/') && !path.includes(`/prebuilds/linux-${process.arch}/`));
-  // This matches types, source maps, the sources of native modules, and hidden files such as .eslintrc.
-  const isForDevelopers = (path: string) => /\.([cm]?ts|map|cc?|h)$|\/\./.test(path);
+  // This matches types, source maps, the sources of native modules, shell scripts, web pages and hidden files.
+  const isForDevelopers = (path: string) => /\.([cm]?ts|map|cc?|h|sh|html)$|\/\./.test(path);
   for (const file of filesBelow(modules)) {
     const path = file.slice(modules.length);
     if (isForOtherPlatform(path) || isForDevelopers(path)) rmSync(file);
