@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import LongestFirst from './test/durations/longest-first.ts';
 import SlowestFiles from './test/durations/slowest-files.ts';
+import { fastImports } from './test/fast-imports.ts';
 import {
   firstProcesses,
   isolated,
@@ -40,6 +41,7 @@ const processOptions = {
 const needingTools = { ...processOptions, env: { TEST_TOOLS_REQUIRED: 'true' } };
 
 const project = (name: string, options: object, include: readonly string[], exclude: readonly string[] = []) => ({
+  plugins: [fastImports],
   test: { name, include: include.map(pathOf), exclude: exclude.map(pathOf), ...options },
 });
 
