@@ -5,6 +5,7 @@ import { printWarnings, wantsColour } from './terminal/command-io.ts';
 import { exitCodes } from './terminal/exit-codes.ts';
 import { withManualNotes } from './terminal/manual-notes.ts';
 import { watchOutputReader } from './terminal/output-reader.ts';
+import { tuneFetchForCommands } from './tune-fetch.ts';
 
 const standardInput = 0;
 
@@ -28,6 +29,7 @@ process.stdout.on('error', checkWritten);
 messages.on('error', () => {});
 
 printWarnings(process, (text) => messages.write(text));
+tuneFetchForCommands();
 
 const io = withManualNotes({
   write: (text) => process.stdout.write(text, checkWritten),

@@ -39,9 +39,12 @@ export const typeScriptDriver = folder('drivers/client.ts');
 /** The same program in one file, which starts faster (`global-setup.ts`). */
 const bundledDriver = process.env.TEST_BUNDLED_DRIVER;
 
+/** `src/cli/tune-fetch.ts` explains this flag. */
+const lateWasmOptimization = '--wasm-tiering-budget=1000000000';
+
 const commands: Readonly<Record<ClientName, readonly string[]>> = {
   TypeScript: bundledDriver
-    ? [process.execPath, bundledDriver]
+    ? [process.execPath, lateWasmOptimization, bundledDriver]
     : [process.execPath, '--import', folder('../../scripts/run-typescript.mjs'), typeScriptDriver],
   Python: [process.env.PYTHON ?? 'python3', folder('drivers/client.py')],
 };
