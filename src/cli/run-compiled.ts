@@ -1,4 +1,4 @@
-import { accessSync, constants, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { cachedDataVersionTag } from 'node:v8';
@@ -6,6 +6,8 @@ import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
 
 const checksumBytes = 4;
+/** After this time, a program that keeps running has called most of the functions that its start needs. */
+const startedMs = 5_000;
 const modules = new Map<string, { exports: unknown }>();
 
 /**
@@ -21,7 +23,8 @@ export function runCompiled(file: string): unknown {
   const directory = dirname(file);
   const source = readFileSync(file);
   // The file name contains a tag for the version and flags of V8, because compiled code is valid only for those.
-  const cacheFile = join(directory, 'cache', `${basename(file)}-${cachedDataVersionTag()}`);
+  const tag = cachedDataVersionTag();
+  const cacheFile = join(directory, 'cache', `${basename(file)}-${tag}`);
   const cachedData = readCache(cacheFile, source);
   const wrapped = `(function (exports, require, module, __filename, __dirname) {${source}\n})`;
   const script = new Script(wrapped, { filename: file, cachedData });
@@ -29,7 +32,13 @@ export function runCompiled(file: string): unknown {
   const require = (name: string) => (name.startsWith('./') ? runCompiled(join(directory, name)) : usual(name));
   script.runInThisContext()(module.exports, Object.assign(require, usual), module, file, directory);
   // The cache is written after the run, because V8 compiles each function only when it is first called.
-  if (cachedData === undefined || script.cachedDataRejected) writeCache(cacheFile, source, script);
+  if (cachedData === undefined || script.cachedDataRejected) {
+    writeCache(cacheFile, source, script);
+    // The second write adds the functions that were called since. After a change of flags, the next start would reject it.
+    setTimeout(() => {
+      if (cachedDataVersionTag() === tag && existsSync(cacheFile)) writeCache(cacheFile, source, script);
+    }, startedMs).unref();
+  }
   return module.exports;
 }
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 
 let directory: string;
 beforeEach(() => {
@@ -27,6 +27,18 @@ test('compiles each file once', async () => {
   expect(first).toHaveLength(2);
   expect(await run()).toBe('a');
   expect(inodes()).toEqual(first);
+});
+
+test('adds the functions that a running program has called to the cache', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const bytes = () => cacheFiles().reduce((sum, file) => sum + statSync(file).size, 0);
+  writeFileSync(join(directory, 'part.cjs'), 'module.exports = function later() { return [1, 2].join(); };');
+  const later = (await run()) as () => string;
+  const before = bytes();
+  expect(later()).toBe('1,2');
+  vi.runAllTimers();
+  expect(bytes()).toBeGreaterThan(before);
 });
 
 test('does not use the code of an older source of the same length', async () => {

@@ -17,8 +17,15 @@ export const fastProgram = () => fileURLToPath(new URL('../../bin/chora-manifest
 /** Of every cluster that a test starts. */
 export const clusterSecret = 'a-secret-of-a-cluster-that-only-tests-know';
 
-/** Without the last one, Node.js parses its root certificates at each start, although peers trust none of them. */
-const memberFlags = [...v8Flags, '--use-openssl-ca'];
+const memberFlags = [
+  ...v8Flags,
+  // A member sets these flags itself (`process-heap.ts`). If they are set already, it can complete its cache of compiled code.
+  '--heap-growing-percent=50',
+  '--no-allocation-site-pretenuring',
+  '--no-detect-ineffective-gcs-near-heap-limit',
+  // Without this flag, Node.js parses its root certificates at each start, although peers trust none of them.
+  '--use-openssl-ca',
+];
 
 /** Between two attempts to reach members that start or elect a leader. */
 const everyMs = 100;
