@@ -78,10 +78,17 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     expect(testRunsIn(runGate(['main'], { node: 24 }).calls)).toEqual(['main', 'node@20', 'node@22']);
   });
 
-  test.each(['apt-get install', 'npm ci', 'micromamba', 'npm test', 'extended', 'node@22', 'node@24'])(
-    'fails if the step with "%s" fails',
-    (failing) => expect(runGate([], { failing }).status).toBe(1),
-  );
+  test.each([
+    'apt-get install',
+    'npm ci',
+    'micromamba',
+    'tsc',
+    'typecheck',
+    'npm test',
+    'extended',
+    'node@22',
+    'node@24',
+  ])('fails if the step with "%s" fails', (failing) => expect(runGate([], { failing }).status).toBe(1));
 
   test.each([
     [['unit'], 'The gate has no part "unit".'],
