@@ -71,6 +71,11 @@ const withPrograms: readonly OnRequest[] = [
     coveredBy: withConsulClient,
     knownBug: 'The keys of a session that has ended can be locked again without the lock delay',
   })),
+  ...['catalog', 'commands', 'lock-holders', 'patroni', 'restarts'].map((name) => ({
+    file: `process/host-agent/${name}`,
+    coveredBy: ['process/host-agent/loopback'],
+    knownBug: null,
+  })),
   { file: 'process/programs/python', coveredBy: ['process/python-client'], knownBug: null },
   { file: 'process/programs/spring', coveredBy: withConsulClient, knownBug: null },
   {
