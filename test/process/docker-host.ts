@@ -2,6 +2,7 @@ import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { projectDirectory, run, succeeds } from './docker-commands.ts';
+import { npmEnvironment } from './npm-environment.ts';
 
 /** What this machine offers for trying containers. */
 export type DockerHost =
@@ -46,7 +47,7 @@ async function findBaseImage(): Promise<string | null> {
 
 /** Where packages reach this machine through a proxy with certificates of its own, a build has to trust them too. */
 async function withTrustOfThisMachine(baseImage: string): Promise<string> {
-  const certificates = process.env.NODE_EXTRA_CA_CERTS || (await npmSetting('cafile'));
+  const certificates = npmEnvironment().NODE_EXTRA_CA_CERTS || (await npmSetting('cafile'));
   if (!certificates || !existsSync(certificates)) return baseImage;
   const directory = mkdtempSync(join(tmpdir(), 'manifest-base-'));
   try {

@@ -11,6 +11,7 @@ import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { freePorts } from './cluster.ts';
 import { linkPackages } from './linked-packages.ts';
+import { npmEnvironment } from './npm-environment.ts';
 import { projectDirectory } from './python.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -140,7 +141,7 @@ async function installFromNpm(): Promise<string | null> {
   const names = ['express', '@modelcontextprotocol/sdk', '@grpc/grpc-js', '@grpc/proto-loader', 'protobufjs'];
   const options = ['--prefer-offline', '--no-audit', '--no-fund', '--fetch-retries', '1'];
   try {
-    await run('npm', ['install', ...options, ...names], { cwd: directory, timeout: 200_000 });
+    await run('npm', ['install', ...options, ...names], { cwd: directory, env: npmEnvironment(), timeout: 200_000 });
   } catch (error) {
     return (error as Error).message;
   }

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'vite';
 import { typeScriptDriver } from '../client-cases/drivers.ts';
+import { hideExtraCertificates } from './npm-environment.ts';
 import { projectDirectory } from './python.ts';
 
 function preparePython(): void {
@@ -24,6 +25,7 @@ function switchLessOften(): void {
 
 export default async function setUp(): Promise<void> {
   switchLessOften();
+  hideExtraCertificates();
   preparePython();
   const cache = join(projectDirectory, 'node_modules/.cache');
   mkdirSync(cache, { recursive: true });

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { Cluster } from './cluster.ts';
+import { npmEnvironment } from './npm-environment.ts';
 import { projectDirectory } from './python.ts';
 import { call, registration } from './rest.ts';
 
@@ -13,7 +14,7 @@ let directory = '';
 const at = (path: string) => join(directory, path);
 const run = (command: string, cwd: string, ...more: readonly string[]) => {
   const [program = '', ...parameters] = command.split(' ');
-  return promisify(execFile)(program, [...parameters, ...more], { cwd, maxBuffer: 2 ** 26 });
+  return promisify(execFile)(program, [...parameters, ...more], { cwd, env: npmEnvironment(), maxBuffer: 2 ** 26 });
 };
 
 function copyToRepository(...paths: readonly string[]): void {

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Cluster } from './cluster.ts';
+import { npmEnvironment } from './npm-environment.ts';
 
 /** It needs Node.js 22, so it is no dependency of the project. */
 const suite = [
@@ -36,7 +37,7 @@ test.each(Object.entries(scenarios))('passes the conformance scenarios of MCP %s
   onTestFinished(() => cluster.stop().then(() => rmSync(cwd, { recursive: true })));
   const args = ['server', '--url', `${cluster.url(0)}/mcp`, '--suite', 'all', '--spec-version', revision, '-o', '.'];
   const errors = await new Promise<string>((resolve) => {
-    execFile('npx', [...suite, ...args], { cwd }, (_error, _output, text) => resolve(text));
+    execFile('npx', [...suite, ...args], { cwd, env: npmEnvironment() }, (_error, _output, text) => resolve(text));
   });
   for (const name of names) {
     const folder = readdirSync(cwd).find((each) => each.startsWith(`server-${name}-2`));

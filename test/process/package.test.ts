@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packNpmPackages } from '../../scripts/release/artifacts.ts';
 import { v8Flags } from '../v8-flags.ts';
 import { freePorts } from './cluster.ts';
+import { npmEnvironment } from './npm-environment.ts';
 import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -30,7 +31,8 @@ async function install(project: string, packages: readonly string[]): Promise<st
   mkdirSync(project);
   writeFileSync(join(project, 'package.json'), '{"type": "module", "private": true}');
   const options = ['--engine-strict', '--prefer-offline', '--no-audit', '--no-fund'];
-  return (await run('npm', ['install', ...options, ...packages], { cwd: project, timeout: 300_000 })).stderr;
+  const place = { cwd: project, env: npmEnvironment(), timeout: 300_000 };
+  return (await run('npm', ['install', ...options, ...packages], place)).stderr;
 }
 
 beforeAll(async () => {
