@@ -122,8 +122,9 @@ function isWarning({ status }: Pick<CheckState, 'status'>): boolean {
 }
 
 /** Returns whether a check has been without a result since its instance first registered. */
-export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs }: Instance): boolean {
-  return status === 'unknown' && sinceMs <= registeredAtMs;
+export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs, presumed }: Instance): boolean {
+  // The times alone would mislead if the wall clock has gone back during a restart of the cluster.
+  return status === 'unknown' && presumed === undefined && sinceMs <= registeredAtMs;
 }
 
 /** Returns the same as `conditionOf` does for the instance, so that clients and members choose alike. */
