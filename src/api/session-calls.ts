@@ -1,7 +1,6 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
 import { createHash, randomUUID } from 'node:crypto';
-import { isIP } from 'node:net';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { type SessionBody, termsOf } from '../model/consul/session-body.ts';
@@ -21,8 +20,8 @@ import type { Permissions, Services } from './operation-context.ts';
 export interface SessionInput extends SessionBody {
   /** The agent of the caller, within which the ids of checks are unique. */
   readonly agent: string;
-  /** Whether the request has named its agent, as a host agent does with the name of its node. */
-  readonly isAgentNamed?: boolean;
+  /** Whether `agent` is the node of a host agent, which has forwarded the request. */
+  readonly isOfHostAgent?: boolean;
 }
 
 /** @throws RegistryError `validation_error` if a value is not allowed, or if the node or a check is unknown */
@@ -33,17 +32,16 @@ export async function createSession(
   { identity }: Permissions,
 ): Promise<Session> {
   const { service, sessions, nodeId } = compatOf(services);
-  const named = input.node || (input.isAgentNamed ? input.agent : '');
+  const named = input.node || (input.isOfHostAgent ? input.agent : '');
   // `agent/self` of this member tells its callers this name, although they do not run where a node of that name is.
-  const meansMember = named === '' || (!input.isAgentNamed && named.toLowerCase() === nodeId.toLowerCase());
+  const meansMember = named === '' || (!input.isOfHostAgent && named.toLowerCase() === nodeId.toLowerCase());
   const host = meansMember ? undefined : await findNode(service, named, options);
   const terms = termsOf(input, host !== undefined);
   const own = { id: randomUUID(), ...terms, creator: creatorOf(identity) };
   if (host) return sessions.create({ ...own, ...(await boundToNode(service, host, input.checkIds, options)) }, options);
   // A host agent whose node is not registered must get no session that would outlive its machine.
-  const isOfHostAgent = input.isAgentNamed && isIP(input.agent) === 0;
-  const node = input.node || (isOfHostAgent ? input.agent : nodeId);
-  const ownNames = isOfHostAgent ? [nodeId] : [nodeId, input.agent];
+  const node = named || nodeId;
+  const ownNames = input.isOfHostAgent ? [nodeId] : [nodeId, input.agent];
   const isOwnNode = ownNames.some((name) => name.toLowerCase() === node.toLowerCase());
   if (!isOwnNode) await requireNode(services, node, options);
   const agents = isOwnNode ? [input.agent] : [node.toLowerCase(), input.agent];

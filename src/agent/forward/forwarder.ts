@@ -3,6 +3,7 @@ import type { OutgoingHttpHeaders } from 'node:http';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Environment, sleep } from '../../client/calls/environment.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
 import { fromMemory, httpQuestionOf, isNewerThan } from '../memory/http-answers.ts';
 import type { Question } from '../memory/questions.ts';
@@ -79,7 +80,7 @@ export class Forwarder {
     const { path, isRead, isForKeys, waitMs, lane } = kind;
     const beganMs = environment.monotonicMs();
     const leftMs = (wholeMs: number) => Math.max(0, wholeMs - (environment.monotonicMs() - beganMs));
-    const named = /^\/v1\/session\/create\/?$/.test(path) ? withParameter(target, 'agent', nodeName) : target;
+    const named = /^\/v1\/session\/create\/?$/.test(path) ? withParameter(target, hostedParameter, nodeName) : target;
     // With a key, the members carry out a write of keys only once, however often it is sent.
     const isKeyWrite = !isRead && isForKeys && !path.startsWith('/v1/session');
     const key = isKeyWrite ? { 'idempotency-key': headers['idempotency-key'] ?? randomUUID() } : {};

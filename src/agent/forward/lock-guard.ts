@@ -1,12 +1,12 @@
 import type { Environment } from '../../client/calls/environment.ts';
+import { lockReadsFailSeconds } from '../../model/nodes/node-times.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
 
-/**
- * Reads of keys and sessions fail when no member with a leader has been in reach for this time. A session can end 12 s
- * after its host is cut off: the node is critical 15 s after its last heartbeat, which may be 3 s old. A member can
- * take 2 s to notice that it has lost its leader. An election is much shorter than the time that is left.
- */
-export const unconfirmedMs = 8_000;
+/** A member can claim for this long that it has a leader, after it has lost it. */
+const staleLeaderMs = 2_000;
+
+/** Reads of keys and sessions fail when no member with a leader has been in reach for this time. An election is much shorter. */
+export const unconfirmedMs = lockReadsFailSeconds * 1_000 - staleLeaderMs;
 
 /** Even during an outage, a read gets this long, so that it can find that the outage is over. */
 const leastMs = 1_000;

@@ -1,10 +1,11 @@
+import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { toHostedRegistration } from '../../model/nodes/hosted-registration.ts';
 import { type HostNode, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { MemberCalls } from './member-calls.ts';
 
 export function agentParameter({ name }: HostNode): string {
-  return `agent=${encodeURIComponent(name)}`;
+  return `${hostedParameter}=${encodeURIComponent(name)}`;
 }
 
 /**

@@ -1,8 +1,8 @@
-import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { consulStatusOf, parseFlag } from '../../model/consul/agent-api.ts';
 import { secondsOf } from '../../model/consul/go-duration.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { outageHeader } from '../access/agent-protocol.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { Freshness } from '../call.ts';
@@ -98,11 +98,22 @@ export function setContactHeaders(reply: RestReply, lastContactMs: number, copyA
   reply.header('x-consul-knownleader', String(lastContactMs === 0));
 }
 
-/** Returns the agent within which the ids of a request are unique: its source address, or this member's name for loopback. */
+/** Returns the node whose host agent has sent the request, or `undefined` if no host agent has. */
+export function hostedNodeOf(request: RestRequest): string | undefined {
+  const [node] = valuesOf(request, hostedParameter);
+  if (node === undefined || /^[\w.-]{1,253}$/.test(node)) return node;
+  throw new RegistryError('invalid_parameter', `Invalid value for ?${hostedParameter}. Use the name of a node.`);
+}
+
+/**
+ * Returns the agent within which the ids of a request are unique: its source address, or this member's name for loopback.
+ * A host agent has its own ids in any cluster.
+ */
 export function agentOf(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
+  const node = hostedNodeOf(request);
+  if (node !== undefined) return node;
+  if (consulIds === 'cluster') return '';
   const [named] = valuesOf(request, 'agent');
-  // A host agent sends the name of its node, and has its own ids in any cluster.
-  if (consulIds === 'cluster' && (!named || isIP(named) !== 0 || isLoopback(named))) return '';
   if (named && !/^[\w.:-]{1,253}$/.test(named)) {
     throw new RegistryError('invalid_parameter', 'Invalid value for ?agent. Use the address of the machine.');
   }

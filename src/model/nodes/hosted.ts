@@ -4,6 +4,9 @@ import type { HostNode } from './nodes.ts';
 
 export const hostedPath = '/v1/agent/hosted';
 
+/** With this parameter, a host agent names its node in other requests to Consul's API. */
+export const hostedParameter = 'hosted';
+
 /** The limit for the checks of one service together with the checks of its node. */
 export const maxHostedChecks = 31;
 

@@ -12,8 +12,8 @@ describe('a forwarded request', () => {
     const [down, up] = [await scriptedMember(), await scriptedMember()];
     down.stop();
     const agent = await startForwarder([down, up]);
-    expect((await agent.send('/v1/session/create?agent=other&dc=dc1', put)).status).toBe(200);
-    expect(up.requests.map(({ url }) => url)).toEqual(['/v1/session/create?dc=dc1&agent=web-4']);
+    expect((await agent.send('/v1/session/create?hosted=other&dc=dc1', put)).status).toBe(200);
+    expect(up.requests.map(({ url }) => url)).toEqual(['/v1/session/create?dc=dc1&hosted=web-4']);
   });
 
   test('leaves a silent member, and a blocking query keeps the rest of its wait', async () => {

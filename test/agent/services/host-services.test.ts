@@ -74,7 +74,7 @@ describe('the members', () => {
   test('get a service again that an operator has removed, and an empty cluster gets everything', async () => {
     const host = await started({ services: [inFile({ Name: 'pg' })] });
     await host.put('service/register', web);
-    await member.ask(adminToken, 'PUT', `/v1/agent/service/deregister/pg?agent=${host.config.nodeName}`);
+    await member.ask(adminToken, 'PUT', `/v1/agent/service/deregister/pg?hosted=${host.config.nodeName}`);
     expect(await host.listed()).toEqual(['web']);
     await host.pass(3);
     expect(await host.listed()).toEqual(['pg', 'web']);
@@ -90,7 +90,7 @@ describe('the members', () => {
   test('lose what the agent no longer has, but keep what no agent has registered', async () => {
     const host = await started();
     await host.put('service/register', web);
-    await member.ask(adminToken, 'PUT', `/v1/agent/service/register?agent=${host.config.nodeName}`, { Name: 'other' });
+    await member.ask(adminToken, 'PUT', `/v1/agent/service/register?hosted=${host.config.nodeName}`, { Name: 'other' });
     await host.services.stop();
     rmSync(join(host.directory.path, 'services.json'));
     await host.start();

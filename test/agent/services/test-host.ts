@@ -117,7 +117,7 @@ export class TestHost {
 
   /** Returns the ids of the services that the member has for this node. */
   async listed(): Promise<string[]> {
-    return Object.keys(await this.atMember(`agent/services?agent=${this.config.nodeName}`)).sort();
+    return Object.keys(await this.atMember(`agent/services?hosted=${this.config.nodeName}`)).sort();
   }
 
   /** Returns the status of each check that the member has for this node. */

@@ -93,7 +93,7 @@ test("Consul's reads and DNS show the node, and not the service of the agents", 
   expect(await statuses('health/checks/pg')).toEqual(['service:pg passing']);
   expect(await read('catalog/services')).toEqual({ pg: [] });
   expect(await read(`health/service/${agentService}`)).toEqual([]);
-  expect(Object.keys(await read('agent/services?agent=Db-1'))).toEqual(['pg']);
+  expect(Object.keys(await read('agent/services?hosted=Db-1'))).toEqual(['pg']);
   const members = [{ Tags: { role: 'consul' } }, { Name: 'Db-1', Addr: '10.0.0.7', Status: 1, Tags: { role: 'node' } }];
   expect(await read('agent/members')).toMatchObject(members);
   const dns = await serveDns(member);
@@ -110,7 +110,7 @@ test("Consul's reads and DNS show the node, and not the service of the agents", 
 
 test('a silent node loses its traffic, its default sessions and its name, but not before its agent fails its reads', async () => {
   const { host, put, send, read, registry, clock } = await started();
-  const create = () => send('PUT', 'session/create?agent=Db-1');
+  const create = () => send('PUT', 'session/create?hosted=Db-1');
   expect((await create()).status).toBe(500);
   const instances = [await host(), await host(pg)];
   const { ID } = JSON.parse((await create()).text);
@@ -140,7 +140,7 @@ test('a session ends with a check of the node or of a service that it names', as
   await host({ checks: [disk] });
   await host(pg);
   for (const check of ['disk', 'service:pg'])
-    await send('PUT', 'session/create?agent=Db-1', { Name: check, Checks: [check] });
+    await send('PUT', 'session/create?hosted=Db-1', { Name: check, Checks: [check] });
   await host({ checks: [{ ...disk, status: 'critical' }] });
   expect(await read('session/list')).toMatchObject([{ Name: 'service:pg' }]);
   await host({ ...pg, checks: [] });
@@ -151,7 +151,7 @@ test('after a restart of the cluster, a heartbeat renews the lease and asks the 
   const files = new MemoryFiles();
   const before = await started(files);
   const instances = [await before.host(), await before.host(pg)];
-  await before.send('PUT', 'session/create?agent=Db-1');
+  await before.send('PUT', 'session/create?hosted=Db-1');
   await before.stop();
   const { registry, host, record, read, clock } = await started(files);
   expect(await record('pg')).toMatchObject({ status: 'unknown', presumed: 'up' });
@@ -204,7 +204,7 @@ test('a wrong request names its field, and other writes cannot change what an ag
   ] as const)
     expect(await put(more)).toMatchObject({ status: 400, text: expect.stringContaining(text) });
   await host({ ...pg, checks: many(31) });
-  const replaced = await send('PUT', 'agent/service/register?agent=Db-1', pg.service);
+  const replaced = await send('PUT', 'agent/service/register?hosted=Db-1', pg.service);
   expect(replaced).toMatchObject({ status: 400, text: expect.stringContaining('host agent of Db-1') });
   const native = { name: 'a', version: '1.0.0', interfaces: { CLI: 'a' }, checks: [{ type: 'reported' }] };
   await expect(registry.register(native)).rejects.toMatchObject({ field: 'checks.0.type' });
@@ -247,10 +247,12 @@ test('a host agent has its own ids, although the ids of other clients are unique
   const ask = (method: string, path: string, body?: object) => secured.ask(adminToken, method, `/v1/${path}`, body);
   const idsOf = async (query: string) => Object.keys((await ask('GET', `agent/services${query}`)).body);
   await ask('PUT', 'agent/service/register?agent=10.0.0.9', { Name: 'web' });
-  expect(await idsOf('?agent=Db-1')).toEqual([]);
+  expect(await idsOf('?hosted=Db-1')).toEqual([]);
   await ask('PUT', 'agent/hosted', { ...own, ...pg });
-  expect([await idsOf(''), await idsOf('?agent=Db-1')]).toEqual([['web'], ['pg']]);
-  await ask('PUT', 'agent/service/deregister/pg?agent=Db-1');
-  expect(await idsOf('?agent=Db-1')).toEqual([]);
+  expect([await idsOf(''), await idsOf('?hosted=Db-1')]).toEqual([['web'], ['pg']]);
+  // Programs that name a machine with ?agent keep the ids of the whole cluster.
+  expect(await idsOf('?agent=db-1')).toEqual(['web']);
+  await ask('PUT', 'agent/service/deregister/pg?hosted=Db-1');
+  expect(await idsOf('?hosted=Db-1')).toEqual([]);
   expect((await ask('PUT', 'agent/hosted', { ...own, node: { ...node, name: node.address } })).status).toBe(400);
 });

@@ -7,12 +7,12 @@ import type { RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
 import { type Operation, operations } from '../../operations.ts';
 import {
   agentOf,
+  hostedNodeOf,
   localFreshnessOf,
   refuseOtherDatacenter,
   restOfPath,
   sendText,
   setIndexHeaders,
-  valuesOf,
 } from '../requests.ts';
 import { bodyOf, protectedRoute } from './protected-route.ts';
 import { sendList, sessionJson } from './responses.ts';
@@ -56,11 +56,10 @@ export function sessionRoutes(options: CompatOptions): ServedRoute[] {
 }
 
 async function create(request: RestRequest, reply: RestReply, agent: string): Promise<void> {
-  const [named = ''] = valuesOf(request, 'agent');
   const input = {
     ...parseSessionBody(parseJsonBody(bodyOf(request))),
     agent,
-    isAgentNamed: named === agent && agent !== '',
+    isOfHostAgent: hostedNodeOf(request) !== undefined,
   };
   let session: Session;
   try {
