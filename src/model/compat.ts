@@ -1,10 +1,9 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { Sliced } from '../base/slices.ts';
-import type { CheckResult, CheckStatus } from './checks/checks.ts';
+import type { Check, CheckResult, CheckStatus } from './checks/checks.ts';
 import type { Instance } from './machine.ts';
 import type { HostedCheckKind } from './nodes/hosted.ts';
-import type { HostedRegistration } from './nodes/hosted-registration.ts';
-import type { Environment, RegistrationBody } from './records.ts';
+import type { Environment, Registration, RegistrationBody, Ttl } from './records.ts';
 import type { InstanceKey, ServedOptions } from './service.ts';
 import type { SourceRecord } from './sources/sources.ts';
 import type { Follower, Following } from './xds/following.ts';
@@ -147,4 +146,12 @@ export interface CompatService {
    * agent keeps a drain that an operator has begun through Manifest's own API.
    */
   drain(instance: InstanceKey, reason: string | null, options: ServedOptions): Promise<void>;
+}
+
+/** What the members store for an instance of a host agent. */
+export interface HostedRegistration {
+  /** The fields that any client could send. The member has not validated them yet. */
+  readonly body: RegistrationBody & Pick<Registration, 'id' | 'metadata'>;
+  /** The fields that only an instance of a host agent can have. The first check is `serfHealth`. */
+  readonly own: { readonly ttl: Ttl; readonly checks: readonly Check[]; readonly compat: Compat };
 }

@@ -1,13 +1,12 @@
 /** Converts what a host agent sends into the registration that the members store. */
 
 import { completeChecks } from '../checks/check-schemas.ts';
-import type { Check } from '../checks/checks.ts';
-import type { Compat, ConsulCheck } from '../compat.ts';
+import type { ConsulCheck, HostedRegistration } from '../compat.ts';
 import { parseService, type ServiceDefinition } from '../consul/definitions.ts';
 import { hashOf, toRegistration } from '../consul/mapping.ts';
 import { RegistryError } from '../errors.ts';
 import type { Instance } from '../machine.ts';
-import type { Registration, RegistrationBody, Ttl } from '../records.ts';
+import type { Registration, Ttl } from '../records.ts';
 import { sortedJson } from '../validation/json-values.ts';
 import { environments } from '../validation/registration-schemas.ts';
 import type { HostedInstance } from './hosted.ts';
@@ -20,13 +19,6 @@ const ttl: Ttl = {
   unhealthy_after: nodeCriticalSeconds,
   remove_after: nodeRemovalSeconds,
 };
-
-export interface HostedRegistration {
-  /** The fields that any client could send. The member has not validated them yet. */
-  readonly body: RegistrationBody & Pick<Registration, 'id' | 'metadata'>;
-  /** The fields that only an instance of a host agent can have. The first check is `serfHealth`. */
-  readonly own: { readonly ttl: Ttl; readonly checks: readonly Check[]; readonly compat: Compat };
-}
 
 /** @throws RegistryError as `parseService` */
 export function toHostedRegistration(hosted: HostedInstance): HostedRegistration {

@@ -1,5 +1,6 @@
 import { outsideEnvironments } from '../../model/access/environments.ts';
 import { asOutput, isProbed } from '../../model/checks/checks.ts';
+import type { HostedRegistration } from '../../model/compat.ts';
 import { type CheckUpdate, type Compat, type CompatService, keyOfNodeInstance } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
@@ -11,7 +12,6 @@ import type {
   RegistryEvent,
   SetMaintenanceCommand,
 } from '../../model/machine.ts';
-import type { HostedRegistration } from '../../model/nodes/hosted-registration.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
