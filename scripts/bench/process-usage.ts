@@ -21,6 +21,11 @@ function ticks(file: string, ...positions: readonly number[]): number {
   return positions.reduce((sum, position) => sum + Number(fields[position - 2]), 0);
 }
 
+/** Returns the process, followed by the running children of its main thread. */
+export function withChildren(pid: number): number[] {
+  return [pid, ...readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number)];
+}
+
 /** Resident memory in bytes. */
 export const residentBytesOf = (pid: number): number => statusBytes(pid, 'VmRSS');
 

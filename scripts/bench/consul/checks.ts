@@ -1,10 +1,9 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { type Cluster, freePorts } from '../../../test/process/cluster.ts';
 import { call, registration } from '../../../test/process/rest.ts';
-import { cpuSecondsOf } from '../process-usage.ts';
+import { cpuSecondsOf, withChildren } from '../process-usage.ts';
 import { digits } from '../report/table.ts';
 import type { AtEnd } from './servers.ts';
 
@@ -16,7 +15,7 @@ export interface CheckPlan {
 }
 
 /** The targets have several addresses, because a member limits its probes of one address and port. */
-const hosts = Array.from({ length: 20 }, (_, i) => `127.0.0.${i + 2}`);
+export const hosts = Array.from({ length: 20 }, (_, i) => `127.0.0.${i + 2}`);
 
 const services = 100;
 const statuses = ['up', 'unknown', 'unhealthy'];
@@ -54,7 +53,7 @@ export async function measureChecks(cluster: Cluster, plan: CheckPlan, atEnd: At
 }
 
 /** A target that hangs accepts the connection, and sends nothing. */
-async function startTargets(port: number, atEnd: AtEnd) {
+export async function startTargets(port: number, atEnd: AtEnd) {
   const targets = { doHang: false, probes: 0 };
   for (const host of hosts) {
     const server = createServer((socket) => {
@@ -82,11 +81,7 @@ async function registerAll(cluster: Cluster, port: number, plan: CheckPlan): Pro
   await Promise.all(Array.from({ length: 30 }, registerSome));
 }
 
-function withChildren(pid: number): number[] {
-  return [pid, ...readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean).map(Number)];
-}
-
-async function termOf(cluster: Cluster): Promise<number> {
+export async function termOf(cluster: Cluster): Promise<number> {
   return Math.max(...(await Promise.all(cluster.members.map(async (_, i) => (await cluster.status(i)).term))));
 }
 

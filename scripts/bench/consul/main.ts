@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { toolPath } from '../../../test/process/tools.ts';
@@ -9,27 +8,35 @@ import { plainTable } from '../report/table.ts';
 import { timeOfChange } from './blocking-queries.ts';
 import { measureChecks } from './checks.ts';
 import { alternate, compared, type Pair } from './comparison.ts';
+import { measureAgents } from './host-agents.ts';
 import { createKeys, readKeys, writeKeys } from './keys.ts';
 import { askDns, askHealth, type Rate } from './rates.ts';
-import { type AtEnd, registerService, type Servers, startConsul, startManifest } from './servers.ts';
+import { type AtEnd, registerService, type Servers, startConsul, startManifest, versionOfConsul } from './servers.ts';
+import { measureFleet } from './simulated-fleet.ts';
 
-const usage = `Compares three members with three servers of Consul on this machine, and measures what health checks cost. It takes about
-6 minutes, and ends after 7. It needs Linux, wrk, and the program consul in the directory that TEST_TOOLS names.
+const usage = `Compares three members with three servers of Consul on this machine, and measures what health checks and host agents
+cost. It takes about 11 minutes, and ends after 15. It needs Linux, wrk, and the program consul in the directory that
+TEST_TOOLS names.
 
-  npm run bench:consul -- [--only dns,health,blocking,keys,checks] [--rounds 5] [--seconds 3] [--queries 1000]
+  npm run bench:consul -- [--only dns,health,blocking,keys,checks,agent,fleet] [--rounds 5] [--seconds 3] [--queries 1000]
                           [--checks 10000] [--interval 10] [--check-seconds 20]
+                          [--agent-seconds 60] [--node PATH]... [--agents 2000] [--fleet-seconds 20]
 
 dns       A records of 10 instances, over UDP, in rounds of so many --seconds
 health    /v1/health/service/NAME?passing with 10 instances, likewise
 blocking  the time from a change until the last of so many blocking --queries has its response
 keys      reads and then writes of 1,000 keys with values of 100 bytes, in rounds of so many --seconds
 checks    only Manifest: so many HTTP --checks with this --interval, for --check-seconds in each phase
+agent     memory and CPU time of a host agent and of Consul's agent, each with 20 services and checks, for --agent-seconds;
+          each --node adds a host agent that runs on that binary of Node.js
+fleet     only Manifest: the members' load from so many simulated --agents with five services each, for --fleet-seconds
 
 A result is the median of the rounds, with the least and the greatest value. Two earlier rounds warm the servers up.`;
 
-const allParts = ['dns', 'health', 'blocking', 'keys', 'checks'];
+const partsOfServers = ['dns', 'health', 'blocking', 'keys'];
+const allParts = [...partsOfServers, 'checks', 'agent', 'fleet'];
 const warmUpRounds = 2;
-const limitMs = 410_000;
+const limitMs = 900_000;
 
 function refuse(problem: string): never {
   console.error(problem);
@@ -46,6 +53,10 @@ function readFlags() {
     checks: text(10_000),
     interval: text(10),
     'check-seconds': text(20),
+    'agent-seconds': text(60),
+    node: { type: 'string', multiple: true },
+    agents: text(2_000),
+    'fleet-seconds': text(20),
     help: { type: 'boolean', default: false },
   } as const;
   try {
@@ -61,7 +72,7 @@ if (flags.help) {
   process.exit(0);
 }
 
-function number(name: Exclude<keyof typeof flags, 'only' | 'help'>): number {
+function number(name: Exclude<keyof typeof flags, 'only' | 'node' | 'help'>): number {
   const value = Number(flags[name]);
   if (Number.isSafeInteger(value) && value > 0) return value;
   return refuse(`--${name} must be a whole number above 0. It was "${flags[name]}".`);
@@ -69,11 +80,13 @@ function number(name: Exclude<keyof typeof flags, 'only' | 'help'>): number {
 
 const [rounds, seconds, queries] = [number('rounds'), number('seconds'), number('queries')];
 const checkPlan = { checks: number('checks'), intervalSeconds: number('interval'), seconds: number('check-seconds') };
+const agentPlan = { seconds: number('agent-seconds'), nodes: [process.execPath, ...(flags.node ?? [])] };
+const fleetPlan = { agents: number('agents'), seconds: number('fleet-seconds') };
 const parts = flags.only.split(',');
-const isComparing = parts.some((part) => part !== 'checks');
+const isComparing = parts.some((part) => partsOfServers.includes(part));
 const consulProgram = toolPath('consul');
 if (parts.some((part) => !allParts.includes(part))) refuse(`--only takes ${allParts}. It was "${flags.only}".`);
-if (isComparing && !consulProgram)
+if ((isComparing || parts.includes('agent')) && !consulProgram)
   refuse('Set TEST_TOOLS to a directory with the program consul (docs/internals/testing.md).');
 if ((parts.includes('health') || parts.includes('keys')) && !isInstalled('wrk'))
   refuse('wrk is not on the PATH (Debian: apt install wrk).');
@@ -105,8 +118,7 @@ async function compare(): Promise<void> {
       ),
     );
   };
-  const version = execFileSync(consulProgram, ['version'], { encoding: 'utf8', env: { CHECKPOINT_DISABLE: '1' } });
-  const rows = [['', 'Manifest', version.split('\n')[0] ?? '', 'Manifest / Consul']];
+  const rows = [['', 'Manifest', versionOfConsul(consulProgram), 'Manifest / Consul']];
   try {
     if (parts.includes('dns')) rows.push(...(await rowsOfRate('DNS answers', askDns)));
     if (parts.includes('health')) rows.push(...(await rowsOfRate('health queries', askHealth)));
@@ -131,9 +143,23 @@ async function run(): Promise<void> {
   if (warning) console.log(warning);
   if (isComparing) await compare();
   await stopAll();
-  if (!parts.includes('checks')) return;
-  const rows = await measureChecks((await startManifest(atEnd)).cluster, checkPlan, atEnd);
-  console.log(`\n${checkPlan.checks} HTTP checks at ${checkPlan.intervalSeconds} s\n${plainTable(rows)}`);
+  const startCluster = async () => (await startManifest(atEnd)).cluster;
+  const show = (title: string, rows: string[][]) => {
+    console.log(`\n${title}\n${plainTable(rows)}`);
+    return stopAll();
+  };
+  if (parts.includes('checks')) {
+    const rows = await measureChecks(await startCluster(), checkPlan, atEnd);
+    await show(`${checkPlan.checks} HTTP checks at ${checkPlan.intervalSeconds} s`, rows);
+  }
+  if (parts.includes('agent')) {
+    const rows = await measureAgents(await startCluster(), consulProgram, agentPlan, atEnd);
+    await show(`Agents with 20 services and checks, for ${agentPlan.seconds} s`, rows);
+  }
+  if (parts.includes('fleet')) {
+    const rows = await measureFleet(await startCluster(), fleetPlan, atEnd);
+    await show(`${fleetPlan.agents} simulated agents with five services each, for ${fleetPlan.seconds} s`, rows);
+  }
 }
 
 const interruption = new Promise<never>((_, fail) => {

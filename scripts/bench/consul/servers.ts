@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ export async function startManifest(atEnd: AtEnd): Promise<Servers & { readonly 
 }
 
 /** Starts Consul with the timing that its manual recommends for production, and without its limit of 200 connections per address. */
-export async function startConsul(program: string, atEnd: AtEnd): Promise<Servers> {
+export async function startConsul(program: string, atEnd: AtEnd): Promise<Servers & { readonly serfPorts: number[] }> {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-consul-'));
   const children: ChildProcess[] = [];
   atEnd(async () => {
@@ -65,7 +65,13 @@ export async function startConsul(program: string, atEnd: AtEnd): Promise<Server
     const look = async () => (await call(`http://${host}:${port}`, 'GET', '/v1/catalog/nodes')).body.length === 3;
     await waitFor(async () => (await look()) || undefined, { timeoutMs: 40_000, what: 'three servers of Consul' });
   }
-  return { httpPorts, dnsPorts, pids: children.map(({ pid }) => pid ?? 0) };
+  return { httpPorts, dnsPorts, serfPorts, pids: children.map(({ pid }) => pid ?? 0) };
+}
+
+/** Returns a text such as "Consul v1.7.3". */
+export function versionOfConsul(program: string): string {
+  const text = execFileSync(program, ['version'], { encoding: 'utf8', env: { CHECKPOINT_DISABLE: '1' } });
+  return text.split('\n')[0] ?? '';
 }
 
 export const service = 'bench';
