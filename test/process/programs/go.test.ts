@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { projectDirectory } from '../python.ts';
 import { toolPath } from '../tools.ts';
 import { expectToFollowBilling, Greeter, prefixesIn, Registry, run, until } from './greeter.ts';
+import { startLocalAgent } from './local-agent.ts';
 import { haproxy, startLocalProxy } from './local-proxy.ts';
 import { isMissing, temporaryDirectory } from './program.ts';
 
@@ -36,35 +37,69 @@ class Job {
   }
 }
 
-test("Consul's package for Go registers, follows a service, and shares a lock and a semaphore", options, async () => {
-  const program = await build('examples/go-consul', '.');
+/** The programs get only another address for each of these. */
+const fronts = {
+  HAProxy: (registry: Registry) => startLocalProxy(registry.cluster.urls),
+  'a host agent': (registry: Registry) => startLocalAgent(registry),
+};
+
+test.for(Object.entries(fronts))(
+  "Consul's package for Go registers, follows a service, and shares a lock and a semaphore through %s",
+  options,
+  async ([, startFront]) => {
+    const program = await build('examples/go-consul', '.');
+    const registry = await Registry.start();
+    const env = {
+      CONSUL_HTTP_ADDR: (await startFront(registry)).url,
+      CONSUL_HTTP_TOKEN: await registry.tokenOfGreeter({
+        write_keys: prefixesIn("Go with Consul's package", '--write-keys'),
+      }),
+    };
+    const start = () => Greeter.start(registry, program, [], env);
+    const greeters = await Promise.all([start(), start(), start()]);
+    const [lock, semaphore] = [new Job('report', greeters), new Job('export', greeters)];
+    const allJobsRun = () => until('all jobs to run', () => lock.workers.size === 1 && semaphore.workers.size === 2);
+    await allJobsRun();
+
+    await expectToFollowBilling(registry, greeters[0]);
+    await allJobsRun();
+
+    // The holder of the lock crashes, and so does a holder of the semaphore, which may be the same program.
+    const crashed = [...lock.workers];
+    if (!crashed.some((greeter) => semaphore.workers.has(greeter))) crashed.push(...[...semaphore.workers].slice(0, 1));
+    for (const greeter of crashed) greeter.child.kill('SIGKILL');
+    for (const greeter of crashed) await greeter.becomes('unhealthy');
+    const survivors = greeters.filter((greeter) => !crashed.includes(greeter));
+    await until('the jobs to move', () => lock.workers.size === 1 && semaphore.workers.size === survivors.length);
+
+    for (const greeter of survivors) await greeter.stop();
+    expect([lock.mostWorkers, semaphore.mostWorkers]).toEqual([1, 2]);
+    expect((await registry.send('GET', '/v1/kv/jobs/report'))[0].Session).toBeUndefined();
+  },
+);
+
+test("Consul's package for Go finds its node, and its default session ends with the host agent", options, async () => {
+  const program = await build('examples/go-consul', join(import.meta.dirname, 'node-calls.go'));
   const registry = await Registry.start();
-  const env = {
-    CONSUL_HTTP_ADDR: (await startLocalProxy(registry.cluster.urls)).url,
-    CONSUL_HTTP_TOKEN: await registry.tokenOfGreeter({
-      write_keys: prefixesIn("Go with Consul's package", '--write-keys'),
-    }),
-  };
-  const start = () => Greeter.start(registry, program, [], env);
-  const greeters = await Promise.all([start(), start(), start()]);
-  const [lock, semaphore] = [new Job('report', greeters), new Job('export', greeters)];
-  const allJobsRun = () => until('all jobs to run', () => lock.workers.size === 1 && semaphore.workers.size === 2);
-  await allJobsRun();
+  const agent = await startLocalAgent(registry, { write: ['worker'], write_keys: ['jobs/'] });
+  const { stdout } = await run(program, [], { env: { CONSUL_HTTP_ADDR: agent.url } });
+  expect(JSON.parse(stdout)).toEqual({
+    self: agent.node,
+    members: expect.arrayContaining([agent.node]),
+    nodeOfService: agent.node,
+    checksBeforeUpdate: { serfHealth: 'passing', 'service:worker': 'critical' },
+    checksAfterUpdate: { serfHealth: 'passing', 'service:worker': 'passing' },
+    nodeOfSession: agent.node,
+    checksOfSession: ['serfHealth'],
+    acquired: true,
+  });
 
-  await expectToFollowBilling(registry, greeters[0]);
-  await allJobsRun();
-
-  // The holder of the lock crashes, and so does a holder of the semaphore, which may be the same program.
-  const crashed = [...lock.workers];
-  if (!crashed.some((greeter) => semaphore.workers.has(greeter))) crashed.push(...[...semaphore.workers].slice(0, 1));
-  for (const greeter of crashed) greeter.child.kill('SIGKILL');
-  for (const greeter of crashed) await greeter.becomes('unhealthy');
-  const survivors = greeters.filter((greeter) => !crashed.includes(greeter));
-  await until('the jobs to move', () => lock.workers.size === 1 && semaphore.workers.size === survivors.length);
-
-  for (const greeter of survivors) await greeter.stop();
-  expect([lock.mostWorkers, semaphore.mostWorkers]).toEqual([1, 2]);
-  expect((await registry.send('GET', '/v1/kv/jobs/report'))[0].Session).toBeUndefined();
+  // The session has no TTL, so only the silence of the node can end it.
+  const isHeld = async () => (await registry.send('GET', '/v1/kv/jobs/node'))[0].Session !== undefined;
+  const passing = async () => (await registry.send('GET', '/v1/health/service/worker?passing')).length;
+  expect([await isHeld(), await passing()]).toEqual([true, 1]);
+  agent.child.kill('SIGKILL');
+  await until('the key and the service to be given up', async () => !(await isHeld()) && (await passing()) === 0);
 });
 
 test('the Go example without a library follows a service over REST', options, async () => {

@@ -132,7 +132,7 @@ export class Greeter {
 }
 
 /** Starts an instance of `billing` that responds with its id. The result ends the instance without deregistering it. */
-async function startBilling(registry: Registry, id: string): Promise<() => Promise<void>> {
+export async function startBilling(registry: Registry, id: string): Promise<() => Promise<void>> {
   const [port] = await freePorts(1);
   const server = createServer((_request, response) => response.end(id));
   await once(server.listen(port, '127.0.0.1'), 'listening');
