@@ -49,9 +49,7 @@ export function problemLines(config: AgentConfig, { hasToken = false }: ReportOp
   }
   const owners = [...config.services, ...config.checks, ...config.watches];
   if (config.tokens.default || config.tokens.agent || owners.some(({ token }) => token)) {
-    warnings.push(
-      'The files have tokens. If the members require tokens, replace each token of Consul with one of Manifest.',
-    );
+    warnings.push('The files have tokens. Remove each token of Consul, or replace it with a token of Manifest.');
   }
   return [
     ...warnings.map((text) => `Warning: ${text}`),
