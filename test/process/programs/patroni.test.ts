@@ -103,7 +103,7 @@ test.skipIf(isSkipped).for(['the proxy', 'one member'])(
     const shown =
       way === 'the proxy'
         ? adapted(blocksIn(setup, 'yaml').join(''), { '127.0.0.1:8500': new URL(proxy.url).host })
-        : adapted(blocksIn(sectionOf('patroni.md', 'Without a proxy'), 'yaml').join(''), {
+        : adapted(blocksIn(sectionOf('patroni.md', 'Without an agent'), 'yaml').join(''), {
             '10.0.0.1:8500': new URL(url).host,
             '/etc/patroni/ca.pem': caFile,
           });
