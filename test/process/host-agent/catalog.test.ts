@@ -51,7 +51,9 @@ function withoutDifferences(fields: Record<string, unknown>): Record<string, unk
   const isNode = 'Datacenter' in kept;
   if (isNode) delete kept.ID;
   else delete kept.TaggedAddresses;
-  delete kept.ServiceTaggedAddresses;
+  for (const field of ['ServiceTaggedAddresses', 'Proxy', 'ServiceProxy']) delete kept[field];
+  if (kept.Meta === null) kept.Meta = {};
+  if (kept.ServiceID === '') delete kept.Type;
   // Consul leaves the address of a service empty if it is the node's.
   for (const field of ['Address', 'ServiceAddress']) if (kept[field] === '') kept[field] = dbAddress;
   if (kept.Type === 'http' || kept.Type === 'tcp') delete kept.Output;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { patroni, postgresDirectory } from '../programs/patroni.ts';
 import { toolPath } from '../tools.ts';
-import { registries } from './registries.ts';
+import { manifest, registries } from './registries.ts';
 import { cannotRun, keepLooking, type Machine, Site, stopwatch, until } from './site.ts';
 
 /** PostgreSQL and PgBouncer refuse to run as root, so they run as `nobody`. */
@@ -116,5 +116,6 @@ test.skipIf(cannotRun('patroni', 'pgbouncer', 'dnsmasq')).for(registries)(
     const seconds = { leavesDns, sessionEnds, primaryStops, replicaBegins, pgBouncerFollows };
     console.log(`${registry.name}, seconds after the cut:`, seconds);
     expect(leavesDns).toBeLessThan(20);
+    if (registry === manifest) expect(primaryStops).toBeLessThan(replicaBegins);
   },
 );
