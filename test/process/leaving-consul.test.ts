@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,9 +9,10 @@ import { run } from '../cli/command-line.ts';
 import { Cluster, fastProgram, patientRequests } from './cluster.ts';
 import { projectDirectory } from './python.ts';
 import { consulProgram } from './real-consul.ts';
+import { sectionOf } from './recipes/pages.ts';
 import { toolPath } from './tools.ts';
 
-/** `dev` needs ports at fixed distances. These are below the ranges of `freePorts` and of the tutorial's test. */
+/** The page has ports at fixed distances. These are below the ranges of `freePorts` and of the tutorial's test. */
 const basePort = 10_000 + (process.pid % 10) * 200;
 
 const endOfBlock = 'END-OF-BLOCK\n';
@@ -22,22 +23,14 @@ function temporaryDirectory(): string {
   return directory;
 }
 
-/** The width of columns depends on the ports, and the list of services has the version of the members. */
-const comparable = (output = '') =>
-  output
-    .replaceAll(join(projectDirectory, 'docs'), '/path/to/manifest/docs')
-    .replaceAll(/ +/g, ' ')
-    .replaceAll(/^(manifest .*?)\d+\.\d+\.\d+/gm, '$1VERSION');
-
 describe.skipIf(!consulProgram || !toolPath('dig'))('leaving Consul', () => {
-  test('each command of docs/leaving-consul.md works at its first attempt, and prints what the page shows', async () => {
-    const page = readFileSync(join(projectDirectory, 'docs/leaving-consul.md'), 'utf8').replaceAll(
-      /\b9[56]\d\d\b/g,
-      (port) => String(basePort + Number(port) - 9500),
+  test('the rehearsal of docs/leaving-consul.md moves a host to its host agent and back, and prints what the page shows', async () => {
+    const page = sectionOf('leaving-consul.md', 'Rehearse on one machine').replaceAll(/\b9[56]\d\d\b/g, (port) =>
+      String(basePort + Number(port) - 9500),
     );
     const [install, ...steps] = [...page.matchAll(/^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms)];
     expect(install?.[1]).toBe('npm ci && npm run build\n');
-    expect(steps.length).toBeGreaterThan(10);
+    expect(steps.length).toBeGreaterThan(5);
     const script = steps
       .map(([, code]) => `${code}echo ${endOfBlock}`)
       .join('')
@@ -58,7 +51,7 @@ describe.skipIf(!consulProgram || !toolPath('dig'))('leaving Consul', () => {
     await closed;
     const outputs = output.split(endOfBlock);
     for (const [at, [, commands, shown]] of steps.entries()) {
-      expect(comparable(outputs[at]), commands).toBe(comparable(shown));
+      expect(outputs[at], commands).toBe(shown ?? '');
     }
   });
 
