@@ -35,7 +35,7 @@ describe.skipIf(!consulProgram || !toolPath('dig'))('leaving Consul', () => {
       .map(([, code]) => `${code}echo ${endOfBlock}`)
       .join('')
       .replaceAll(/npx chora-manifest|node bin\/chora-manifest\.js/g, `node '${fastProgram()}'`)
-      .replaceAll('sleep 1;', 'sleep 0.2;');
+      .replaceAll('sleep 1;', 'sleep 0.5;');
     const PATH = `${dirname(consulProgram)}${delimiter}${process.env.PATH}`;
     const env = { ...process.env, PATH, TMPDIR: temporaryDirectory() };
     const shell = spawn('bash', ['-ec', `exec 2>&1\n${script}`], { cwd: projectDirectory, env, detached: true });
