@@ -18,6 +18,7 @@ export const errorTable: Readonly<Record<ErrorCode, StatusCodes>> = {
   service_not_found: { http: 404, grpc: grpcStatus.NOT_FOUND },
   lease_mismatch: { http: 409, grpc: grpcStatus.FAILED_PRECONDITION },
   source_conflict: { http: 409, grpc: grpcStatus.FAILED_PRECONDITION },
+  too_few_instances: { http: 409, grpc: grpcStatus.FAILED_PRECONDITION },
   service_gone: { http: 410, grpc: grpcStatus.FAILED_PRECONDITION },
   payload_too_large: { http: 413, grpc: grpcStatus.RESOURCE_EXHAUSTED },
   unsupported_media_type: { http: 415, grpc: grpcStatus.UNIMPLEMENTED },

@@ -13,6 +13,7 @@ const errorCodes = [
   'service_not_found',
   'lease_mismatch',
   'source_conflict',
+  'too_few_instances',
   'service_gone',
   'payload_too_large',
   'unsupported_media_type',

@@ -7,6 +7,8 @@ import type { AuditReport } from './access/audit.ts';
 import type { Crossing } from './access/environments.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
+import type { Shortfall } from './drains/guard.ts';
+import type { NodeMaintenanceUpdate } from './drains/node-drains.ts';
 import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
 import type { LeaseCommand, LeaseResult } from './leases/lease-commands.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
@@ -19,6 +21,7 @@ import type {
   Status,
   Ttl,
 } from './records.ts';
+import type { InstanceKey } from './service.ts';
 import type { SourceCommand, SourceResult } from './sources/source-commands.ts';
 import type { Rights, StoredToken } from './tokens.ts';
 
@@ -91,6 +94,14 @@ export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded {
   readonly reason?: string | undefined;
   /** The reason that a caller of Manifest's own API gave. Unlike `reason`, it has no effect on traffic. */
   readonly note?: string | undefined;
+}
+
+/** Begins or ends the drains of all instances of a node. `reason` and `note` are those of `SetMaintenanceCommand`. */
+export interface SetNodeMaintenanceCommand extends NodeMaintenanceUpdate, Requested {
+  readonly type: 'set-node-maintenance';
+  readonly note?: string | undefined;
+  /** The services of the node, each with the environments to which the caller is limited. Other services stay as they are. */
+  readonly services: readonly { readonly name: string; readonly environments?: readonly string[] | undefined }[];
 }
 
 /** Ends the leadership with this token, or its handover. The command changes nothing if both have ended. */
@@ -237,6 +248,7 @@ export type Command =
   | LeaseCommand
   | SourceCommand
   | InstanceCommand
+  | SetNodeMaintenanceCommand
   | HeartbeatsCommand
   | ReportChecksCommand
   | ExpireCommand
@@ -255,6 +267,7 @@ export type CommandResult =
     }
   | { readonly type: 'deregistered'; readonly deregisteredAtMs: number }
   | ({ readonly type: 'maintenance'; readonly revision: number } & Maintenance)
+  | { readonly type: 'node-maintenance'; readonly instances: readonly InstanceKey[]; readonly revision: number }
   | { readonly type: 'token'; readonly outcome: 'done'; readonly token: StoredToken }
   | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
   | KeysResult
@@ -274,6 +287,7 @@ export type Refusal = { readonly type: 'refused' } & (
   /** `datacenter` is present if the instance is a copy from another region. */
   | { readonly code: 'owned_by_source'; readonly details: { readonly source: string; readonly datacenter?: string } }
   | { readonly code: 'forbidden'; readonly details: Crossing }
+  | { readonly code: 'too_few_instances'; readonly details: Shortfall }
   | { readonly code: 'lease_mismatch'; readonly details: { readonly current_lease_id: number } }
   | {
       readonly code: 'dependency_not_found';

@@ -16,6 +16,10 @@ export interface StoredMaintenance extends Maintenance {
   readonly reason?: string | undefined;
   /** The reason of a drain through Manifest's own API. Unlike `reason`, it does not make the drain Consul's maintenance. */
   readonly note?: string | undefined;
+  /** The leader's wall clock when the drain began. A drain that a source reports, or from before feature level 10, has none. */
+  readonly drainedAtMs?: number | undefined;
+  /** If true, the operator's drain ends when the host agent registers the instance after a new boot of its machine. */
+  readonly untilBoot?: true | undefined;
 }
 
 export const defaultWeight = 100;
@@ -27,6 +31,19 @@ export const inService: Maintenance = { draining: false, weight: defaultWeight }
 /** Returns `undefined` if all settings have their defaults, so that most instances need not store them. */
 export function orDefault(maintenance: StoredMaintenance): StoredMaintenance | undefined {
   return maintenance.draining || maintenance.weight !== defaultWeight ? maintenance : undefined;
+}
+
+/** Returns the settings as an instance stores them: in a fixed order, and without the fields that are not set. */
+export function storedMaintenance(settings: StoredMaintenance): StoredMaintenance | undefined {
+  const { draining, weight, reason, note, drainedAtMs, untilBoot } = settings;
+  return orDefault({
+    draining,
+    weight,
+    ...(reason && { reason }),
+    ...(note && { note }),
+    ...(drainedAtMs !== undefined && { drainedAtMs }),
+    ...(untilBoot && { untilBoot }),
+  });
 }
 
 /** Returns the fields `draining` and `weight` for a record. A field with its default value is omitted. */

@@ -229,8 +229,19 @@ export interface InstanceUpdate extends HeartbeatTarget {
   readonly metadata?: Readonly<Record<string, unknown>> | null | undefined;
 }
 
+/** How a drain is guarded. The fields have an effect only together with `draining: true`. */
+export interface DrainGuard {
+  /**
+   * The drain fails with `too_few_instances` unless so many other instances of the service are up in the same environment.
+   * A greater `metadata.min_up` of the service applies in any case.
+   */
+  readonly min_up?: number | undefined;
+  /** If true, the drain succeeds even if it leaves too few instances. The history records that. */
+  readonly force?: boolean | undefined;
+}
+
 /** The settings that an operator can change for an instance. An absent field keeps its current value. */
-export interface MaintenanceUpdate {
+export interface MaintenanceUpdate extends DrainGuard {
   readonly name: string;
   readonly id: string;
   readonly draining?: boolean | undefined;

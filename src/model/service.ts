@@ -3,6 +3,7 @@ import type { Finding } from './advice/findings.ts';
 import type { Explanation, WhyQuery } from './causes/explanation.ts';
 import type { RefusedHeartbeats } from './causes/refused-heartbeats.ts';
 import type { DependencyGraph } from './dependencies.ts';
+import type { NodeMaintenanceOptions, NodeMaintenanceResult } from './drains/node-drains.ts';
 import type { FigureHistory, MemberFigures } from './figures.ts';
 import type { DelayedLease } from './gateway.ts';
 import type { HistoryPage, HistoryQuery } from './history.ts';
@@ -312,6 +313,11 @@ export interface RegistryService {
    * @param update a `MaintenanceUpdate`
    */
   setMaintenance(update: unknown, options?: ServedOptions): Promise<MaintenanceResult>;
+  /**
+   * Drains all instances of a host agent's node or none of them, or ends their drains.
+   * @param update a `NodeMaintenanceUpdate`
+   */
+  setNodeMaintenance(update: unknown, options?: NodeMaintenanceOptions): Promise<NodeMaintenanceResult>;
   /**
    * Ends a leadership in favour of another candidate, or confirms its handover.
    * @param resignation a `Resignation`

@@ -10,6 +10,7 @@ import type {
 } from '../model/machine.ts';
 import type { ChangeType } from '../model/records.ts';
 import type { Catalog } from './catalog/catalog.ts';
+import { Drains } from './drains/drains.ts';
 import { refusalAtBoundary } from './environment-boundary.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { AuditJournal } from './journal/audit-journal.ts';
@@ -82,12 +83,17 @@ export class CommandExecutor {
   #reason: string | undefined;
   readonly #catalog: Catalog;
   readonly #instances: LocalInstances;
+  readonly #drains: Drains;
   readonly #supportedLevel: number;
 
   constructor(catalog: Catalog, tombstones: Tombstones, supportedLevel: number) {
     this.#catalog = catalog;
     this.locks = new Locks(this, this.keys, catalog);
     this.#instances = new LocalInstances(this, catalog, tombstones, this.#announce.bind(this));
+    this.#drains = new Drains(this, catalog, (command, reason, ofNode) => {
+      this.#reason = reason;
+      return this.#instances.setMaintenance(command, ofNode);
+    });
     this.#supportedLevel = supportedLevel;
     const { copies } = this;
     this.sources = new SourceTable({ counters: this, catalog, copies, tombstones, record: this.#record.bind(this) });
@@ -131,8 +137,9 @@ export class CommandExecutor {
         if (this.featureLevel >= causesLevel) this.#reason = command.reason;
         return this.#instances.deregister(command);
       case 'set-maintenance':
-        if (this.featureLevel >= causesLevel) this.#reason = command.note;
-        return this.#instances.setMaintenance(command);
+        return this.#drains.ofInstance(command);
+      case 'set-node-maintenance':
+        return this.#drains.ofNode(command);
       case 'resign':
         return this.elections.resign(command);
       case 'set-check':

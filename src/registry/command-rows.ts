@@ -12,7 +12,6 @@ import type {
   SetMaintenanceCommand,
   SlowPeriod,
 } from '../model/machine.ts';
-import type { MaintenanceUpdate } from '../model/records.ts';
 import type { WireOperation } from './keys/key-encoding.ts';
 import type { WireLock, WireSession } from './locks/lease-encoding.ts';
 import type { WireSourceBodies } from './sources/source-rows.ts';
@@ -25,6 +24,8 @@ type LeaderCommand = Extract<
 
 /** The commands that any member may send to the leader. */
 export type ClientCommand = Exclude<Command, LeaderCommand>;
+
+type WireDrain = Pick<SetMaintenanceCommand, 'reason' | 'note' | 'force'> & { readonly minUp?: number | undefined };
 
 /** The fields of the `oneof body` in `proto/internal/command.proto`, as protobuf decodes them. */
 export interface WireBodies extends WireSourceBodies {
@@ -56,7 +57,16 @@ export interface WireBodies extends WireSourceBodies {
   readonly noteCluster?: { readonly members: readonly NotedMember[]; readonly slowClock: SlowPeriod | null };
   readonly advanceClock?: Record<string, never>;
   readonly raiseLevel?: { readonly featureLevel: number };
-  readonly setMaintenance?: MaintenanceUpdate & Pick<SetMaintenanceCommand, 'note'>;
+  readonly setMaintenance?: Pick<SetMaintenanceCommand, 'name' | 'id' | 'draining' | 'weight'> & WireDrain;
+  readonly setNodeMaintenance?: WireDrain & {
+    readonly node: string;
+    readonly draining: boolean;
+    readonly untilBoot?: boolean | undefined;
+    readonly services: readonly {
+      readonly name: string;
+      readonly within: { readonly environments: readonly string[] } | null;
+    }[];
+  };
   readonly setCheck?: CheckUpdate;
   readonly reportChecks?: { readonly reports: readonly CheckReport[] };
   readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup'> & {

@@ -1,22 +1,17 @@
 /** The table of command types. Each row says how the log stores a type, from which feature level on, and who may send it. */
 
 import type { AuditReport } from '../model/access/audit.ts';
-import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
 import { checkOperations, fitsOlderReleases } from '../model/keys/transactions.ts';
-import type { Command, NotedMember, OpenTermCommand, SetMaintenanceCommand } from '../model/machine.ts';
+import type { Command, NotedMember, OpenTermCommand } from '../model/machine.ts';
 import { checkSourcedRegistration } from '../model/sources/source-puts.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { rightsOf } from '../model/tokens.ts';
 import { parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
-import {
-  checkRegistration,
-  parseHeartbeatTarget,
-  parseMaintenance,
-  parseResignation,
-} from '../model/validation/validation.ts';
+import { checkRegistration, parseHeartbeatTarget, parseResignation } from '../model/validation/validation.ts';
 import type { Row, Table, WireBodies } from './command-rows.ts';
+import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 import { operationFromWire } from './keys/key-encoding.ts';
 import { leaseRows } from './locks/lease-rows.ts';
@@ -30,9 +25,6 @@ export const maxHashesPerCommand = 1_000;
 
 /** One command carries at most this many check results. With the longest outputs, they take 75 KB. */
 export const maxReportsPerCommand = 250;
-
-/** A character takes at most four bytes. */
-const maxReasonBytes = 4 * maxReasonCharacters;
 
 /** Decoding tries the rows in this order, so the most frequent types come first. */
 const table: Table = {
@@ -140,24 +132,7 @@ const table: Table = {
     fromWire: ({ featureLevel }) => ({ type: 'raise-level', featureLevel }),
     check: null,
   },
-  'set-maintenance': {
-    field: 'setMaintenance',
-    level: 5,
-    levelOfContent: ({ reason, note }) => (note !== undefined ? 9 : reason === undefined ? 5 : 8),
-    toWire: (command) => ({ name: command.name, id: command.id, ...given(command) }),
-    fromWire: (body, requested) => ({
-      type: 'set-maintenance',
-      name: body.name,
-      id: body.id,
-      ...given(body),
-      ...requested,
-    }),
-    check({ type: _type, actor: _actor, within: _within, reason = '', note = '', ...update }) {
-      parseMaintenance(update);
-      if (Buffer.byteLength(reason) > maxOutputBytes || Buffer.byteLength(note) > maxReasonBytes)
-        throw new Error('Its reason is too long.');
-    },
-  },
+  ...drainRows,
   resign: {
     field: 'resign',
     level: 9,
@@ -292,21 +267,6 @@ export function rowOf(type: Command['type']): AnyRow {
 
 function isResult({ status, output }: CheckResult): boolean {
   return checkStatuses.includes(status) && Buffer.byteLength(output) <= maxOutputBytes;
-}
-
-/** Returns the maintenance fields that are set, and omits those that are `undefined`. */
-function given({
-  draining,
-  weight,
-  reason,
-  note,
-}: Pick<SetMaintenanceCommand, 'draining' | 'weight' | 'reason' | 'note'>) {
-  return {
-    ...(draining === undefined ? {} : { draining }),
-    ...(weight === undefined ? {} : { weight }),
-    ...(reason === undefined ? {} : { reason }),
-    ...(note === undefined ? {} : { note }),
-  };
 }
 
 /** Returns the fields of an `open-term` command that are set. */

@@ -19,6 +19,7 @@ import type {
   SetMaintenanceCommand,
   Tombstone,
 } from '../model/machine.ts';
+import { storedMaintenance } from '../model/maintenance.ts';
 import type { ChangeType, Registration } from '../model/records.ts';
 import { registrationToJson } from '../model/stored/logged-registration.ts';
 import type { Catalog } from './catalog/catalog.ts';
@@ -37,9 +38,14 @@ import {
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
-import { copiedDependenciesLevel, extendedChecksLevel } from './levels.ts';
+import { copiedDependenciesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 import type { Locks } from './locks/locks.ts';
-import { hostedMaintenanceAfter, maintenanceAfter, withWeightOf } from './maintenance-changes.ts';
+import {
+  type ChangeOfMaintenance,
+  hostedMaintenanceAfter,
+  maintenanceAfter,
+  withWeightOf,
+} from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
 import { presumptionWith, withPresumption } from './presumptions.ts';
 import type { Copies } from './sources/copies.ts';
@@ -191,13 +197,20 @@ export class LocalInstances {
     return { type: 'deregistered', deregisteredAtMs: this.#host.wallMs };
   }
 
-  setMaintenance(command: SetMaintenanceCommand): CommandResult {
+  /** The caller has asked the guard. @param ofNode the change for a command that is part of the drain of a node */
+  setMaintenance(command: SetMaintenanceCommand, ofNode?: ChangeOfMaintenance): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return notListed;
     const change = previous.registration.compat?.consul.hosted ? hostedMaintenanceAfter : maintenanceAfter;
-    const { maintenance, stored, isChanged } = change(command, previous.maintenance, this.#host.featureLevel);
+    const { maintenance, stored, isChanged } = (ofNode ?? change)(
+      command,
+      previous.maintenance,
+      this.#host.featureLevel,
+    );
     if (!isChanged) return { type: 'maintenance', revision: previous.revision, ...maintenance };
-    const instance = { ...previous, revision: ++this.#host.revision, maintenance: stored };
+    const begins = stored?.draining && !previous.maintenance?.draining && this.#host.featureLevel >= guardLevel;
+    const dated = begins ? storedMaintenance({ ...stored, drainedAtMs: this.#host.wallMs }) : stored;
+    const instance = { ...previous, revision: ++this.#host.revision, maintenance: dated };
     this.#replace(previous, instance);
     return { type: 'maintenance', revision: instance.revision, ...maintenance };
   }

@@ -1,7 +1,15 @@
 /** Computes whether an instance is draining, and its weight, after a command. */
 
 import type { Instance, SetMaintenanceCommand } from '../model/machine.ts';
-import { defaultWeight, inService, type Maintenance, maxWeight, orDefault } from '../model/maintenance.ts';
+import {
+  defaultWeight,
+  inService,
+  type Maintenance,
+  maxWeight,
+  orDefault,
+  type StoredMaintenance,
+  storedMaintenance,
+} from '../model/maintenance.ts';
 import type { Registration } from '../model/records.ts';
 import { causesLevel, extendedChecksLevel } from './levels.ts';
 
@@ -12,6 +20,8 @@ interface MaintenanceChange {
   readonly stored: Instance['maintenance'];
   readonly isChanged: boolean;
 }
+
+export type ChangeOfMaintenance = typeof maintenanceAfter;
 
 export function maintenanceAfter(
   { draining, weight, reason, note }: SetMaintenanceCommand,
@@ -27,7 +37,8 @@ export function maintenanceAfter(
   const addsReason = Boolean(why) && previous?.reason === undefined;
   // The note of a drain stays until the drain ends, or until another request to drain brings a new note.
   const kept = maintenance.draining ? (draining && featureLevel >= causesLevel && note) || previous?.note : undefined;
-  const stored = orDefault({ ...maintenance, ...(why && { reason: why }), ...(kept && { note: kept }) });
+  const ongoing = maintenance.draining ? previous : undefined;
+  const stored = storedMaintenance({ ...ongoing, ...maintenance, reason: why || undefined, note: kept });
   return { maintenance, stored, isChanged: !isSame || addsReason || kept !== previous?.note };
 }
 
@@ -39,6 +50,41 @@ const operatorsNote = 'an operator drains this instance too';
  * instance has a note.
  */
 export function hostedMaintenanceAfter(
+  command: SetMaintenanceCommand,
+  previous: Instance['maintenance'],
+  featureLevel: number,
+  untilBoot = false,
+): MaintenanceChange {
+  const change = overlappingAfter(command, previous, featureLevel);
+  if (!command.draining || command.reason !== undefined || !change.stored) return change;
+  // A drain that lasts through a reboot is never shortened by a later one that would end with it.
+  const wasLasting = isOperatorsDrain(previous) && !previous?.untilBoot;
+  const stored = storedMaintenance({ ...change.stored, untilBoot: (untilBoot && !wasLasting) || undefined });
+  return { ...change, stored, isChanged: change.isChanged || stored?.untilBoot !== previous?.untilBoot };
+}
+
+/** Returns the change of each instance of a node. The end of an operator's drain keeps the maintenance of the agent. */
+export function nodeMaintenanceAfter(untilBoot: boolean): ChangeOfMaintenance {
+  return (command, previous, featureLevel) => {
+    if (command.draining || command.reason !== undefined || !previous)
+      return hostedMaintenanceAfter(command, previous, featureLevel, untilBoot);
+    const stored = withoutOperatorsDrain(previous);
+    const maintenance = { draining: stored?.draining ?? false, weight: previous.weight };
+    return { maintenance, stored, isChanged: isOperatorsDrain(previous) };
+  };
+}
+
+/** Returns the settings of a host agent's instance without the drain of an operator, but with the agent's maintenance. */
+export function withoutOperatorsDrain({ weight, reason, drainedAtMs }: StoredMaintenance): Instance['maintenance'] {
+  const ofAgent = reason !== undefined && { draining: true, reason, drainedAtMs };
+  return storedMaintenance({ draining: false, weight, ...ofAgent });
+}
+
+function isOperatorsDrain(stored: Instance['maintenance']): boolean {
+  return stored?.draining === true && (stored.reason === undefined || stored.note !== undefined);
+}
+
+function overlappingAfter(
   command: SetMaintenanceCommand,
   previous: Instance['maintenance'],
   featureLevel: number,

@@ -130,7 +130,8 @@ function memoryOfRequest({ result }: RememberedRequest): number {
   }
   if (result.type === 'keys') return bytesPerRequest + bytesPerKeyStep * stepsOf(result).length;
   if (result.type === 'claim' || result.type === 'revoked') return bytesPerRequest + memoryOfLeaseResult(result);
-  if (result.type.startsWith('source-')) return bytesPerRequest + 2 * JSON.stringify(result).length;
+  if (result.type.startsWith('source-') || result.type === 'node-maintenance')
+    return bytesPerRequest + 2 * JSON.stringify(result).length;
   if (result.type !== 'registered') return bytesPerRequest;
   const { name, id, version } = result.result;
   return bytesPerRegistration + name.length + id.length + version.length;

@@ -338,7 +338,9 @@ export class RegistryState {
     // The results of renewals are not remembered, because renewing a lease twice does no harm. Neither is the result
     // `done`, because an update that lost a race with another change is retried under the same request id.
     const isRenewing = command.type === 'heartbeats' || (command.type === 'change-source' && isRenewal(command));
-    if (requestId !== null && !isRenewing && result.type !== 'done') {
+    // A drain that the guard has refused is not remembered either, so that its retry succeeds when there is room.
+    const isWaiting = result.type === 'refused' && result.code === 'too_few_instances';
+    if (requestId !== null && !isRenewing && !isWaiting && result.type !== 'done') {
       const kept = result.type === 'keys' ? withoutFound(result) : result;
       this.#requests.remember({ requestId, atLeaseMs: this.#executor.leaseMs, result: kept });
     }

@@ -314,12 +314,13 @@ function isComplete(result: CommandResult): boolean {
   if (typeof result.type !== 'string') return false;
   if (result.type === 'keys') return Array.isArray(stepsOf(result));
   if (result.type === 'source-changed') return Array.isArray(result.refused);
+  if (result.type === 'node-maintenance') return Array.isArray(result.instances);
   if (result.type === 'registered') return areTexts([result.result?.name, result.result?.id, result.result?.version]);
   if (result.type !== 'refused' || result.code === 'service_not_found') return true;
   if (result.code === 'owned_by_source') return areTexts([result.details?.source]);
   if (result.code === 'forbidden') return areTexts([result.details?.side]);
   if (result.code === 'lease_mismatch') return Number.isSafeInteger(result.details?.current_lease_id);
-  return areTexts(result.details?.missing_dependencies);
+  return result.code !== 'too_few_instances' && areTexts(result.details?.missing_dependencies);
 }
 
 /** Drops the message and the field of a refusal, which builds before the first release stored in snapshots. */

@@ -105,6 +105,7 @@ const outcomes = (at: string): Readonly<Record<RegistryError['code'], Outcome>> 
   unsupported_media_type: [failure, notRegistry],
   lease_mismatch: [failure],
   source_conflict: [failure],
+  too_few_instances: [failure],
   internal_error: [failure],
   client_closed: [failure],
   rate_limit_exceeded: [unavailable],

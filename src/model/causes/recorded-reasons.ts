@@ -47,6 +47,8 @@ interface Fields {
   'source-reports': { source: string; status: string };
   /** Consul's maintenance mode, as a source has copied it. */
   'source-maintenance': object;
+  /** The guard would have refused the drain. `note` is the reason that the caller gave. */
+  'forced-drain': { minimum: string; note?: string };
   resigned: object;
   /** `cause` is the text of `no-earlier-leader`, `leader-lost` or `registry-restored`. */
   elected: { cause: string };
@@ -113,6 +115,10 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
     /^the source (?<source>\S+) reports it as (?<status>\w+)$/,
   ),
   'source-maintenance': fixed('The source reports maintenance.'),
+  'forced-drain': worded<Fields['forced-drain']>(
+    ({ minimum, note }) => `forced below min_up ${minimum}${note ? `: ${note}` : ''}`,
+    /^forced below min_up (?<minimum>\d+)(?:: (?<note>.+))?$/s,
+  ),
   resigned: fixed('resigned'),
   elected: worded(({ cause }) => `elected because ${cause}`, /^elected because (?<cause>.+)$/s),
   'no-earlier-leader': fixed('no other instance was the leader'),

@@ -2,6 +2,7 @@ import semver from 'semver';
 import { z } from 'zod';
 import { isShortReason, maxReasonCharacters } from '../causes/reasons.ts';
 import { checkBodies } from '../checks/check-schemas.ts';
+import { maxMinUp } from '../drains/guard.ts';
 import type { ErrorCode } from '../errors.ts';
 import { maxWeight } from '../maintenance.ts';
 import type { InstanceUpdate, RegistrationBody } from '../records.ts';
@@ -235,6 +236,21 @@ export const updateBody = z.strictObject(
   { error: objectError('must be a JSON object') },
 );
 
+export const drainGuardFields = {
+  min_up: z
+    .int({ error: 'must be a whole number' })
+    .min(0, 'must not be negative')
+    .max(maxMinUp, `must be at most ${maxMinUp}`)
+    .optional()
+    .describe(
+      'Refuses the drain unless so many other instances are up. A greater metadata.min_up applies in any case.',
+    ),
+  force: z
+    .boolean({ error: 'must be true or false' })
+    .optional()
+    .describe('Drains even if too few instances remain. The history records that.'),
+};
+
 export const maintenanceBody = z.strictObject(
   {
     name: serviceName,
@@ -250,6 +266,7 @@ export const maintenanceBody = z.strictObject(
       .optional()
       .describe('Share of the requests, relative to the other instances of the service. Default: 100.'),
     reason: reason.optional().describe('Why the settings change. The history shows the reason.'),
+    ...drainGuardFields,
   },
   { error: objectError('must be a JSON object such as {"draining": true}') },
 );

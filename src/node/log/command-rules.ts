@@ -150,6 +150,13 @@ const table: { readonly [C in ClientCommand as C['type']]: Row<C> } = {
     subjectOf: instanceOf,
   },
   'set-maintenance': { ...small, share: shares.urgent, subjectOf: instanceOf },
+  'set-node-maintenance': {
+    ...small,
+    share: shares.urgent,
+    memoryShare: 1,
+    subjectOf: ({ node }) => `node ${node.toLowerCase()}`,
+    memoryOf: ({ services }) => bytesPerCommand * (1 + services.length),
+  },
   // Consul's clients send the result of a check in place of a heartbeat, and a late heartbeat counts too.
   'set-check': { ...small, share: shares.urgent, subjectOf: instanceOf, isRejectedIfOld: false },
   'report-checks': reports,

@@ -2,6 +2,8 @@ import { outsideEnvironments } from '../../model/access/environments.ts';
 import { asOutput, isProbed } from '../../model/checks/checks.ts';
 import type { HostedRegistration } from '../../model/compat.ts';
 import { type CheckUpdate, type Compat, type CompatService, keyOfNodeInstance } from '../../model/compat.ts';
+import type { NodeMaintenanceOptions, NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
+import { tooFewInstances } from '../../model/drains/refusal.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
 import { longestTtlSeconds } from '../../model/lease-times.ts';
@@ -44,6 +46,7 @@ import type { WriteOptions } from '../context/members-service.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { RecentClients } from '../status/recent-clients.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
+import { endOfAgentsMaintenance, GuardedDrains } from './drains/guarded-drains.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { LocalAudit } from './local-audit.ts';
 import { LocalReads } from './local-reads.ts';
@@ -86,7 +89,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     setCheck: (update, options) => this.#setCheck(update, options),
     drain: async ({ name, id }, reason, options) => {
       const isHosted = this.#context.state.catalog.registrationOf(name, id)?.compat?.consul.hosted;
-      const text = reason ?? (isHosted && 'the maintenance has ended');
+      const text = reason ?? (isHosted && endOfAgentsMaintenance);
       const why = text ? { reason: asOutput(text) } : {};
       await this.#setMaintenance({ type: 'set-maintenance', name, id, draining: reason !== null, ...why }, options);
     },
@@ -98,6 +101,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   readonly #shares = new ClientShares();
   readonly #heartbeats: Heartbeats;
   readonly #updates: Updates;
+  readonly #drains: GuardedDrains;
 
   constructor(context: MemberContext, parts: RegistryParts) {
     const writes = new Writes(context, parts);
@@ -110,6 +114,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     this.tokens = new LocalTokens(context, writes);
     this.audit = new LocalAudit(context, readiness, parts.log);
     this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.scheduler);
+    this.#drains = new GuardedDrains(context, writes);
     this.#updates = new Updates(context, this.#heartbeats, (...update) => this.#submitUpdate(...update));
   }
 
@@ -264,6 +269,10 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     return this.#setMaintenance({ type: 'set-maintenance', ...update, ...note }, options);
   }
 
+  setNodeMaintenance(input: unknown, options: NodeMaintenanceOptions = {}): Promise<NodeMaintenanceResult> {
+    return this.#drains.ofNode(input, options, this.#actorOf(options));
+  }
+
   async resign(input: unknown, options: WriteOptions = {}): Promise<ResignationResult> {
     const { name, id, leader_token: leaderToken, lease_id: leaseId, stopped } = parseResignation(input);
     const command = { type: 'resign', name, id, leaderToken, leaseId, stopped } as const;
@@ -280,9 +289,9 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async #setMaintenance(command: SetMaintenanceCommand, options: WriteOptions): Promise<MaintenanceResult> {
-    // The idempotency key does not cover the note, because the feature level can rise between two attempts.
-    const { note: _note, ...write } = command;
-    const result = await this.#submit(command, ['maintenance'], options, write);
+    // The idempotency key covers neither the note nor the guard, because the feature level can rise between two attempts.
+    const { note: _note, min_up: _minUp, force: _force, ...write } = command;
+    const result = await this.#submit(await this.#drains.fitted(command, options), ['maintenance'], options, write);
     if (result.type === 'refused') throw refusal(result, command, options);
     const { draining, weight, revision } = result;
     return { name: command.name, id: command.id, draining, weight, revision };
@@ -337,6 +346,8 @@ function refusal(
   switch (result.code) {
     case 'forbidden':
       return outsideEnvironments({ name, id }, result.details, environments);
+    case 'too_few_instances':
+      return tooFewInstances(result.details);
     case 'owned_by_source':
       return ownedBySource({ name, id }, result.details.source, result.details.datacenter);
     case 'service_not_found':

@@ -34,6 +34,7 @@ const samples: { readonly [Kind in ReasonKind]: Sample<Kind> } = {
   'source-silent-since-restart': ['the source k8s has not confirmed it since the registry restarted', { source }],
   'source-reports': ['the source k8s reports it as unhealthy', { source, status: 'unhealthy' }],
   'source-maintenance': ['The source reports maintenance.'],
+  'forced-drain': ['forced below min_up 2: a new disk', { minimum: '2', note: 'a new disk' }],
   resigned: ['resigned'],
   elected: ['elected because db-1 expired', { cause: 'db-1 expired' }],
   'no-earlier-leader': ['no other instance was the leader'],

@@ -318,6 +318,7 @@ const meanings: Readonly<Record<ErrorCode, string>> = {
   lease_mismatch:
     'the instance was registered again and has a newer lease, see details.current_lease_id; or the lease of the source has ended',
   source_conflict: 'the instance belongs to the source in details.source, or that source is in use',
+  too_few_instances: 'the drain would leave fewer instances than min_up, see details',
   service_gone: 'the instance was removed at deregistered_at. Register it again',
   payload_too_large: 'the request is too large, see details',
   unsupported_media_type: 'the body must be uncompressed JSON',

@@ -1,0 +1,163 @@
+/**
+ * The one rule that decides whether a drain leaves a service enough instances (docs/restart.md). The state machine applies
+ * it to instances, and the reports apply it to records.
+ */
+
+import type { Instance } from '../machine.ts';
+import type { Environment, InstanceRecord, Metadata } from '../records.ts';
+import { type Condition, conditionOf, conditionOfRecord } from '../traffic.ts';
+
+export type AnyInstance = Instance | InstanceRecord;
+
+/** A greater declared minimum has the same effect as this one, because no service has so many instances. */
+export const maxMinUp = 1_000_000_000;
+
+/** Each list of a `Shortfall` names at most this many instances. */
+export const maxNamedInstances = 10;
+
+export type WhyNotCounted = 'draining' | 'unhealthy' | 'unknown';
+
+export interface UncountedInstance {
+  readonly id: string;
+  readonly why: WhyNotCounted;
+  /** When the instance got into this state, in RFC 3339 format. It is absent if the instance does not show that. */
+  readonly since?: string | undefined;
+}
+
+/** Why a drain is refused. These are the details of the error `too_few_instances`. Its lists are sorted by id. */
+export interface Shortfall {
+  readonly service: string;
+  readonly environment: Environment;
+  readonly min_up: number;
+  /** The number of the service's local instances in the environment, including those that were to be drained. */
+  readonly instances: number;
+  /** The ids of the instances that would remain up. */
+  readonly counting: readonly string[];
+  readonly counting_total: number;
+  /** The other instances, without those that were to be drained. */
+  readonly not_counting: readonly UncountedInstance[];
+  readonly not_counting_total: number;
+  /** True if the drain would be refused even if all other instances were up. */
+  readonly impossible: boolean;
+}
+
+/** Returns the minimum that metadata declares: a whole number, also as a string. Any other value guards nothing. */
+export function minUpOf({ min_up: declared }: Metadata): number | undefined {
+  if (typeof declared === 'string') return /^\d+$/.test(declared) ? Math.min(Number(declared), maxMinUp) : undefined;
+  const isWhole = typeof declared === 'number' && Number.isInteger(declared) && declared >= 0;
+  return isWhole ? Math.min(declared, maxMinUp) : undefined;
+}
+
+/** As in the verdict, an instance without an environment counts as production. */
+export function environmentOf(instance: AnyInstance): Environment {
+  return registrationOf(instance).metadata.environment ?? 'production';
+}
+
+/**
+ * Returns the greatest minimum that the local instances in an environment declare, or 0 if none declares one.
+ * @param instances the instances of one service
+ */
+export function minimumOf(instances: Iterable<AnyInstance>, environment: Environment): number {
+  let minimum = 0;
+  for (const instance of instances) {
+    const declared = minUpOf(registrationOf(instance).metadata) ?? 0;
+    if (declared > minimum && isLocalIn(instance, environment)) minimum = declared;
+  }
+  return minimum;
+}
+
+/** Returns why an instance does not count towards the minimum, or `null` if it counts. A presumed instance is `unknown`. */
+export function whyNotCounted(instance: AnyInstance): WhyNotCounted | null {
+  const { health, drain } = conditionOfAny(instance);
+  if (drain) return 'draining';
+  if (instance.status === 'up') return null;
+  return health === 'unhealthy' ? 'unhealthy' : 'unknown';
+}
+
+/**
+ * Returns whether the drain of this instance can be refused. An instance that drains already, has failed or has never passed
+ * its checks can always be drained. Other `unknown` instances do not count, but they still get traffic. If they could always
+ * be drained, all drains would pass after a restart of the registry.
+ */
+export function isGuarded(instance: AnyInstance): boolean {
+  const { health, drain } = conditionOfAny(instance);
+  return drain === null && health !== 'unhealthy' && health !== 'unchecked';
+}
+
+/**
+ * Returns why these instances must not be drained together, or `null` if they may.
+ * @param instances all instances of one service. Copies from other regions are ignored.
+ * @param ids the instances to drain
+ * @param requested the `min_up` of the request
+ */
+export function shortfallOf(
+  instances: readonly AnyInstance[],
+  ids: readonly string[],
+  requested = 0,
+): Shortfall | null {
+  const drained = new Set(ids);
+  const isLeaving = (instance: AnyInstance): boolean => drained.has(registrationOf(instance).id);
+  const guarded = instances.filter((each) => isLeaving(each) && isLocal(each) && isGuarded(each));
+  const [first] = guarded;
+  if (!first) return null;
+  for (const environment of [...new Set(guarded.map(environmentOf))].sort()) {
+    const minimum = Math.max(requested, minimumOf(instances, environment));
+    if (minimum === 0) continue;
+    const all = instances.filter((each) => isLocalIn(each, environment));
+    const others = all.filter((each) => !isLeaving(each));
+    const counting = others.filter((each) => whyNotCounted(each) === null);
+    if (counting.length >= minimum) continue;
+    const uncounted = others.filter((each) => whyNotCounted(each) !== null);
+    return {
+      service: registrationOf(first).name,
+      environment,
+      min_up: minimum,
+      instances: all.length,
+      counting: firstById(counting).map((each) => registrationOf(each).id),
+      counting_total: counting.length,
+      not_counting: firstById(uncounted).map(asUncounted),
+      not_counting_total: uncounted.length,
+      impossible: others.length < minimum,
+    };
+  }
+  return null;
+}
+
+function registrationOf(instance: AnyInstance): Pick<InstanceRecord, 'name' | 'id' | 'metadata' | 'datacenter'> {
+  return 'registration' in instance ? instance.registration : instance;
+}
+
+function conditionOfAny(instance: AnyInstance): Condition {
+  return 'registration' in instance ? conditionOf(instance) : conditionOfRecord(instance);
+}
+
+function isLocal(instance: AnyInstance): boolean {
+  return registrationOf(instance).datacenter === undefined;
+}
+
+function isLocalIn(instance: AnyInstance, environment: Environment): boolean {
+  return isLocal(instance) && environmentOf(instance) === environment;
+}
+
+function firstById(instances: readonly AnyInstance[]): AnyInstance[] {
+  const byId = (a: AnyInstance, b: AnyInstance): number => (registrationOf(a).id < registrationOf(b).id ? -1 : 1);
+  return [...instances].sort(byId).slice(0, maxNamedInstances);
+}
+
+function asUncounted(instance: AnyInstance): UncountedInstance {
+  const why = whyNotCounted(instance) ?? 'unknown';
+  const sinceMs = 'registration' in instance ? beginOf(instance, why) : undefined;
+  const since = sinceMs === undefined ? {} : { since: new Date(sinceMs).toISOString() };
+  return { id: registrationOf(instance).id, why, ...since };
+}
+
+function beginOf(instance: Instance, why: WhyNotCounted): number | undefined {
+  const { registration, maintenance, checks, lastHeartbeatMs } = instance;
+  if (why === 'draining') return maintenance?.drainedAtMs;
+  if (checks) {
+    const times = checks.filter(({ status }) => status === (why === 'unhealthy' ? 'critical' : 'unknown'));
+    return times.length > 0 ? Math.min(...times.map(({ sinceMs }) => sinceMs)) : undefined;
+  }
+  const hasMissedHeartbeats = instance.status === 'unhealthy' && !registration.source;
+  return hasMissedHeartbeats ? lastHeartbeatMs + registration.ttl.unhealthy_after * 1_000 : undefined;
+}

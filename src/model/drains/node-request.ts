@@ -1,0 +1,31 @@
+import { z } from 'zod';
+import { checkJson } from '../validation/json-values.ts';
+import { drainGuardFields, reason } from '../validation/registration-schemas.ts';
+import { parseWith } from '../validation/validation.ts';
+import type { NodeMaintenanceUpdate } from './node-drains.ts';
+
+export const nodeMaintenanceBody = z.strictObject(
+  {
+    node: z
+      .string({ error: 'must be the name of a node, such as "db-1"' })
+      .regex(/^[\w.-]{1,253}$/, 'must have 1 to 253 letters, digits, "_", "." or "-", such as "db-1"'),
+    draining: z.boolean({ error: 'must be true or false' }).describe('Whether the instances of the node drain.'),
+    reason: reason.optional().describe('Why the node is drained. The history shows the reason.'),
+    ...drainGuardFields,
+    until_boot: z
+      .boolean({ error: 'must be true or false' })
+      .optional()
+      .describe("Ends the drain when the node's agent registers its instances after a new boot."),
+  },
+  {
+    error: ({ code }) =>
+      code === 'unrecognized_keys' ? undefined : 'must be a JSON object such as {"draining": true}',
+  },
+);
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseNodeMaintenance(input: unknown): NodeMaintenanceUpdate {
+  checkJson(input);
+  const { reason: why, ...update } = parseWith(nodeMaintenanceBody, input, 'validation_error');
+  return why ? { ...update, reason: why } : update;
+}

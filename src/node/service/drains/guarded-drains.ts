@@ -1,0 +1,114 @@
+import { crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
+import { asOutput } from '../../../model/checks/checks.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../../model/drains/guard.ts';
+import {
+  maxServicesOfNode,
+  type NodeMaintenanceOptions,
+  type NodeMaintenanceResult,
+} from '../../../model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../../model/drains/node-request.ts';
+import { tooFewInstances } from '../../../model/drains/refusal.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import type { SetMaintenanceCommand, SetNodeMaintenanceCommand } from '../../../model/machine.ts';
+import type { ServedOptions } from '../../../model/service.ts';
+import { instancesOfNode, instancesOfService } from '../../../registry/drains/drains.ts';
+import { guardLevel } from '../../../registry/levels.ts';
+import type { MemberContext } from '../../context/member-context.ts';
+import { instanceRequestId } from '../writes/request-ids.ts';
+import type { Writes } from '../writes/writes.ts';
+
+/** The state machine tells the commands of a host agent by their reason, so the end of its maintenance has one too. */
+export const endOfAgentsMaintenance = 'the maintenance has ended';
+
+/** Prepares the drains that the state machine guards, and sends the drains of nodes. */
+export class GuardedDrains {
+  readonly #context: MemberContext;
+  readonly #writes: Writes;
+
+  constructor(context: MemberContext, writes: Writes) {
+    this.#context = context;
+    this.#writes = writes;
+  }
+
+  /**
+   * Returns the command in a form that the cluster's feature level allows.
+   * @throws RegistryError `service_unavailable` if the drain needs the guard, and not all members have it
+   */
+  async fitted(command: SetMaintenanceCommand, options: ServedOptions): Promise<SetMaintenanceCommand> {
+    const { min_up, force, ...unguarded } = command;
+    if (!command.draining) return unguarded;
+    if (!this.#hasGuard) await this.#writes.readiness.catchUp(options);
+    if (this.#hasGuard) return { ...unguarded, ...(min_up ? { min_up } : {}), ...(force && { force }) };
+    const minimum = force ? 0 : this.#minimumFor(command);
+    if (minimum === 0) return unguarded;
+    const guarded = { ...unguarded, min_up: minimum };
+    await this.#writes.prepare(
+      guarded,
+      options,
+      `A drain of ${command.name} must respect min_up, unless you force it.`,
+    );
+    return guarded;
+  }
+
+  get #hasGuard(): boolean {
+    return this.#context.state.position.featureLevel >= guardLevel;
+  }
+
+  #minimumFor({ name, id, min_up = 0 }: SetMaintenanceCommand): number {
+    const { catalog } = this.#context.state;
+    const instance = catalog.entry(name, id)?.instance;
+    if (!instance || !isGuarded(instance)) return 0;
+    return Math.max(min_up, minimumOf(instancesOfService(catalog, name), environmentOf(instance)));
+  }
+
+  async ofNode(
+    input: unknown,
+    options: NodeMaintenanceOptions,
+    actor: string | undefined,
+  ): Promise<NodeMaintenanceResult> {
+    const { reason, ...update } = parseNodeMaintenance(input);
+    const { node, draining } = update;
+    const ofAgent = draining ? asOutput(reason ?? 'maintenance') : endOfAgentsMaintenance;
+    const write = {
+      type: 'set-node-maintenance',
+      ...update,
+      ...(options.isOfAgent ? { reason: ofAgent } : reason && { note: reason }),
+    } as const;
+    await this.#writes.readiness.catchUp(options);
+    await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
+    const services = this.#servicesOf(node, options);
+    const result = await this.#writes.send(
+      { ...write, services, actor },
+      ['node-maintenance', 'refused'],
+      options,
+      instanceRequestId(write, options),
+    );
+    if (result.type !== 'refused') return { node, draining, instances: result.instances, revision: result.revision };
+    if (result.code === 'too_few_instances') throw tooFewInstances(result.details);
+    if (result.code !== 'forbidden') throw unknownNode(node);
+    const message = `An instance of the node '${node}' has moved out of the environments of this token. Use another token.`;
+    throw new RegistryError('forbidden', message);
+  }
+
+  /** @throws RegistryError unless the caller may change every instance of the node */
+  #servicesOf(node: string, options: NodeMaintenanceOptions): SetNodeMaintenanceCommand['services'] {
+    const services = new Map<string, readonly string[] | undefined>();
+    for (const registration of instancesOfNode(this.#context.state.catalog, node)) {
+      const environments = options.limitsFor?.(registration) ?? options.environments;
+      const crossing = environments && crossingOf(environments, registration);
+      if (crossing) throw outsideEnvironments(registration, crossing, environments);
+      services.set(registration.name, environments);
+    }
+    if (services.size === 0) throw unknownNode(node);
+    if (services.size > maxServicesOfNode) {
+      const message = `The node '${node}' has more than ${maxServicesOfNode} services. Drain its instances one by one.`;
+      throw new RegistryError('validation_error', message, { field: 'node' });
+    }
+    return [...services].map(([name, environments]) => ({ name, environments }));
+  }
+}
+
+function unknownNode(node: string): RegistryError {
+  const message = `No host agent has registered a node '${node}'. Check the name, or start the agent of that machine.`;
+  return new RegistryError('service_not_found', message, { field: 'node' });
+}

@@ -1,0 +1,71 @@
+/** The rows of `command-table.ts` for the commands that drain instances. */
+
+import { maxReasonCharacters } from '../../model/causes/reasons.ts';
+import { maxOutputBytes } from '../../model/checks/checks.ts';
+import { maxServicesOfNode } from '../../model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
+import type { SetMaintenanceCommand } from '../../model/machine.ts';
+import { parseMaintenance } from '../../model/validation/validation.ts';
+import type { Table } from '../command-rows.ts';
+
+/** A character takes at most four bytes. */
+export const maxReasonBytes = 4 * maxReasonCharacters;
+
+export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> = {
+  'set-maintenance': {
+    field: 'setMaintenance',
+    level: 5,
+    levelOfContent({ reason, note, min_up, force }) {
+      if (min_up !== undefined || force !== undefined) return 10;
+      return note !== undefined ? 9 : reason === undefined ? 5 : 8;
+    },
+    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force }) => ({
+      name,
+      id,
+      ...given({ draining, weight, reason, note, minUp, force }),
+    }),
+    fromWire: ({ name, id, draining, weight, reason, note, minUp: min_up, force }, requested) => ({
+      type: 'set-maintenance',
+      name,
+      id,
+      ...given({ draining, weight, reason, note, min_up, force }),
+      ...requested,
+    }),
+    check({ type: _type, actor: _actor, within: _within, reason, note, ...update }) {
+      parseMaintenance(update);
+      checkReasons({ reason, note });
+    },
+  },
+  'set-node-maintenance': {
+    field: 'setNodeMaintenance',
+    level: 10,
+    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, until_boot: untilBoot }) => ({
+      node,
+      draining,
+      services: services.map(({ name, environments }) => ({ name, within: environments ? { environments } : null })),
+      ...given({ reason, note, minUp, force, untilBoot }),
+    }),
+    fromWire: ({ node, draining, services, reason, note, minUp: min_up, force, untilBoot: until_boot }, { actor }) => ({
+      type: 'set-node-maintenance',
+      node,
+      draining,
+      services: services.map(({ name, within }) => (within ? { name, environments: within.environments } : { name })),
+      ...given({ reason, note, min_up, force, until_boot, actor }),
+    }),
+    check({ type: _type, actor: _actor, services, reason, note, ...update }) {
+      parseNodeMaintenance(update);
+      checkReasons({ reason, note });
+      if (services.length > maxServicesOfNode) throw new Error(`It names more than ${maxServicesOfNode} services.`);
+    },
+  },
+};
+
+function checkReasons({ reason = '', note = '' }: Pick<SetMaintenanceCommand, 'reason' | 'note'>): void {
+  if (Buffer.byteLength(reason) > maxOutputBytes || Buffer.byteLength(note) > maxReasonBytes)
+    throw new Error('Its reason is too long.');
+}
+
+/** Omits the fields that are `undefined`. */
+function given<Fields extends object>(fields: Fields): Partial<Fields> {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<Fields>;
+}

@@ -1,0 +1,109 @@
+import { crossingOf } from '../../model/access/environments.ts';
+import { writeReason } from '../../model/causes/recorded-reasons.ts';
+import { keyOfNode } from '../../model/compat.ts';
+import { type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
+import type {
+  CommandResult,
+  Instance,
+  Refusal,
+  SetMaintenanceCommand,
+  SetNodeMaintenanceCommand,
+} from '../../model/machine.ts';
+import { agentService } from '../../model/nodes/nodes.ts';
+import type { Registration } from '../../model/records.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { notListed } from '../command-results.ts';
+import { causesLevel, guardLevel } from '../levels.ts';
+import { type ChangeOfMaintenance, nodeMaintenanceAfter } from '../maintenance-changes.ts';
+
+/** Changes one instance, and records `reason` with the event. */
+type Write = (
+  command: SetMaintenanceCommand,
+  reason: string | undefined,
+  change?: ChangeOfMaintenance,
+) => CommandResult;
+
+/**
+ * Applies the commands that drain instances. The count and the change are part of one log entry, so two drains cannot both
+ * use the last spare instance. What a source reports about its instances is a fact, and does not pass here.
+ */
+export class Drains {
+  readonly #position: { readonly featureLevel: number };
+  readonly #catalog: ReadonlyCatalog;
+  readonly #write: Write;
+
+  constructor(position: { readonly featureLevel: number }, catalog: ReadonlyCatalog, write: Write) {
+    this.#position = position;
+    this.#catalog = catalog;
+    this.#write = write;
+  }
+
+  ofInstance(command: SetMaintenanceCommand): CommandResult {
+    const { featureLevel } = this.#position;
+    if (featureLevel < causesLevel) return this.#write(command, undefined);
+    const { name, id, min_up } = command;
+    const isGuarding = command.draining === true && featureLevel >= guardLevel;
+    const shortfall = isGuarding ? shortfallOf(instancesOfService(this.#catalog, name), [id], min_up) : null;
+    if (shortfall && !command.force) return refusalFor(shortfall);
+    return this.#write(command, reasonFor(command, shortfall));
+  }
+
+  /** This does not pause, so that no reader sees a node of which only a part drains. */
+  ofNode(command: SetNodeMaintenanceCommand): CommandResult {
+    if (this.#position.featureLevel < guardLevel) return { type: 'done' };
+    const { draining, reason, note } = command;
+    const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
+    // A service that has come to the node since the member checked the caller's rights counts as later than the drain.
+    const instances = instancesOfNode(this.#catalog, command.node).filter(({ name }) => limits.has(name));
+    if (instances.length === 0) return notListed;
+    const idsByService = new Map<string, string[]>();
+    for (const registration of instances) {
+      const { name, id } = registration;
+      const environments = limits.get(name);
+      const crossing = environments && crossingOf(environments, registration);
+      if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+      idsByService.set(name, [...(idsByService.get(name) ?? []), id]);
+    }
+    const shortfalls = new Map<string, Shortfall | null>();
+    for (const [name, ids] of draining ? idsByService : []) {
+      // The node's own instance serves no requests, so it needs no spare.
+      if (name === agentService) continue;
+      const shortfall = shortfallOf(instancesOfService(this.#catalog, name), ids, command.min_up);
+      if (shortfall && !command.force) return refusalFor(shortfall);
+      shortfalls.set(name, shortfall);
+    }
+    const change = nodeMaintenanceAfter(command.until_boot === true);
+    let revision = 0;
+    for (const { name, id } of instances) {
+      const update = { type: 'set-maintenance', name, id, draining, reason, note } as const;
+      const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), change);
+      if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
+    }
+    return { type: 'node-maintenance', instances: instances.map(({ name, id }) => ({ name, id })), revision };
+  }
+}
+
+/** Returns the local instances of a service in no order. The caller must not keep them, because heartbeats change them. */
+export function instancesOfService(catalog: ReadonlyCatalog, name: string): Instance[] {
+  return Array.from(catalog.service(name)?.entries() ?? [], ({ instance }) => instance);
+}
+
+/** Returns what the host agent of a node has registered, including the node's own instance, sorted by name and id. */
+export function instancesOfNode(catalog: ReadonlyCatalog, node: string): Registration[] {
+  return [...catalog.checked.withConsulKey(keyOfNode(node))]
+    .flatMap((leaseId) => catalog.entryOfLease(leaseId)?.instance.registration ?? [])
+    .filter(({ compat }) => compat?.consul.hosted)
+    .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
+}
+
+function refusalFor(details: Shortfall): Refusal {
+  return { type: 'refused', code: 'too_few_instances', details };
+}
+
+function reasonFor(
+  { note, reason }: Pick<SetMaintenanceCommand, 'note' | 'reason'>,
+  forced: Shortfall | null,
+): string | undefined {
+  if (!forced) return note;
+  return writeReason({ kind: 'forced-drain', minimum: String(forced.min_up), note: note ?? reason ?? '' });
+}
