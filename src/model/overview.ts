@@ -17,8 +17,9 @@ import type { Verdict } from './verdict.ts';
  *   least a minute.
  * - `unserved`: it has none of these problems, but an interface such as DNS returns no instance of it, for example
  *   because all instances are draining. This also applies if it has candidates, and none of them can lead.
+ * - `below_minimum`: it has none of these problems, but fewer instances serve than its `min_up` asks for.
  */
-export type ProblemKind = 'missing' | 'down' | 'unhealthy' | 'expired' | 'flapping' | 'unserved';
+export type ProblemKind = 'missing' | 'down' | 'unhealthy' | 'expired' | 'flapping' | 'unserved' | 'below_minimum';
 
 /** The interfaces that have no instance of a service to return, and why. docs/traffic.md explains the names. */
 export interface Unserved {

@@ -32,6 +32,8 @@ export const verdictStates = {
   flapping: { word: 'flapping', needsAttention: true, serves: true },
   /** Instances serve, but an interface returns none of them, or no candidate can lead. */
   unserved: { word: 'partly served', needsAttention: true, serves: true },
+  /** Nothing has failed, but fewer instances serve than the service's `min_up` asks for. */
+  below_minimum: { word: 'below its minimum', needsAttention: true, serves: true },
   /** All instances serve, apart from those that start, stop or drain. */
   up: { word: 'up', needsAttention: false, serves: true },
   /** No local instance has failed or serves, and a peer region serves. */
@@ -72,6 +74,8 @@ export interface EnvironmentVerdict {
   readonly serving: number;
   /** The number of local instances that are unhealthy, or that crashed or expired in the last hour and were not replaced. */
   readonly failed: number;
+  /** The greatest `metadata.min_up` among the local instances. The field is absent if none of them declares a minimum. */
+  readonly min_up?: number | undefined;
   /** One of the failed instances. */
   readonly failure?: Failure | undefined;
   /** The nearest peer region that serves in place of this region. For `down` and `unknown`, the region with that state. */

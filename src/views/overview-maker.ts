@@ -180,7 +180,7 @@ export function* makingOverview(
     let change: RegistryEvent | null = null;
     if (problem.kind === 'flapping') {
       change = yield* findingFirstStop(problem.service, flapping, history, revision);
-    } else if (problem.kind === 'unserved') {
+    } else if (problem.kind === 'unserved' || problem.kind === 'below_minimum') {
       // The problem is dated to the latest change of the service.
       [change = null] = history.ofService(problem.service);
     } else if (!canBeCalled) {
@@ -366,7 +366,10 @@ function kindOf(
   if (hasFailed && service.counts.unhealthy > flappingNow.length) return 'unhealthy';
   if (hasLost(failures)) return 'expired';
   if (flapping.size > 0) return 'flapping';
-  return hasFailed ? 'unhealthy' : 'unserved';
+  if (hasFailed) return 'unhealthy';
+  return verdicts.every((each) => !each.needs_attention || each.state === 'below_minimum')
+    ? 'below_minimum'
+    : 'unserved';
 }
 
 /** Returns whether any instance has expired that is not part of a crash loop with changing ids. */
@@ -392,7 +395,7 @@ function severityOf(candidate: Candidate): number {
 
 function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
   if (isUnheardOf) return 0;
-  if (summary.kind === 'unserved') return 1;
+  if (summary.kind === 'unserved' || summary.kind === 'below_minimum') return 1;
   if (canBeCalled && hasMostlyFailed(summary)) return 2;
   if (canBeCalled) return summary.kind === 'flapping' ? 0 : 1;
   if (summary.dependents_total === 0) return 3;

@@ -1,5 +1,6 @@
 import { lowerBound } from '../../base/sorted-keys.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
+import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Environment, Metadata, Status } from '../../model/records.ts';
 import type { CatalogConditions, ServiceSummary } from '../../model/service.ts';
@@ -79,6 +80,8 @@ export class ListedService {
   readonly #counts: Record<Status, number> = { up: 0, unknown: 0, unhealthy: 0 };
   #draining = 0;
   #candidates = 0;
+  /** The number of distinct metadata objects that declare a minimum. */
+  #minimums = 0;
   /** The instances sorted by id; `null` after an instance was added or removed. */
   #sorted: Instance[] | null = null;
   /** Whether a reader has received `#sorted`, so that it must be copied before a change. */
@@ -130,6 +133,10 @@ export class ListedService {
 
   get hasCandidates(): boolean {
     return this.#candidates > 0;
+  }
+
+  get declaresMinimum(): boolean {
+    return this.#minimums > 0;
   }
 
   /** Returns the number of instances in each status, for one environment. */
@@ -229,6 +236,7 @@ export class ListedService {
     if (sharers === 0) this.#sharers.delete(metadata);
     else this.#sharers.set(metadata, sharers);
     if (sharers > Math.max(0, change)) return;
+    if (minUpOf(metadata)) this.#minimums += change;
     for (const service of this.#countValues(this.#dependencies, metadata.dependencies ?? [], change)) {
       this.#dependents.change(service, this.name, change > 0);
     }

@@ -34,6 +34,7 @@ const looks: Readonly<Record<VerdictState, Omit<ShownVerdict, 'text'>>> = {
   degraded: { icon: 'degraded', colour: 'warn' },
   flapping: { icon: 'degraded', colour: 'warn' },
   unserved: { icon: 'degraded', colour: 'warn' },
+  below_minimum: { icon: 'degraded', colour: 'warn' },
   up: { icon: 'up', colour: '' },
   remote: { icon: 'remote', colour: '' },
   stopped: { icon: 'deregistered', colour: 'soft' },
@@ -55,6 +56,7 @@ const statesOfEarlierWords: Readonly<Record<ProblemKind | ServiceHealth, Verdict
   expired: 'degraded',
   flapping: 'flapping',
   unserved: 'unserved',
+  below_minimum: 'below_minimum',
 };
 
 type Judged = { readonly status: ServiceHealth; readonly verdict?: Verdict | undefined };

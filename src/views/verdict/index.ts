@@ -147,6 +147,7 @@ export class Verdicts {
         ...(isNamed && { environment }),
         serving: tally.serving,
         failed: failed.length,
+        ...(tally.minUp > 0 && { min_up: tally.minUp }),
         ...(failure && { failure }),
         ...(region !== undefined && { region }),
         ...(tally.unserved && { unserved: tally.unserved }),

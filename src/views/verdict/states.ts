@@ -28,7 +28,8 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
     // A flapping instance does not count as failed, or the state would change with each of its restarts.
     if (failed.some((id) => !flapping.has(id))) return { state: 'degraded' };
     if (flapping.size > 0) return { state: 'flapping' };
-    return { state: tally.unserved || servesOnlyUnnamed ? 'unserved' : 'up' };
+    if (tally.unserved || servesOnlyUnnamed) return { state: 'unserved' };
+    return { state: tally.serving < tally.minUp ? 'below_minimum' : 'up' };
   }
   const region = abroad?.state === 'up' ? abroad.region : undefined;
   if (tally.draining > 0) return { state: 'draining', region };

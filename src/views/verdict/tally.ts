@@ -1,6 +1,7 @@
 /** Counts the listed instances of a service by environment, and by what the traffic table says about them. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
+import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
@@ -20,6 +21,8 @@ export interface Tally {
   /** The part of `serving` and `draining` that names the environment. Clients that are set to it use no other instance. */
   readonly named: { serving: number; draining: number };
   unknown: number;
+  /** The greatest minimum that an instance declares, or 0. */
+  minUp: number;
   /** The instances that no longer serve because their source ends them. */
   terminating: number;
   /** The ids of the other unhealthy instances. */
@@ -37,7 +40,17 @@ const cache = new WeakMap<ListedService, { revision: number; size: number; talli
 
 export function emptyTally(): Tally {
   const named = { serving: 0, draining: 0 };
-  return { isNamed: false, serving: 0, draining: 0, named, unknown: 0, terminating: 0, unhealthy: [], unserved: null };
+  return {
+    isNamed: false,
+    serving: 0,
+    draining: 0,
+    unknown: 0,
+    terminating: 0,
+    named,
+    minUp: 0,
+    unhealthy: [],
+    unserved: null,
+  };
 }
 
 /** An instance without an environment may serve production, so it counts as production. */
@@ -52,7 +65,8 @@ export function environmentOf({ registration }: Instance): Environment {
 export function isPlainlyUp(service: ListedService): boolean {
   const { size, counts } = service;
   const largest = Math.max(service.sizeIn('production'), service.sizeIn('staging'), service.sizeIn('development'));
-  if (counts.up < size || service.hasCandidates || (largest > 0 && largest < size)) return false;
+  if (service.hasCandidates || service.declaresMinimum) return false;
+  if (counts.up < size || (largest > 0 && largest < size)) return false;
   for (const { instance } of service.entries()) return isReturnedEverywhere(instance, size);
   return false;
 }
@@ -90,6 +104,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
 function count(instance: Instance, tally: Tally): void {
   const { name, id, metadata } = instance.registration;
   if (metadata.environment !== undefined) tally.isNamed = true;
+  tally.minUp = Math.max(tally.minUp, minUpOf(metadata) ?? 0);
   const add = (kind: 'serving' | 'draining') => {
     tally[kind]++;
     if (metadata.environment !== undefined) tally.named[kind]++;

@@ -128,3 +128,21 @@ test('notices each change of a service whose counts it has cached', () => {
   }
   expect(serving).toEqual([10, 9, 8, 8, 7]);
 });
+
+test('needs attention below the greatest minimum of an environment, also if nothing has failed', () => {
+  const problems = () => readsOf(world).overview.problems.filter(({ service }) => service === 'mail');
+  world.start('mail/a', { ...production, min_up: 1 });
+  world.start('mail/b', { ...production, min_up: '2' });
+  expect(verdictOf('mail')).toMatchObject({ state: 'up', serving: 2, min_up: 2 });
+  world.newTerm(true);
+  expect(said('mail')).toEqual(['up', false]);
+  world.confirmPresumed();
+  world.stop('mail/a', 'exit code 0');
+  expect(said('mail')).toEqual(['below its minimum', true]);
+  expect(problems()).toMatchObject([{ kind: 'below_minimum', verdict: { serving: 1, min_up: 2 } }]);
+  world.start('mail/c', { environment: 'staging', min_up: 'many' });
+  expect(said('mail')).toEqual(['below its minimum in production', true]);
+  expect(verdictOf('mail').others).toEqual([expect.not.objectContaining({ min_up: expect.anything() })]);
+  world.start('mail/b', { ...production, version: '2.0.0' });
+  expect([said('mail'), problems()]).toEqual([['up', false], []]);
+});

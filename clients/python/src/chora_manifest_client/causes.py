@@ -21,6 +21,8 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     """Whether a service is up in one environment."""
 
     environment: str
+    #: The minimum of serving instances, if the service declares one.
+    min_up: int
     #: The ``kind`` of a failure and its ``instance``, and possibly its ``reason``, ``refused_from`` or ``node``.
     failure: Dict[str, str]
     #: The peer region that serves instead, or that has this state.

@@ -178,7 +178,8 @@ class _OptionalOfProblem(Judged, total=False):
 class Problem(_OptionalOfProblem):
     """A service that needs attention.
 
-    ``kind`` is ``missing``, ``down``, ``unhealthy``, ``expired``, ``flapping`` or ``unserved``.
+    ``kind`` is ``missing``, ``down``, ``unhealthy``, ``expired``, ``flapping``, ``unserved`` or
+    ``below_minimum``.
     """
 
     service: str

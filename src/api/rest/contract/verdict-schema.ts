@@ -28,6 +28,7 @@ const inOneEnvironment = {
   environment: z.enum(environments).optional().describe('Absent if the service names no environment.'),
   serving: count.describe('Local instances that are up and do not drain.'),
   failed: count.describe('Local instances that are unhealthy, or were lost in the last hour and not replaced.'),
+  min_up: count.optional().describe('The minimum of serving instances, if the service declares one in its metadata.'),
   failure: failure.optional().describe('One of the failed instances.'),
   region: z.string().optional().describe('The peer region that serves instead, or that has this state.'),
   unserved: unserved.optional().describe('Present if an interface returns no instance of this environment.'),

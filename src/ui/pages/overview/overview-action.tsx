@@ -37,7 +37,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
       commands: [command('why', [service], ...filter), command('wait', [service], ...filter, '--timeout 10m')],
     };
   }
-  if (kind === 'unserved') {
+  if (kind === 'unserved' || kind === 'below_minimum') {
     const advice =
       'Start another instance, or undrain one on the page of the service. If the registry has no result for an instance, wait for its heartbeat or look at its checks or its source. This command shows the state of each instance.';
     return { title: 'How to restore', advice, commands: [command('get', [service])] };
