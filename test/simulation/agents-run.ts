@@ -1,7 +1,7 @@
 /**
  * This world checks that a live host never loses its services: not while members crash, hang or cannot be reached, not
  * while its own programs flood its agent, and not when the agent is killed and starts again. Once the host has died, its
- * services must lose their traffic.
+ * services must lose their traffic. The members' results of checks must also become equal to the agent's.
  */
 
 import { nodeCriticalSeconds } from '../../src/model/nodes/node-times.ts';
@@ -58,6 +58,7 @@ export class AgentsRun {
       await this.#recover('after a fault');
       await this.#expectServing(2, 'after a fault');
     }
+    await this.#changeResults();
     // A lost heartbeat shows only when the lease clock has run for long enough after the last fault.
     await this.#pass(faultSeconds);
     this.#keepsTraffic = false;
@@ -99,6 +100,38 @@ export class AgentsRun {
     await this.#passWithRestart();
     this.#agent.slownessMs = 0;
   };
+
+  /** A result changes while its write fails, and changes again while the retry is on its way. */
+  async #changeResults(): Promise<void> {
+    const agent = this.#agent;
+    agent.put('service/register', { Name: 'changing', Check: { CheckID: 'changing', TTL: '1h' } });
+    await this.#expectResult('critical');
+    agent.isRefused = true;
+    agent.put('check/pass/changing');
+    await this.#pass(1);
+    agent.isRefused = false;
+    agent.onArrival = (body) => {
+      if (body.includes('"Name":"changing"')) agent.put('check/warn/changing');
+    };
+    await this.#expectResult('warning');
+    agent.onArrival = () => {};
+  }
+
+  async #expectResult(wanted: string): Promise<void> {
+    let shown: string | undefined;
+    for (let second = 0; second < patienceSeconds && !this.#world.violation; second++) {
+      this.#operated.call(
+        this.#random.pick(this.#hosts),
+        async ({ registry }) => registry.getInstances('changing', {}),
+        (_, { value }) => {
+          shown = value[0]?.checks?.find(({ id }) => id === 'changing')?.status;
+        },
+      );
+      await this.#look();
+      if (shown === wanted) return;
+    }
+    this.#world.violate('progress', `a check is ${wanted} at the agent, but stays ${shown} at the members`);
+  }
 
   async #passWithRestart(): Promise<void> {
     const before = this.#random.integer(faultSeconds);

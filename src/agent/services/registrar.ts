@@ -71,6 +71,8 @@ class Slot {
   /** The number of tasks that wait or run in the lane. */
   users = 0;
   failures = 0;
+  /** The instance has changed since the latest attempt read it, and no write waits in the lane for that change. */
+  isBehind = false;
   /** The write of the agent's own that waits in the lane. Further changes need no further write. */
   next: Promise<void> | undefined;
   /** The write of the agent's own that is in progress. */
@@ -145,6 +147,7 @@ export class Registrar {
   async update(key: string): Promise<void> {
     const slot = this.#slot(key);
     if (slot.failures === 0) await this.#sync(slot);
+    else slot.isBehind = true;
   }
 
   /**
@@ -228,6 +231,7 @@ export class Registrar {
       await (key === nodeSlot ? undefined : untilAborted(this.#confirmName(), attempt.signal));
       slot.next = undefined;
       if (!this.#isRunning) return;
+      slot.isBehind = false;
       const instance = this.#host.instanceOf(key);
       try {
         await this.#write(slot, instance, this.#host.tokenFor(key, slot.token), attempt.signal);
@@ -324,6 +328,7 @@ export class Registrar {
       slot.key === nodeSlot ? 'the node is registered' : 'the members have the current state of a service';
     this.#problems.end(`write ${slot.key}`, message, slot.key === nodeSlot ? {} : { id: slot.key });
     this.#syncIn(slot, resendMs * (0.75 + this.#environment.random() / 2));
+    if (slot.isBehind) void this.#sync(slot);
   }
 
   #retry(slot: Slot, error: unknown): void {

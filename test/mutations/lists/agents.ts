@@ -10,4 +10,12 @@ export const agentMutations: readonly Mutation[] = [
     replacement: 'request',
     caughtBy: [{ simulatorSeeds: 10, world: 'agents' }],
   },
+  {
+    problem: null,
+    title: 'A host agent does not send a result that has changed during a retry',
+    file: 'src/agent/services/registrar.ts',
+    search: 'if (slot.isBehind) void this.#sync(slot);',
+    replacement: '',
+    caughtBy: [{ simulatorSeeds: 10, world: 'agents' }],
+  },
 ];

@@ -36,6 +36,10 @@ export class AgentMachine {
   unreachable: Host | null = null;
   /** A member takes this long for each request other than a heartbeat or a probe, as it does under load. */
   slownessMs = 0;
+  /** While this is set, every member refuses the agent's connections. */
+  isRefused = false;
+  /** Is called with the body of each request that has reached a member, before the member serves it. */
+  onArrival: (body: string) => void = () => {};
   readonly #world: SimulatedWorld;
   readonly #random: SimulatedRandom;
   readonly #members: readonly Host[];
@@ -106,7 +110,8 @@ export class AgentMachine {
       const isSlow = target !== '/v1/heartbeats' && target !== '/readyz';
       this.#world.after(this.#random.between(0.1, 2) + (isSlow ? this.slownessMs : 0), () => {
         const { process, member } = host;
-        if (!process || !member) return fail('connection refused', false);
+        if (!process || !member || this.isRefused) return fail('connection refused', false);
+        agent.run(() => this.onArrival(String(body)));
         const disconnect = process.whenDead(() => this.#world.after(1, () => fail('connection reset', true)));
         process.run(() =>
           serve(member, target, body && JSON.parse(String(body))).then(
