@@ -5,6 +5,7 @@ import type { AgentLog } from './agent-log.ts';
 import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';
 import { Failover } from './forward/failover.ts';
 import { Forwarder } from './forward/forwarder.ts';
+import { FoundMembersFile } from './forward/found-members.ts';
 import { MemberPool } from './forward/member-pool.ts';
 import { ownLink } from './forward/own-link.ts';
 import type { MemberLink } from './member-link.ts';
@@ -32,7 +33,7 @@ export interface Forwarding {
   readonly link: MemberLink;
   readonly http: Forwarder;
   readonly dns: DnsResolver;
-  /** Reads the remembered answers. */
+  /** Reads the discovered members and the remembered answers. */
   start(): Promise<void>;
   /** Ends all requests to members, and saves the remembered answers. */
   stop(): Promise<void>;
@@ -41,7 +42,8 @@ export interface Forwarding {
 export function createForwarding(options: ForwardingOptions): Forwarding {
   const { urls, ca, nodeName, dataDirectory, defaultToken, agentToken, dnsSettings, environment, wallMs, log } =
     options;
-  const pool = new MemberPool({ urls, ca, token: agentToken, environment, log });
+  const file = new FoundMembersFile(join(dataDirectory, 'members.json'), urls, log);
+  const pool = new MemberPool({ urls, ca, token: agentToken, environment, log, onFound: (found) => file.save(found) });
   const failover = new Failover(pool, environment);
   const memory = new AnswerMemory(environment, wallMs);
   const shared = { pool, failover, memory, defaultToken, environment, log };
@@ -50,11 +52,15 @@ export function createForwarding(options: ForwardingOptions): Forwarding {
     link: ownLink(failover, agentToken),
     http: new Forwarder({ ...shared, nodeName }),
     dns: new DnsResolver({ ...shared, settings: dnsSettings }),
-    start: () => keeper.start(),
+    async start() {
+      const found = await file.read();
+      if (found) pool.restore(found);
+      await keeper.start();
+    },
     async stop() {
       failover.close();
       pool.close();
-      await keeper.stop();
+      await Promise.all([keeper.stop(), file.saved]);
     },
   };
 }

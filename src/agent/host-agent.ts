@@ -3,6 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { errorText } from '../base/text/error-text.ts';
 import { type Environment, systemEnvironment } from '../client/calls/environment.ts';
 import type { CaSource } from '../client/calls/member.ts';
+import { textHeaders } from '../model/consul/agent-api.ts';
+import { claimParameter } from '../model/nodes/hosted.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { DnsFront } from './forward/dns-front.ts';
@@ -10,6 +12,7 @@ import type { HostRequest } from './forward/forwarder.ts';
 import { HttpFront } from './forward/http-front.ts';
 import { agentLimits } from './forward/limits.ts';
 import type { Reply } from './forward/member-connection.ts';
+import { withParameter } from './forward/request-kinds.ts';
 import { createForwarding, type Forwarding } from './forwarding.ts';
 import { listenOnAll, localUrlOf } from './listening.ts';
 import { HostServices } from './services/host-services.ts';
@@ -134,7 +137,16 @@ export class HostAgent {
       });
       if (own) return { status: own.status, headers: own.headers ?? {}, body: Buffer.from(own.body) };
     }
-    return this.#forwarding.http.forward(request);
+    return kind.createsSession ? this.#createSession(request) : this.#forwarding.http.forward(request);
+  }
+
+  /** A member sees only that the node is missing, so the agent adds why. */
+  async #createSession(request: HostRequest): Promise<Reply> {
+    const target = withParameter(request.target, claimParameter, this.#services.claimId);
+    const reply = await this.#forwarding.http.forward({ ...request, target });
+    const cause = this.#services.nodeRefusal;
+    if (reply.status !== 500 || !cause || reply.rest) return reply;
+    return { status: 500, headers: textHeaders, body: Buffer.from(`${cause.message}\n${reply.body}`) };
   }
 
   /** Reads the files again. @throws if a file has an error; nothing has changed then */

@@ -16,7 +16,7 @@ import type { InstanceKey, ServedOptions } from '../model/service.ts';
 import { ownedBySource } from '../model/sources/source-errors.ts';
 import { isInMaintenance } from '../model/traffic.ts';
 import { renewOne } from './heartbeats.ts';
-import { findNode, refuseTakenName } from './nodes/node-names.ts';
+import { findNode, refuseTakenName, requireDeadNode } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
 /** How often a write is tried while other writes change the same instance. */
@@ -62,7 +62,7 @@ export class ConsulAgent {
       this.#find('service', serviceId, this.#options, agent),
       findNode(this.#compat, hosted.node.name, this.#options),
     ]);
-    refuseTakenName(hosted.node, holder, this.#services.registry);
+    refuseTakenName(hosted, holder, this.#services.registry);
     let instance = before;
     if (!before || !isRegisteredAs(before, wanted)) {
       const isRenamed = before !== undefined && before.registration.name !== name;
@@ -123,6 +123,12 @@ export class ConsulAgent {
       steps.push(() => (kind === 'check' ? owner.removeCheck(id) : owner.deregister(each.id)));
     }
     for (const step of steps) await step();
+  }
+
+  /** Removes the node that has this agent's name with its services, if its host agent is silent. */
+  async removeDeadNode(): Promise<void> {
+    requireDeadNode(this.#agent, await findNode(this.#compat, this.#agent, this.#options));
+    await this.deregisterFromNode('', '');
   }
 
   addCheck(serviceId: string, check: CheckDefinition): Promise<void> {

@@ -177,6 +177,7 @@ export const operations = {
   deregisterConsulNode: ofAgent<{ serviceId: string; checkId: string }>((agent, { serviceId, checkId }) =>
     agent.deregisterFromNode(serviceId, checkId),
   ),
+  removeDeadNode: ofAgent<object>((agent) => agent.removeDeadNode()),
   drainConsulService: ofAgent<{ id: string; reason: string | null }>((agent, { id, reason }) =>
     agent.drain(id, reason),
   ),

@@ -14,7 +14,7 @@ import { agentCheckId } from '../model/nodes/nodes.ts';
 import type { ServedOptions } from '../model/service.ts';
 import type { Identity } from './access/identity.ts';
 import type { CompatOptions } from './api-options.ts';
-import { findNode } from './nodes/node-names.ts';
+import { findNode, refuseSessionOfRival } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
 export interface SessionInput extends SessionBody {
@@ -22,6 +22,8 @@ export interface SessionInput extends SessionBody {
   readonly agent: string;
   /** Whether `agent` is the node of a host agent, which has forwarded the request. */
   readonly isOfHostAgent?: boolean;
+  /** The id of that host agent's `NodeClaim`. */
+  readonly claim?: string | undefined;
 }
 
 /** @throws RegistryError `validation_error` if a value is not allowed, or if the node or a check is unknown */
@@ -36,6 +38,7 @@ export async function createSession(
   // `agent/self` of this member tells its callers this name, although they do not run where a node of that name is.
   const meansMember = named === '' || (!input.isOfHostAgent && named.toLowerCase() === nodeId.toLowerCase());
   const host = meansMember ? undefined : await findNode(service, named, options);
+  if (host && named.toLowerCase() === input.agent.toLowerCase()) refuseSessionOfRival(named, host, input.claim);
   const terms = termsOf(input, host !== undefined);
   const own = { id: randomUUID(), ...terms, creator: creatorOf(identity) };
   if (host) return sessions.create({ ...own, ...(await boundToNode(service, host, input.checkIds, options)) }, options);

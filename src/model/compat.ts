@@ -31,7 +31,13 @@ export interface ConsulService {
   /** Consul's details for each check, in the order of `Registration.checks`, which holds the ids of the checks. */
   readonly checks: readonly ConsulCheck[];
   /** Only an instance of a host agent has this field, with the meta of its node. Its first check is `serfHealth`. */
-  readonly hosted?: { readonly meta: Readonly<Record<string, string>> } | undefined;
+  readonly hosted?:
+    | {
+        readonly meta: Readonly<Record<string, string>>;
+        /** The node's own instance has the id of its agent's `NodeClaim`. */
+        readonly claim?: string | undefined;
+      }
+    | undefined;
 }
 
 export interface ConsulCheck {

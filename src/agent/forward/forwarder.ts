@@ -80,7 +80,7 @@ export class Forwarder {
     const { path, isRead, isForKeys, waitMs, lane } = kind;
     const beganMs = environment.monotonicMs();
     const leftMs = (wholeMs: number) => Math.max(0, wholeMs - (environment.monotonicMs() - beganMs));
-    const named = /^\/v1\/session\/create\/?$/.test(path) ? withParameter(target, hostedParameter, nodeName) : target;
+    const named = kind.createsSession ? withParameter(target, hostedParameter, nodeName) : target;
     // With a key, the members carry out a write of keys only once, however often it is sent.
     const isKeyWrite = !isRead && isForKeys && !path.startsWith('/v1/session');
     const key = isKeyWrite ? { 'idempotency-key': headers['idempotency-key'] ?? randomUUID() } : {};

@@ -2,7 +2,7 @@ import { isLoopback } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import type { CaSource, Transport } from '../../client/calls/member.ts';
-import { type KnownMember, Members } from '../../client/calls/members.ts';
+import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { MemberConnection } from './member-connection.ts';
@@ -27,6 +27,8 @@ export interface PoolOptions {
   readonly token: () => string | undefined;
   readonly environment: Environment;
   readonly log: AgentLog;
+  /** Is called with the discovered members when a discovery has changed them. */
+  readonly onFound?: (found: FoundMembers) => void;
   /** The simulator replaces the connections. */
   readonly connect?: (address: string) => MemberConnection;
 }
@@ -58,11 +60,12 @@ export class MemberPool {
   readonly #environment: Environment;
   readonly #log: AgentLog;
   readonly #observations = new WeakMap<PoolMember, Observation>();
+  readonly #onFound: PoolOptions['onFound'];
   #isClosed = false;
   /** The latest time at which a member is known to have had a leader, and to have been in reach. */
   confirmedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ urls, ca, token, environment, log, connect }: PoolOptions) {
+  constructor({ urls, ca, token, environment, log, onFound, connect }: PoolOptions) {
     const transport: Transport<MemberConnection> = {
       connect: connect ?? ((address) => new MemberConnection(address, ca, environment)),
       addressOf: ({ rest_address }) => (URL.canParse(rest_address) ? rest_address : ''),
@@ -73,6 +76,11 @@ export class MemberPool {
     this.#members = new Members(transport, urls, everyMs, async () => token(), environment);
     this.#environment = environment;
     this.#log = log;
+    this.#onFound = onFound;
+  }
+
+  restore(found: FoundMembers): void {
+    this.#members.restore(found);
   }
 
   get count(): number {
@@ -98,7 +106,11 @@ export class MemberPool {
   }
 
   served(known: PoolMember): void {
-    void this.#members.discover(known);
+    const before = this.#members.all;
+    void this.#members.discover(known).then(() => {
+      const found = this.#members.all !== before && !this.#isClosed && this.#members.found;
+      if (found) this.#onFound?.(found);
+    });
   }
 
   confirm(atMs: number): void {

@@ -1,4 +1,4 @@
-import { secondsOf } from '../../model/consul/go-duration.ts';
+import { secondsOf, waitMsOf } from '../../model/consul/go-duration.ts';
 import type { LaneName } from './limits.ts';
 
 /** What the method and the URL of a request say about how it must be forwarded. */
@@ -13,6 +13,7 @@ export interface RequestKind {
   readonly isConsul: boolean;
   /** Whether the request concerns keys or sessions. */
   readonly isForKeys: boolean;
+  readonly createsSession: boolean;
   /** How long a blocking query waits for a change; `null` for other requests. */
   readonly waitMs: number | null;
   readonly lane: LaneName;
@@ -23,8 +24,6 @@ const keyPaths = /^\/v1\/(?:kv|txn|session)(?:\/|$)/;
 const renewalPaths = /^\/v1\/session\/renew\/|\/heartbeats?$/;
 const streamPaths = /^(?:\/v1)?\/(?:watch|mcp)\/?$/;
 
-const waitSeconds = { usual: 300, longest: 600 };
-
 export function kindOf(method: string, target: string): RequestKind {
   const [, rawPath = '', search = ''] = /^([^?]*)\??(.*)$/s.exec(target) ?? [];
   const path = rawPath.replace(/%([0-7][\da-f])/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
@@ -33,12 +32,12 @@ export function kindOf(method: string, target: string): RequestKind {
   const isForKeys = keyPaths.test(path);
   const isConsul = consulPaths.test(path);
   const blocks = isRead && Number(query.get('index')) > 0;
-  const seconds = secondsOf(query.get('wait') ?? '') || waitSeconds.usual;
-  const waitMs = blocks ? Math.min(seconds, waitSeconds.longest) * 1_000 : null;
+  const waitMs = blocks ? waitMsOf(secondsOf(query.get('wait') ?? '') ?? 0) : null;
   const waits = blocks || streamPaths.test(path) || (!isConsul && query.has('wait'));
   const isRenewal = !isRead && renewalPaths.test(path) && (!isConsul || path.startsWith('/v1/session/'));
   const lane = isRenewal ? 'renewal' : waits ? 'blocking' : 'request';
-  return { rawPath, path, query, isRead, isConsul, isForKeys, waitMs, lane };
+  const createsSession = /^\/v1\/session\/create\/?$/.test(path);
+  return { rawPath, path, query, isRead, isConsul, isForKeys, createsSession, waitMs, lane };
 }
 
 /** Sets one parameter, and leaves the spelling of all others as it is. */

@@ -5,7 +5,7 @@ import { agentHealthResponse, checkShape, defaultReason, serviceShape, unknown }
 import { parseCheckUpdate } from '../../model/consul/definitions.ts';
 import { invalid } from '../../model/consul/fields.ts';
 import { parseFilter, type Shape } from '../../model/consul/filter.ts';
-import { secondsOf } from '../../model/consul/go-duration.ts';
+import { secondsOf, waitMsOf } from '../../model/consul/go-duration.ts';
 import { hashOf } from '../../model/consul/mapping.ts';
 import type { Result } from './check-runner.ts';
 import { readCheck, readService } from './definitions.ts';
@@ -25,9 +25,6 @@ export interface Endpoint {
 
 /** Every process on the host can set a reason, and the reason is stored and sent with each instance. */
 export const maxReasonCharacters = 2_000;
-
-const defaultWaitSeconds = 300;
-const maxWaitSeconds = 600;
 
 /** How often a blocking read of a service looks for a change. */
 const lookMs = 250;
@@ -104,7 +101,7 @@ export function readEndpoints(host: Host, environment: Environment): Endpoint[] 
     const { query, signal } = request;
     const seconds = secondsOf(query.get('wait') || '0');
     if (seconds === null) throw invalid('Invalid wait time. Use a duration such as 30s.');
-    const untilMs = environment.monotonicMs() + Math.min(seconds || defaultWaitSeconds, maxWaitSeconds) * 1_000;
+    const untilMs = environment.monotonicMs() + waitMsOf(seconds);
     for (;;) {
       const service = (await visible(request)).services.find((each) => each.id === id);
       if (!service) throw unknown('service', id);
@@ -118,11 +115,12 @@ export function readEndpoints(host: Host, environment: Environment): Endpoint[] 
   };
   const health = (by: 'name' | 'id') => async (request: AgentRequest, wanted: string) => {
     const found = (await visible(request)).services.filter((service) => service[by] === wanted);
+    const drains = found.length > 0 ? await host.drains.current() : [];
     const wish = { format: request.query.get('format') ?? undefined, accept: request.accept };
     return agentHealthResponse(
       by,
       wanted,
-      found.map((service) => toHealth(host, service)),
+      found.map((service) => toHealth(host, service, drains)),
       wish,
     );
   };

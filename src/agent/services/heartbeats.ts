@@ -14,6 +14,8 @@ export interface HeartbeatEvents {
   leases(): readonly Lease[];
   /** The members do not have the instance, or have it with another lease. */
   onLost(target: HeartbeatTarget): void;
+  /** The members refuse the token of the instance's heartbeats. */
+  onRefused(target: HeartbeatTarget): void;
   /** A member has responded after a time in which none did. */
   onReconnected(): void;
 }
@@ -74,6 +76,7 @@ export class Heartbeats {
         const target = instances.find((each) => each.name === name && each.id === id);
         const isLost = ['service_not_found', 'service_gone', 'lease_mismatch'].includes(error);
         if (target && isLost) this.#events.onLost(target);
+        if (target && error === 'forbidden') this.#events.onRefused(target);
         return !isLost;
       });
       if (others[0]) refused(others, others[0].message);
@@ -82,6 +85,7 @@ export class Heartbeats {
       if (signal.aborted) return;
       if (error instanceof Refusal) {
         this.#noteContact();
+        if (error.isOfToken) for (const target of instances) this.#events.onRefused(target);
         return refused(instances, error.message);
       }
       this.#members.isCutOff = true;

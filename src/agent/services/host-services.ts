@@ -61,6 +61,15 @@ export class HostServices {
     ];
   }
 
+  get claimId(): string {
+    return this.#host.claim.id;
+  }
+
+  /** Why the members refuse the node, or `null` if they do not. */
+  get nodeRefusal(): Refusal | null {
+    return this.#host.nodeRefusal;
+  }
+
   /** Opens the data directory, and starts the checks. It does not wait for a member. */
   start(): Promise<void> {
     return this.#host.start();
@@ -101,7 +110,7 @@ export class HostServices {
       }
       const rest = decoded(path.slice(endpoint.path.length + 1));
       if (endpoint.rest && rest === '') throw invalid(`Missing ${endpoint.rest}. Add it to the path.`);
-      return await endpoint.serve({ ...request, token: tokenOf(request) }, rest);
+      return await endpoint.serve({ ...request, token: storable(request.token) }, rest);
     } catch (error) {
       return errorResponse(error);
     }
@@ -117,8 +126,8 @@ function decoded(text: string): string {
 }
 
 /** The token is stored and later sent in a header, so one that no header can carry is refused now. */
-function tokenOf({ token, query }: AgentRequest): string | undefined {
-  const given = query.get('token') || token || undefined;
+function storable(token: string | undefined): string | undefined {
+  const given = token || undefined;
   if (given === undefined || /^[ -~]{1,16384}$/.test(given)) return given;
   throw new Refusal(403, 'The token has a character that no token can have. Check that it was copied correctly.');
 }

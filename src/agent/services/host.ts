@@ -1,21 +1,24 @@
+import { createHash } from 'node:crypto';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import { unknown } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
-import type { HostedInstance } from '../../model/nodes/hosted.ts';
+import type { HostedInstance, NodeClaim } from '../../model/nodes/hosted.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { AgentConfig } from '../config/agent-config.ts';
 import { Callers } from './callers.ts';
 import { CheckRunner, type Probe, type Result } from './check-runner.ts';
 import { ClusterFacts } from './cluster-facts.ts';
 import type { OwnedCheck } from './definitions.ts';
+import { Drains } from './drains.ts';
+import { FormerNode } from './former-node.ts';
 import { Inventory } from './inventory.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
 import { type Log, Problems } from './problems.ts';
 import { nodeSlot, Registrar } from './registrar.ts';
-import type { Store } from './store.ts';
+import type { Saved, Store } from './store.ts';
 
 /** The most changes that may wait for a member at once. Results of TTL checks do not count, and are never refused. */
 export const maxWaitingChanges = 1_000;
@@ -46,7 +49,11 @@ export interface HostParts {
 export class Host {
   config: HostConfig;
   inventory = new Inventory();
+  /** `start` sets it. */
+  claim: NodeClaim = { id: '' };
   readonly cluster: ClusterFacts;
+  readonly drains: Drains;
+  readonly #former: FormerNode;
   readonly #parts: HostParts;
   readonly #problems: Problems;
   readonly #callers: Callers;
@@ -65,6 +72,8 @@ export class Host {
     const { members, environment, log, probe } = parts;
     this.config = config;
     this.cluster = new ClusterFacts(members, environment);
+    this.drains = new Drains(members, environment, () => this.node);
+    this.#former = new FormerNode(members, environment, () => this.#saveSoon());
     this.#parts = parts;
     this.#problems = new Problems(log);
     this.#callers = new Callers(members, environment);
@@ -99,6 +108,10 @@ export class Host {
     return { name, address, meta, version };
   }
 
+  get nodeRefusal(): Refusal | null {
+    return this.#registrar.nodeRefusal;
+  }
+
   resultOf(check: OwnedCheck): Result {
     return this.#checks.resultOf(check);
   }
@@ -117,6 +130,11 @@ export class Host {
     this.#isRunning = true;
     this.cluster.datacenter = saved?.datacenter ?? null;
     this.#checks.run(this.inventory.checks, isSameBoot ? saved?.results : []);
+    // The id needs no disk, so an agent that has lost its file, or cannot write it, still keeps its name through a restart.
+    const id = createHash('sha256').update(`${store.origin()} ${this.node.address}`).digest('hex').slice(0, 32);
+    // A clone of the machine has its data directory too, but another address.
+    const previous = saved?.node.address === this.node.address ? saved.claim?.id : undefined;
+    this.claim = (isSameBoot && saved?.claim) || { id, previous };
     // A heartbeat would revive the old results after a reboot, and would keep the old address after a move.
     const keepsLeases = isSameBoot && saved?.node.name === this.node.name && saved.node.address === this.node.address;
     const instances = new Map(
@@ -125,10 +143,19 @@ export class Host {
     for (const { id: key, token } of this.inventory.record.services)
       instances.set(key, { ...instances.get(key), key, token });
     this.#registrar.start([...instances.values()]);
+    if (saved && isSameBoot) this.#removeFormer(saved);
     // The datacenter must be known before an outage, because a program that starts in the outage needs it.
     void this.cluster.refresh().then(() => this.#saveSoon());
     // A full disk must not take the services of the files out of the registry.
     await this.#saving.result().catch(() => {});
+  }
+
+  /** This runs only on the same boot, because a clone with a name of its own must not remove its original. */
+  #removeFormer({ node, instances, former = [] }: Saved): void {
+    const left = instances.flatMap(({ key, token, target }) =>
+      target ? [{ node: node.name.toLowerCase(), target, token: this.#tokenOfOwner(key, token) }] : [],
+    );
+    this.#former.start([...former, ...left].filter((each) => each.node !== this.node.name.toLowerCase()));
   }
 
   /** The name and the address of the node change only with a restart. @throws ConfigError */
@@ -149,6 +176,7 @@ export class Host {
     this.#isRunning = false;
     this.#checks.stop();
     this.#registrar.stop();
+    this.#former.stop();
     this.#cancelSave?.();
     await this.#saving.result().catch(() => {});
     this.#isOpen = false;
@@ -206,7 +234,7 @@ export class Host {
     // The token of a service's check does not count, because the service can have got another owner since.
     const isOwn =
       (check.isFromFile || check.serviceId === nodeSlot) && this.#tokenOfOrigin(check) === this.tokenOfCaller(caller);
-    if (!isOwn) await this.requireRight(caller, check.serviceId);
+    if (!isOwn || this.#registrar.isOwnerRefused(check.serviceId)) await this.requireRight(caller, check.serviceId);
     if (check.kind !== 'ttl') throw invalid(`The check ${JSON.stringify(id)} has no TTL: its probes set its status.`);
     this.#requireRunning();
     // Another token can have taken the id while this token was checked.
@@ -217,11 +245,18 @@ export class Host {
     if (before !== result.status) await this.#forCaller(this.#update(check.serviceId));
   }
 
-  /** @throws Refusal unless the caller may change the node, or the service that has this id now */
+  /**
+   * If the members refuse the token of the service, the token of a permitted caller replaces it.
+   * @throws Refusal unless the caller may change the node, or the service that has this id now
+   */
   async requireRight(caller: string | undefined, key: string): Promise<void> {
-    if (this.isOwner(caller, key)) return;
+    if (this.isOwner(caller, key) && !this.#registrar.isOwnerRefused(key)) return;
     const service = key === nodeSlot ? null : this.inventory.service(key);
-    if (service !== undefined) await this.#callers.requireRight(this.tokenOfCaller(caller), service);
+    if (service === undefined) return;
+    await this.#callers.requireRight(this.tokenOfCaller(caller), service);
+    if (!this.#isRunning || !this.#registrar.isOwnerRefused(key) || this.inventory.service(key) !== service) return;
+    this.#use(this.inventory.withOwner(key, caller));
+    this.#saveSoon();
   }
 
   isOwner(caller: string | undefined, key: string): boolean {
@@ -284,11 +319,13 @@ export class Host {
     if (key !== nodeSlot && !service) return null;
     return {
       node: this.node,
+      claim: this.claim,
       service: service?.body ?? null,
       // The checks have no `remove_after`: only the agent removes a service, or it would register the service again.
       checks: inventory.checksFor(key).map((check) => {
         const { id, name, notes, kind, serviceId } = check;
-        return { id, name, notes, kind, ...this.resultOf(check), of_node: serviceId === '' };
+        const scheme = kind === 'http' && /^https:/i.test(check.options.target ?? '') && { is_https: true };
+        return { id, name, notes, kind, ...this.resultOf(check), of_node: serviceId === '', ...scheme };
       }),
       maintenance: service?.maintenance ?? inventory.record.maintenance,
     };
@@ -311,7 +348,8 @@ export class Host {
     const { name, address } = this.node;
     const state = { inventory: this.inventory.record, results: this.#checks.saved, instances: this.#registrar.saved };
     try {
-      await this.#parts.store.save({ node: { name, address }, datacenter: this.cluster.datacenter, ...state });
+      const ofNode = { node: { name, address }, claim: this.claim, former: this.#former.instances };
+      await this.#parts.store.save({ ...ofNode, datacenter: this.cluster.datacenter, ...state });
       this.#problems.end('store', 'the agent can write to its data directory again');
     } catch (error) {
       const cause = errorText(error);

@@ -61,6 +61,10 @@ export class Inventory {
     return this.#with({ services, checks: keepsChecks ? this.record.checks : this.#checksWithout(id) }).#adding(checks);
   }
 
+  withOwner(id: string, token: string | undefined): Inventory {
+    return this.#with({ services: this.record.services.map((each) => (each.id === id ? { ...each, token } : each)) });
+  }
+
   withoutService(id: string): Inventory {
     const services = this.record.services.filter((service) => service.id !== id);
     return this.#with({ services, checks: this.#checksWithout(id) });

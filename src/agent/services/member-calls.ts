@@ -21,6 +21,11 @@ export class Refusal extends Error {
   get isLasting(): boolean {
     return this.status < 500 && this.status !== 429;
   }
+
+  /** Whether the token is unknown, has expired or lacks a right. */
+  get isOfToken(): boolean {
+    return this.status === 401 || this.status === 403;
+  }
 }
 
 /** Sends the agent's requests through the link, and reads their responses. */

@@ -7,12 +7,14 @@
 import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
+import { hashOf } from '../../model/consul/mapping.ts';
 import { type HostedInstance, type HostedResult, hostedPath } from '../../model/nodes/hosted.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
 import { NoMemberError } from '../member-link.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
+import { lastingRefusalOfNode } from './node-refusals.ts';
 import type { Problems } from './problems.ts';
 import { agentParameter, findStrays } from './strays.ts';
 
@@ -35,6 +37,8 @@ export interface SavedInstance {
   /** The token of the instance's last owner. It is needed to remove the instance after the agent has forgotten it. */
   readonly token?: string | undefined;
   readonly target?: HeartbeatTarget | undefined;
+  /** The hash of the service's definition that a member has last accepted. */
+  readonly accepted?: string | undefined;
 }
 
 /** What the registrar needs to know of the host. */
@@ -62,6 +66,9 @@ class Slot {
   readonly lane = new OneAtATime();
   token: string | undefined;
   target: HeartbeatTarget | undefined;
+  accepted: string | undefined;
+  /** The members refuse the owner's token, so the heartbeats use the agent's. */
+  isOwnerRefused = false;
   /** Whether the members may have the instance, even if its lease is unknown. */
   wasWritten = false;
   /** A heartbeat has shown that the members need the instance again, as they do after a restart of the cluster. */
@@ -93,6 +100,8 @@ export class Registrar {
   readonly #slots = new Map<string, Slot>();
   /** Services are written only while the node's name is known to be this machine's, or they could replace another's. */
   #name: 'unconfirmed' | 'ours' | 'taken' = 'unconfirmed';
+  /** Why the members refuse the node, until they accept it. */
+  nodeRefusal: Refusal | null = null;
   #confirming: Promise<void> | undefined;
   #isRunning = false;
 
@@ -103,10 +112,11 @@ export class Registrar {
     this.#host = host;
     this.#heartbeats = new Heartbeats(members, environment, problems, {
       leases: () =>
-        [...this.#slots.values()].flatMap(({ key, token, target }) =>
-          target ? [{ target, token: host.tokenFor(key, token) }] : [],
+        [...this.#slots.values()].flatMap(({ key, token, target, isOwnerRefused }) =>
+          target ? [{ target, token: isOwnerRefused ? undefined : host.tokenFor(key, token) }] : [],
         ),
       onLost: (target) => this.#onLost(target),
+      onRefused: (target) => this.#onRefused(target),
       onReconnected: () => {
         for (const slot of this.#slots.values()) {
           this.#syncIn(slot, environment.random() * (slot.failures > 0 ? firstRetryMs : resendAfterOutageMs));
@@ -119,7 +129,8 @@ export class Registrar {
   start(instances: readonly SavedInstance[]): void {
     this.#isRunning = true;
     this.#name = 'unconfirmed';
-    for (const { key, token, target } of instances) Object.assign(this.#slot(key), { token, target, wasWritten: true });
+    for (const { key, token, target, accepted } of instances)
+      Object.assign(this.#slot(key), { token, target, accepted, wasWritten: true });
     this.#heartbeats.start();
     void this.#confirmName();
     for (const slot of this.#slots.values()) if (slot.key !== nodeSlot) void this.#sync(slot);
@@ -135,12 +146,21 @@ export class Registrar {
   }
 
   get saved(): readonly SavedInstance[] {
-    return [...this.#slots.values()].map(({ key, token, target }) => ({ key, token, target }));
+    return [...this.#slots.values()].map(({ key, token, target, accepted }) => ({ key, token, target, accepted }));
   }
 
   /** Sets the token that the heartbeats and writes of an instance use from now on. */
   setOwner(key: string, token: string | undefined): void {
-    this.#slot(key).token = token;
+    const slot = this.#slot(key);
+    const replacesRefused = slot.isOwnerRefused && slot.token !== token;
+    slot.token = token;
+    if (!replacesRefused) return;
+    slot.isOwnerRefused = false;
+    void this.#sync(slot);
+  }
+
+  isOwnerRefused(key: string): boolean {
+    return this.#slots.get(key)?.isOwnerRefused ?? false;
   }
 
   /** Sends an instance that has changed, unless its slot waits for a retry. Resolves after the attempt, even if it failed. */
@@ -151,8 +171,8 @@ export class Registrar {
   }
 
   /**
-   * Sends a caller's change to a member, and commits it unless the member refuses it. If no member responds, it commits the
-   * change and sends it later.
+   * Sends a caller's change to a member, and commits it unless the member refuses it or the node. If no member responds, it
+   * commits the change and sends it later.
    * @throws Refusal, and what the proposal throws
    */
   propose(key: string, proposal: Proposal): Promise<void> {
@@ -161,12 +181,15 @@ export class Registrar {
       // The caller must not wait for a write of the agent's own to a silent member.
       signal.addEventListener('abort', () => slot.attempt?.abort());
       return this.#inLane(slot, 'caller', async () => {
-        if (key !== nodeSlot) await untilAborted(this.#confirmName(), signal);
+        // The cause of a refusal may have ended since the last retry.
+        const confirming = () => (this.#name === 'taken' ? this.#sync(this.#slot(nodeSlot)) : this.#confirmName());
+        if (key !== nodeSlot) await untilAborted(confirming(), signal);
         const instance = await proposal.prepare();
+        if (instance && key !== nodeSlot && this.#name !== 'ours' && this.nodeRefusal) throw this.nodeRefusal;
         try {
           await this.#write(slot, instance, proposal.token, signal);
         } catch (error) {
-          if (error instanceof Refusal && error.status !== 409) throw error;
+          if (error instanceof Refusal) throw error;
           proposal.commit();
           return this.#retry(slot, error);
         }
@@ -190,8 +213,7 @@ export class Registrar {
     await this.#confirmName();
     const instances = this.saved;
     this.stop();
-    const remove = (slot: Slot) =>
-      this.#inLane(slot, 'caller', () => this.#write(slot, null, this.#host.tokenFor(slot.key, slot.token)));
+    const remove = (slot: Slot) => this.#inLane(slot, 'caller', () => this.#writeForOwner(slot, null));
     try {
       if (this.#name === 'taken') return;
       for (const slot of [...this.#slots.values()]) if (slot.key !== nodeSlot) await remove(slot);
@@ -234,7 +256,7 @@ export class Registrar {
       slot.isBehind = false;
       const instance = this.#host.instanceOf(key);
       try {
-        await this.#write(slot, instance, this.#host.tokenFor(key, slot.token), attempt.signal);
+        await this.#writeForOwner(slot, instance, attempt.signal);
         this.#succeed(slot);
         if (key === nodeSlot) void this.#removeStrays();
       } catch (error) {
@@ -260,6 +282,24 @@ export class Registrar {
     await this.#confirming;
   }
 
+  /**
+   * If the members refuse the owner's token, the agent's token keeps or removes the instance. It never writes a definition
+   * that no member has accepted, or a program could borrow its rights by registering during an outage.
+   */
+  async #writeForOwner(slot: Slot, instance: HostedInstance | null, signal?: AbortSignal): Promise<void> {
+    const token = this.#host.tokenFor(slot.key, slot.token);
+    try {
+      await this.#write(slot, instance, token, signal);
+      slot.isOwnerRefused = false;
+    } catch (error) {
+      const isAccepted = instance ? slot.accepted === definitionOf(instance) : slot.accepted !== undefined;
+      if (!(error instanceof Refusal && error.isOfToken) || token === undefined || !isAccepted) throw error;
+      // A request can have replaced the token meanwhile.
+      slot.isOwnerRefused = token === this.#host.tokenFor(slot.key, slot.token);
+      await this.#write(slot, instance, undefined, signal);
+    }
+  }
+
   async #write(slot: Slot, instance: HostedInstance | null, token: string | undefined, signal?: AbortSignal) {
     const isNode = slot.key === nodeSlot;
     if (!isNode && this.#name !== 'ours') throw new NoMemberError('The node is not registered yet.');
@@ -269,6 +309,7 @@ export class Registrar {
       if (!isNode) await this.#members.send({ method: 'PUT', path, token, signal });
       else if (slot.target)
         await this.#members.send({ method: 'DELETE', path: `/v1/services/${name}/${id}`, token }).catch(unlessMissing);
+      slot.accepted = undefined;
       return this.#setTarget(slot, undefined);
     }
     const isRecovery = slot.isLost || (isNode && this.#name !== 'ours');
@@ -277,12 +318,17 @@ export class Registrar {
       const request = { method: 'PUT', path: hostedPath, token, body: instance, isRecovery, signal } as const;
       const { name, id, lease_id } = await this.#members.send<HostedResult>(request);
       slot.wasWritten = true;
+      slot.accepted = definitionOf(instance);
+      if (isNode) this.nodeRefusal = null;
       slot.isLost = false;
       this.#setTarget(slot, { name, id, lease_id });
       if (isNode) this.#useName();
     } catch (error) {
-      if (isNode && error instanceof Refusal && error.status === 409) this.#loseName();
-      throw error;
+      const refusal = isNode && lastingRefusalOfNode(error);
+      if (!refusal) throw error;
+      this.nodeRefusal = refusal;
+      if (refusal.status === 409) this.#loseName();
+      throw refusal;
     } finally {
       slot.canBeQueued = false;
     }
@@ -314,6 +360,14 @@ export class Registrar {
     if (this.#name === 'ours') this.#name = 'unconfirmed';
     if (slot.canBeQueued) slot.attempt?.abort();
     void this.#sync(slot);
+  }
+
+  /** The write shows whether the owner's token works again, and is repeated until one of the tokens works. */
+  #onRefused(target: HeartbeatTarget): void {
+    const slot = [...this.#slots.values()].find((each) => each.target === target);
+    if (!slot || slot.key === nodeSlot) return;
+    slot.isOwnerRefused = true;
+    if (slot.failures === 0) void this.#sync(slot);
   }
 
   #setTarget(slot: Slot, target: HeartbeatTarget | undefined): void {
@@ -375,6 +429,10 @@ export class Registrar {
     const strays = await findStrays(this.#members, this.#host.node(), isKnown).catch(() => []);
     if (this.#isRunning) for (const id of strays) void this.#sync(this.#slot(id));
   }
+}
+
+function definitionOf({ service }: HostedInstance): string {
+  return hashOf(JSON.stringify(service));
 }
 
 function unlessMissing(error: unknown): void {

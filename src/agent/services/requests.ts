@@ -12,7 +12,7 @@ export interface AgentRequest {
   /** The path as it was sent, with its percent escapes and without the query. */
   readonly path: string;
   readonly query: URLSearchParams;
-  /** The caller's own token. The agent's token is not filled in. */
+  /** The caller's own token, as `tokenIn` finds it. The agent's token is not filled in. */
   readonly token?: string | undefined;
   readonly body: Buffer;
   /** The header `Accept`, which chooses the format of `agent/health/service`. */

@@ -1,10 +1,12 @@
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { uptime } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { errorText } from '../../base/text/error-text.ts';
+import type { NodeClaim } from '../../model/nodes/hosted.ts';
 import type { SavedResult } from './check-runner.ts';
 import { lockDirectory } from './directory-lock.ts';
+import type { FormerInstance } from './former-node.ts';
 import type { InventoryRecord } from './inventory.ts';
 import type { Log } from './problems.ts';
 import type { SavedInstance } from './registrar.ts';
@@ -12,6 +14,8 @@ import type { SavedInstance } from './registrar.ts';
 /** What an agent keeps through a restart. */
 export interface Saved {
   readonly node: { readonly name: string; readonly address: string };
+  readonly claim?: NodeClaim | undefined;
+  readonly former?: readonly FormerInstance[] | undefined;
   /** The cluster's datacenter, as a member last reported it. */
   readonly datacenter: string | null;
   readonly inventory: InventoryRecord;
@@ -26,6 +30,8 @@ export interface Opened {
 }
 
 export interface Store {
+  /** Once the store is open, this text differs for each machine, each boot and each data directory. */
+  origin(): string;
   /** Returns `null` if nothing is saved. */
   open(): Promise<Opened | null>;
   /** The caller starts a save only after the previous save has ended. */
@@ -55,6 +61,10 @@ export class DiskStore implements Store {
     this.#path = join(directory, 'services.json');
     this.#log = log;
     this.#bootIdPath = bootIdPath;
+  }
+
+  origin(): string {
+    return `${this.#bootId || randomUUID()} ${resolve(this.#directory)}`;
   }
 
   async open(): Promise<Opened | null> {

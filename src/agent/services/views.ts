@@ -2,6 +2,7 @@
 
 import { consulVersion, nodeIdOf, type ServiceHealth, serviceHealthOf } from '../../model/consul/agent-api.ts';
 import { nodeMaintenanceId, type OwnedService, serviceMaintenancePrefix } from './definitions.ts';
+import type { DrainCheck } from './drains.ts';
 import type { Host } from './host.ts';
 
 export function toService({ id, name, tags, meta, port, address, weights, others }: OwnedService) {
@@ -29,8 +30,11 @@ export function toChecks(host: Host, service?: OwnedService) {
   return [shown(checkId, `${title} Maintenance Mode`, 'maintenance', maintenance, 'critical', ''), ...checks];
 }
 
-export function toHealth(host: Host, service: OwnedService): ServiceHealth {
-  return serviceHealthOf(toService(service), [...toChecks(host, service), ...toChecks(host)]);
+export function toHealth(host: Host, service: OwnedService, drains: readonly DrainCheck[]): ServiceHealth {
+  const own = [...toChecks(host, service), ...toChecks(host)];
+  // The members show the agent's own maintenance as a drain too.
+  const others = own.some(({ Type }) => Type === 'maintenance') ? [] : drains;
+  return serviceHealthOf(toService(service), [...others.filter(({ ServiceID }) => ServiceID === service.id), ...own]);
 }
 
 /** @param showsDetails is false for a caller whose token no member could check */

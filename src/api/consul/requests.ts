@@ -1,8 +1,9 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { consulStatusOf, parseFlag } from '../../model/consul/agent-api.ts';
-import { secondsOf } from '../../model/consul/go-duration.ts';
+import { secondsOf, waitMsOf } from '../../model/consul/go-duration.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { hostedParameter } from '../../model/nodes/hosted.ts';
+import { nodeNames } from '../../model/nodes/nodes.ts';
 import { outageHeader } from '../access/agent-protocol.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { Freshness } from '../call.ts';
@@ -11,9 +12,6 @@ import { queryOf } from '../http/requests.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 
 /** Reads the parameters that Consul's endpoints share, and sends errors in Consul's format. */
-
-const defaultWaitSeconds = 300;
-const maxWaitSeconds = 600;
 
 /** Returns a list, because a query parameter can be repeated. */
 export function valuesOf(request: RestRequest, name: string): readonly string[] {
@@ -56,7 +54,7 @@ export function freshnessOf(request: RestRequest): Freshness {
   const seconds = wait ? secondsOf(wait) : 0;
   if (seconds === null) throw new RegistryError('invalid_parameter', 'Invalid wait time. Use a duration such as 30s.');
   const after = indexIn(index || '0');
-  const waitMs = Math.min(seconds || defaultWaitSeconds, maxWaitSeconds) * 1_000;
+  const waitMs = waitMsOf(seconds);
   return {
     consistency: consistencyOf(request),
     longPoll: after > 0 ? { after, waitMs } : undefined,
@@ -101,7 +99,7 @@ export function setContactHeaders(reply: RestReply, lastContactMs: number, copyA
 /** Returns the node whose host agent has sent the request, or `undefined` if no host agent has. */
 export function hostedNodeOf(request: RestRequest): string | undefined {
   const [node] = valuesOf(request, hostedParameter);
-  if (node === undefined || /^[\w.-]{1,253}$/.test(node)) return node;
+  if (node === undefined || nodeNames.pattern.test(node)) return node;
   throw new RegistryError('invalid_parameter', `Invalid value for ?${hostedParameter}. Use the name of a node.`);
 }
 

@@ -1,7 +1,7 @@
 import { type CompatService, keyOfNodeInstance } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { HostNode } from '../../model/nodes/nodes.ts';
+import type { HostedInstance } from '../../model/nodes/hosted.ts';
 import type { ServedOptions, ServedRegistry } from '../../model/service.ts';
 
 /** Returns the instance that stands for the node with this name, if a host agent has registered one. */
@@ -9,24 +9,53 @@ export function findNode(compat: CompatService, name: string, options: ServedOpt
   return compat.find(keyOfNodeInstance(name), options);
 }
 
+function claimOf({ registration }: Instance): string | undefined {
+  return registration.compat?.consul.hosted?.claim;
+}
+
+function isSilent({ checks }: Instance): boolean {
+  return checks?.[0]?.status === 'critical';
+}
+
+/** A session that is bound to another machine would outlive its holder. @throws RegistryError `validation_error` */
+export function refuseSessionOfRival(name: string, holder: Instance, claim: string | undefined): void {
+  if (claim === undefined || (claimOf(holder) ?? claim) === claim) return;
+  const held = holder.registration.compat?.consul.address;
+  throw new RegistryError(
+    'validation_error',
+    `The node name "${name}" belongs to another agent at ${held}, so this machine can have no session. Give each machine its own node name, or stop the other agent.`,
+  );
+}
+
+/** A running agent would register again at once, but its sessions would have ended. @throws RegistryError `validation_error` */
+export function requireDeadNode(name: string, holder: Instance | undefined): void {
+  if (holder && isSilent(holder)) return;
+  const message = holder
+    ? `The agent of ${name} has not stopped sending heartbeats. Run "consul leave" on that machine, or stop its agent and wait until the node is unhealthy.`
+    : `No host agent has registered a node named ${JSON.stringify(name.slice(0, 253))}. Run "chora-manifest nodes" to list the nodes.`;
+  throw new RegistryError('validation_error', message);
+}
+
 /**
- * A name passes to another address only after the heartbeats from the first one have stopped, and its default sessions
- * have ended. After a restart of the cluster, the first address has the time of a whole lease to report. The registry
+ * A name passes to another agent only after the heartbeats from the first one have stopped, and its default sessions
+ * have ended. After a restart of the cluster, the first agent has the time of a whole lease to report. The registry
  * notes the refusal, so that its overview names both addresses.
  * @throws RegistryError `lease_mismatch`
  */
 export function refuseTakenName(
-  { name, address }: HostNode,
+  { node: { name, address }, claim }: HostedInstance,
   holder: Instance | undefined,
   registry: ServedRegistry,
 ): void {
   const held = holder?.registration.compat?.consul.address;
-  if (!holder || held === undefined || held === address || holder.checks?.[0]?.status === 'critical') return;
+  const heldClaim = holder && claimOf(holder);
+  const isHolder = heldClaim && claim ? [claim.id, claim.previous].includes(heldClaim) : held === address;
+  if (!holder || held === undefined || isHolder || isSilent(holder)) return;
   const { name: service, id } = holder.registration;
   registry.noteRefusedHeartbeat?.({ address, name: service, id, lacksRight: false, isRival: true });
   throw new RegistryError(
     'lease_mismatch',
-    `The node name "${name}" belongs to the agent at ${held}, so the agent at ${address} cannot use it. Give each machine its own node name, or stop the other agent.`,
+    `The node name "${name}" belongs to the agent at ${held}, so ${held === address ? 'another' : 'the'} agent at ${address} cannot use it. Give each machine its own node name, or stop the other agent.`,
     { field: 'node.name', details: { node: name, address, holder_address: held } },
   );
 }

@@ -11,6 +11,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { systemEnvironment } from '../../client/calls/environment.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { createLogger } from '../../config/logger.ts';
+import { nodeNames } from '../../model/nodes/nodes.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
@@ -87,9 +88,9 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
 async function configOf({ configDir = [], configFile = [], node }: AgentFlags): Promise<AgentConfig> {
   const config = await readConfiguration({ directories: configDir, files: configFile });
   const nodeName = node || config.nodeName;
-  if (/^[\w.:-]{1,253}$/.test(nodeName)) return { ...config, nodeName };
+  if (nodeNames.pattern.test(nodeName)) return { ...config, nodeName };
   throw new ConfigError(
-    `The node's name "${nodeName.slice(0, 100)}" must have 1 to 253 letters, digits, ".", ":", "_" or "-". Choose another name with --node or node_name.`,
+    `The node's name "${nodeName.slice(0, 100)}" ${nodeNames.rule}. Choose another name with --node or node_name.`,
   );
 }
 

@@ -52,6 +52,13 @@ export interface KnownMember<M extends Reachable = Member> {
   isChecked: boolean;
 }
 
+/** The members that a client has discovered, in a form that it can save. */
+export interface FoundMembers {
+  /** The identity of their cluster. */
+  readonly identity: string;
+  readonly members: readonly { readonly address: string; readonly node: string }[];
+}
+
 /**
  * The members that a client knows, in a random order. The client uses the first member that works. So clients spread
  * over all members, and each client returns to its first member after an outage.
@@ -99,6 +106,19 @@ export class Members<M extends Reachable = Member> {
 
   get all(): readonly KnownMember<M>[] {
     return this.#members;
+  }
+
+  /** It is `null` until the cluster's identity is known. */
+  get found(): FoundMembers | null {
+    const members = this.#members.flatMap(({ address, node, isGiven }) => (isGiven || !node ? [] : { address, node }));
+    return this.#identity === null ? null : { identity: this.#identity, members };
+  }
+
+  /** Adds the members that an earlier process has found. Each must prove itself before it gets a request. */
+  restore({ identity, members }: FoundMembers): void {
+    this.#identity = identity;
+    for (const { address, node } of members) this.#add(address, this.#transport.connect(address), false, node);
+    for (const known of this.#members) known.isProven = known.isGiven;
   }
 
   /** The members whose last attempt did not fail. */

@@ -119,7 +119,7 @@ export const storedParts = z.object({
             ofNode: z.boolean().optional(),
           }),
         ),
-        hosted: z.strictObject({ meta: textMap }).optional(),
+        hosted: z.strictObject({ meta: textMap, claim: z.string().optional() }).optional(),
       }),
     })
     .optional(),

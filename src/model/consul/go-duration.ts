@@ -20,3 +20,10 @@ export function secondsOf(text: string): number | null {
   const seconds = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * (secondsPer[unit] ?? 0), 0);
   return Math.round(seconds * 1e9) / 1e9;
 }
+
+const waitSeconds = { usual: 300, longest: 600 };
+
+/** Returns how long a blocking query waits. @param seconds its parameter `wait`, or 0 if it has none */
+export function waitMsOf(seconds: number): number {
+  return Math.min(seconds || waitSeconds.usual, waitSeconds.longest) * 1_000;
+}

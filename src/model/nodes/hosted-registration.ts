@@ -37,12 +37,13 @@ export function toHostedRegistration(hosted: HostedInstance): HostedRegistration
     ...checks.map(({ name, notes, status, kind, of_node }) => ({ name, notes, status, kind, ofNode: of_node })),
   ];
   const others = { ...compat.consul.others, Node: { name: node.name, address: node.address } };
+  const claim = !hosted.service && hosted.claim ? { claim: hosted.claim.id } : {};
   return {
     body,
     own: {
       ttl,
       checks: completeChecks([ofAgent, ...reported], {}, ttl),
-      compat: { consul: { ...compat.consul, others, checks: details, hosted: { meta: node.meta } } },
+      compat: { consul: { ...compat.consul, others, checks: details, hosted: { meta: node.meta, ...claim } } },
     },
   };
 }
@@ -52,10 +53,11 @@ type Parts = ReturnType<typeof toRegistration>;
 function ofService({ node, checks }: HostedInstance, sent: unknown): Parts {
   const service = parseService(sent, node.name, node.address);
   if (service.checks.length > 0) throw invalidService('must have no checks. Send them with their results in checks');
-  // The kinds of the checks decide whether the interface is REST, gRPC or TCP.
-  const hints = checks.flatMap(({ id, name, notes, status, kind, of_node }): ServiceDefinition['checks'] =>
-    !of_node && (kind === 'http' || kind === 'grpc') ? [{ name, notes, status, check: { id, type: kind } }] : [],
-  );
+  // The kinds and schemes of the checks decide whether the interface is REST, gRPC or TCP.
+  const hints = checks.flatMap(({ id, name, notes, status, kind, of_node, is_https }): ServiceDefinition['checks'] => {
+    if (of_node || (kind !== 'http' && kind !== 'grpc')) return [];
+    return [{ name, notes, status, check: { id, type: kind, ...(is_https && { target: 'https:' }) } }];
+  });
   const { body, compat } = toRegistration({ ...service, checks: hints });
   if (body.name === agentService) throw invalidService(`cannot be named "${agentService}", which stands for the nodes`);
   return { body: { ...body, checks: undefined, metadata: { ...body.metadata, [nodeKey]: node.name } }, compat };
@@ -79,9 +81,12 @@ function invalidService(problem: string): RegistryError {
 
 /** Whether the listed instance has this registration. The first statuses of the checks do not count. */
 export function isRegisteredAs({ registration }: Instance, { body, own }: HostedRegistration): boolean {
-  const textOf = (version: string, { checks, compat }: Pick<Registration, 'checks' | 'compat'>) =>
-    sortedJson([version, checks, { ...compat?.consul, checks: compat?.consul.checks.map(withoutStatus) }]);
-  return textOf(registration.version, registration) === textOf(body.version, own);
+  const textOf = (
+    { version, interfaces }: Pick<HostedRegistration['body'], 'version' | 'interfaces'>,
+    { checks, compat }: Pick<Registration, 'checks' | 'compat'>,
+  ) =>
+    sortedJson([version, interfaces, checks, { ...compat?.consul, checks: compat?.consul.checks.map(withoutStatus) }]);
+  return textOf(registration, registration) === textOf(body, own);
 }
 
 function withoutStatus({ status: _status, ...details }: ConsulCheck): Omit<ConsulCheck, 'status'> {

@@ -6,7 +6,7 @@ import { checkFields } from '../checks/check-schemas.ts';
 import { RegistryError } from '../errors.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
-import { agentCheckId } from './nodes.ts';
+import { agentCheckId, nodeNames } from './nodes.ts';
 
 /** Every instance of a node stores the node's meta, so it must be small. */
 const maxMetaBytes = 8_192;
@@ -17,7 +17,7 @@ const line = text.regex(/^[^\p{Cc}\p{Bidi_Control}]*$/u, 'must not contain contr
 const node = z.object(
   {
     name: text
-      .regex(/^[\w.-]{1,253}$/, 'must have 1 to 253 letters, digits, "_", "." or "-", such as "db-1"')
+      .regex(nodeNames.pattern, `${nodeNames.rule}, such as "db-1"`)
       .refine((name) => !isLoopback(name), 'must not be a name of loopback, because every machine has that name'),
     address: z.union([z.ipv4(), z.ipv6()], { error: 'must be an IP address such as "10.0.0.7"' }),
     meta: z
@@ -47,15 +47,19 @@ const check = z.object(
     status: z.enum(['passing', 'warning', 'critical'], { error: 'must be passing, warning or critical' }),
     output: text,
     of_node: z.boolean({ error: 'must be true or false' }),
+    is_https: z.boolean({ error: 'must be true or false' }).optional(),
     remove_after: checkFields.remove_after.optional(),
   },
   { error: 'must be an object' },
 );
 
+const claimId = text.regex(/^\w{1,64}$/, 'must have 1 to 64 letters and digits');
+
 /** Unknown fields are ignored, because an agent can run a newer release than the members. */
 const hostedInstance = z.object(
   {
     node,
+    claim: z.object({ id: claimId, previous: claimId.optional() }, { error: 'must be an object with id' }).optional(),
     service: z.record(z.string(), z.unknown(), { error: 'must be a service, or null for the node' }).nullable(),
     checks: z
       .array(check, { error: 'must be an array' })

@@ -7,6 +7,9 @@ export const hostedPath = '/v1/agent/hosted';
 /** With this parameter, a host agent names its node in other requests to Consul's API. */
 export const hostedParameter = 'hosted';
 
+/** With this parameter, a host agent sends the id of its `NodeClaim` when it asks for a session. */
+export const claimParameter = 'hosted-claim';
+
 /** The limit for the checks of one service together with the checks of its node. */
 export const maxHostedChecks = 31;
 
@@ -25,12 +28,27 @@ export interface HostedCheck {
   readonly output: string;
   /** The agent sends a check of the node with each instance of the node, including the node's own. */
   readonly of_node: boolean;
+  /** Whether an HTTP check uses HTTPS, which gives the service an `https://` interface. */
+  readonly is_https?: boolean | undefined;
   /** The instance is removed when the check has been critical for so many seconds. A check of the node ignores it. */
   readonly remove_after?: number | undefined;
 }
 
+/**
+ * Tells apart the agents that ask for one name. It is no identity of the node and no secret: any agent gets a name whose
+ * holder is silent.
+ */
+export interface NodeClaim {
+  /** The id stays through a restart of the agent, and changes with a reboot. */
+  readonly id: string;
+  /** The id from before the reboot, with which the machine gets its name back at once. */
+  readonly previous?: string | undefined;
+}
+
 export interface HostedInstance {
   readonly node: HostNode;
+  /** Without a claim, only their addresses tell agents apart. */
+  readonly claim?: NodeClaim | undefined;
   /** The body of `agent/service/register` without checks, or `null` for the node's own instance. */
   readonly service: Readonly<Record<string, unknown>> | null;
   /** The member adds the check `serfHealth`. */

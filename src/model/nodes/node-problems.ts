@@ -37,6 +37,11 @@ export function nodeProblemText({ kind, check, claimed_from, services }: NodePro
   return `${what[kind] ?? kind}${effect}`;
 }
 
+/** Returns a sentence to show after `nodeProblemText`, with its separator. It is empty if that text says enough. */
+export function nodeProblemAdvice({ kind, node }: NodeProblem): string {
+  return kind === 'heartbeats' ? `. If the machine is gone, remove it with "consul force-leave ${node}".` : '';
+}
+
 /**
  * Returns whether a result of the check `serfHealth` means that heartbeats are missing. The check is also critical, without
  * an output, for the moment between the registration of an instance in maintenance and its drain.

@@ -14,6 +14,12 @@ export const nodeKey = 'manifest_node';
 /** The id of the `ttl` check that the heartbeats of the agent keep passing, in each of its instances. */
 export const agentCheckId = 'serfHealth';
 
+/** The names that a node can have, and that rule in words. */
+export const nodeNames = {
+  pattern: /^[\w.-]{1,253}$/,
+  rule: 'must have 1 to 253 letters, digits, "_", "." or "-"',
+} as const;
+
 /** What a host agent says about its machine. */
 export interface HostNode {
   /** The only identity of a node. Two names that differ only in letter case are the same node. */

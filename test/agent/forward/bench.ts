@@ -63,7 +63,8 @@ export async function scriptedMember(handle: Handler = (_, response) => response
     if (!isOwn) member.requests.push(request);
     if (member.state === 'silent') return;
     if (request.url === '/readyz') response.writeHead(member.state === 'ready' ? 200 : 503).end('{}');
-    else if (isOwn) response.end(JSON.stringify({ cluster_identity: member.identity, node: 'one', members: [] }));
+    else if (isOwn)
+      response.end(JSON.stringify({ cluster_identity: member.identity, node: member.node, members: member.members }));
     else member.handle(request, response);
   });
   await once(server.listen(0, host), 'listening');
@@ -71,6 +72,8 @@ export async function scriptedMember(handle: Handler = (_, response) => response
     url: `http://${host}:${(server.address() as AddressInfo).port}`,
     state: 'ready' as 'ready' | 'leaderless' | 'silent',
     identity: 'first',
+    node: 'one',
+    members: [] as readonly object[],
     requests: [] as IncomingMessage[],
     handle,
     stop() {

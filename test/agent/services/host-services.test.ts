@@ -127,8 +127,12 @@ describe('the members', () => {
 
   test('get nothing from a second machine with the same name until the first has left', async () => {
     const first = await started({ services: [inFile({ Name: 'pg' })] });
-    const second = await started({ nodeName: first.config.nodeName, address: '10.0.0.8' });
-    expect(await second.put('service/register', web)).toBe(200);
+    const second = await started({
+      nodeName: first.config.nodeName,
+      address: '10.0.0.8',
+      services: [inFile({ Name: 'web' })],
+    });
+    expect(await second.put('service/register', web)).toBe(500);
     await second.pass(10);
     expect(await first.listed()).toEqual(['pg']);
     expect(second.warnings).toEqual([expect.stringContaining('another machine has its name')]);

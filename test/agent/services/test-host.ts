@@ -27,6 +27,8 @@ export class TestHost {
   member: Secured | null;
   /** These requests wait until they are aborted. */
   hangs: (request: MemberRequest) => boolean = () => false;
+  /** The members respond as those of a release without host agents. */
+  isUnsupported = false;
   isRebooted = false;
   services!: HostServices;
 
@@ -56,6 +58,7 @@ export class TestHost {
       onReload: () => this.services.reload(this.config),
       onLeave() {},
       store: {
+        origin: () => `${disk.origin()} ${this.isRebooted}`,
         open: () =>
           disk.open().then((opened) => (opened && this.isRebooted ? { ...opened, isSameBoot: false } : opened)),
         save: (saved) => disk.save(saved),
@@ -78,6 +81,7 @@ export class TestHost {
       this.sent.push(request);
       if (this.hangs(request)) await new Promise((resolve) => signal?.addEventListener('abort', resolve));
       if (!this.member || signal?.aborted) throw new NoMemberError('The members are down.');
+      if (this.isUnsupported) return { status: 501, headers: {}, body: 'Manifest does not support this endpoint.' };
       const asking = ask(this.member.url + path, token || null, method, body);
       this.#pending.add(asking);
       const response = await asking.finally(() => this.#pending.delete(asking));

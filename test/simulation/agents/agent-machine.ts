@@ -72,6 +72,7 @@ export class AgentMachine {
     const token = () => undefined;
     const pool = new MemberPool({ urls: [...byUrl.keys()], token, environment, log: silent, connect });
     const store: Store = {
+      origin: () => 'the only boot',
       open: async () => this.#saved && { saved: this.#saved, isSameBoot: true },
       save: async (saved) => {
         if (process.isAlive) this.#saved = saved;

@@ -1,6 +1,7 @@
 import { parseSessionBody } from '../../../model/consul/session-body.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { Session } from '../../../model/keys/sessions.ts';
+import { claimParameter } from '../../../model/nodes/hosted.ts';
 import type { CompatOptions } from '../../api-options.ts';
 import { parseJsonBody } from '../../http/json-body.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
@@ -13,6 +14,7 @@ import {
   restOfPath,
   sendText,
   setIndexHeaders,
+  valuesOf,
 } from '../requests.ts';
 import { bodyOf, protectedRoute } from './protected-route.ts';
 import { sendList, sessionJson } from './responses.ts';
@@ -60,6 +62,7 @@ async function create(request: RestRequest, reply: RestReply, agent: string): Pr
     ...parseSessionBody(parseJsonBody(bodyOf(request))),
     agent,
     isOfHostAgent: hostedNodeOf(request) !== undefined,
+    claim: valuesOf(request, claimParameter)[0],
   };
   let session: Session;
   try {

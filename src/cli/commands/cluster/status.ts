@@ -4,7 +4,7 @@ import { namesWith } from '../../../model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../model/advice/next-step.ts';
 import { roleOf } from '../../../model/member-role.ts';
-import { nodeProblemText } from '../../../model/nodes/node-problems.ts';
+import { nodeProblemAdvice, nodeProblemText } from '../../../model/nodes/node-problems.ts';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
@@ -182,7 +182,7 @@ function renderNodeProblems(
 ): string {
   const lines = shown.map((problem) => {
     const node = paint(printable(`node ${problem.node} at ${problem.address}`), 'red', colour);
-    return `${node}: ${printable(nodeProblemText(problem))}\n`;
+    return `${node}: ${printable(nodeProblemText(problem) + nodeProblemAdvice(problem))}\n`;
   });
   const more = total > shown.length ? `and ${total - shown.length} more; run "chora-manifest nodes"\n` : '';
   return lines.join('') + more;

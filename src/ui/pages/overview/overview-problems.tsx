@@ -2,7 +2,7 @@ import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
-import { type NodeProblem, nodeProblemText } from '../../../model/nodes/node-problems.ts';
+import { type NodeProblem, nodeProblemAdvice, nodeProblemText } from '../../../model/nodes/node-problems.ts';
 import type { FailedRegion, Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
 import { failureText, isTelling } from '../../../model/verdict.ts';
@@ -196,7 +196,7 @@ function NodeText({ problem }: { readonly problem: NodeProblem }) {
           <a href={linkTo('cluster', null, { node })}>
             <b>Node {node}</b>
           </a>{' '}
-          at {address}: <bdi>{nodeProblemText(problem)}</bdi>
+          at {address}: <bdi>{nodeProblemText(problem) + nodeProblemAdvice(problem)}</bdi>
         </p>
       </div>
       <span class="history" />

@@ -1,0 +1,50 @@
+import { SharedWork } from '../../base/runtime/shared-work.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import type { HostNode } from '../../model/nodes/nodes.ts';
+import type { MemberCalls } from './member-calls.ts';
+import { agentParameter } from './strays.ts';
+
+/** The check with which Consul's API shows that a service is drained. */
+export interface DrainCheck {
+  readonly ServiceID: string;
+  readonly Status: string;
+  readonly Type: string;
+}
+
+/** A load balancer takes a slow response for a failure, so the members get only this time. */
+const patienceMs = 750;
+
+/** Knows which services of the host are drained. An operator drains at the members, so only they can tell. */
+export class Drains {
+  readonly #members: MemberCalls;
+  readonly #environment: Environment;
+  readonly #node: () => HostNode;
+  readonly #asking = new SharedWork(
+    () => this.#ask(),
+    async () => {},
+  );
+  #known: readonly DrainCheck[] = [];
+
+  constructor(members: MemberCalls, environment: Environment, node: () => HostNode) {
+    this.#members = members;
+    this.#environment = environment;
+    this.#node = node;
+  }
+
+  /** While no member responds, it returns the drains of the last response. */
+  async current(): Promise<readonly DrainCheck[]> {
+    if (!this.#members.isCutOff) await this.#asking.result();
+    return this.#known;
+  }
+
+  async #ask(): Promise<void> {
+    const patience = new AbortController();
+    const cancel = this.#environment.after(patienceMs, () => patience.abort());
+    const path = `/v1/agent/checks?${agentParameter(this.#node())}`;
+    const checks = await this.#members
+      .send<Record<string, DrainCheck>>({ method: 'GET', path, signal: patience.signal })
+      .catch(() => null);
+    cancel();
+    if (checks) this.#known = Object.values(checks).filter(({ Type }) => Type === 'maintenance');
+  }
+}

@@ -1,0 +1,61 @@
+import type { Environment } from '../../client/calls/environment.ts';
+import { nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
+import type { HeartbeatTarget } from '../../model/records.ts';
+import { type MemberCalls, Refusal } from './member-calls.ts';
+
+/** An instance that this agent registered under an earlier name of its node. */
+export interface FormerInstance {
+  /** The earlier name, in lower case. */
+  readonly node: string;
+  readonly target: HeartbeatTarget;
+  readonly token?: string | undefined;
+}
+
+const retryMs = 30_000;
+
+/** Removes what a renamed node has left at the members, which would otherwise list it for 72 hours. */
+export class FormerNode {
+  instances: readonly FormerInstance[] = [];
+  readonly #members: MemberCalls;
+  readonly #environment: Environment;
+  readonly #onChange: () => void;
+  #cancel: (() => void) | null = null;
+
+  constructor(members: MemberCalls, environment: Environment, onChange: () => void) {
+    this.#members = members;
+    this.#environment = environment;
+    this.#onChange = onChange;
+  }
+
+  /** The removal waits a moment, so that the services keep their traffic until they are listed under the new name. */
+  start(instances: readonly FormerInstance[]): void {
+    // Without its lease, an instance cannot be told from one of another machine that has taken the name since.
+    this.instances = instances.filter(({ target }) => target.lease_id !== undefined);
+    this.#removeIn(nodeHeartbeatSeconds * 1_000);
+  }
+
+  stop(): void {
+    this.#cancel?.();
+    this.#cancel = null;
+  }
+
+  #removeIn(delayMs: number): void {
+    if (this.instances.length > 0) this.#cancel = this.#environment.after(delayMs, () => void this.#remove());
+  }
+
+  async #remove(): Promise<void> {
+    for (const instance of this.instances) {
+      const { name, id, lease_id } = instance.target;
+      const path = `/v1/services/${name}/${id}?lease_id=${lease_id}`;
+      const isDone = await this.#members.send({ method: 'DELETE', path, token: instance.token }).then(
+        () => true,
+        (error: unknown) => error instanceof Refusal && error.isLasting,
+      );
+      if (!this.#cancel) return;
+      if (!isDone) break;
+      this.instances = this.instances.filter((each) => each !== instance);
+      this.#onChange();
+    }
+    this.#removeIn(retryMs * (0.5 + this.#environment.random() / 2));
+  }
+}
