@@ -174,10 +174,10 @@ export const operations = {
   ),
   registerHosted: ofAgent<{ hosted: HostedInstance }, HostedResult>((agent, { hosted }) => agent.host(hosted)),
   deregisterConsulService: ofAgent<{ id: string }>((agent, { id }) => agent.deregister(id)),
-  deregisterConsulNode: ofAgent<{ serviceId: string; checkId: string }>((agent, { serviceId, checkId }) =>
-    agent.deregisterFromNode(serviceId, checkId),
+  deregisterConsulNode: ofAgent<{ serviceId: string; checkId: string; mustBeDead?: true }>(
+    (agent, { serviceId, checkId, mustBeDead }) =>
+      mustBeDead ? agent.removeDeadNode() : agent.deregisterFromNode(serviceId, checkId),
   ),
-  removeDeadNode: ofAgent<object>((agent) => agent.removeDeadNode()),
   drainConsulService: ofAgent<{ id: string; reason: string | null }>((agent, { id, reason }) =>
     agent.drain(id, reason),
   ),

@@ -251,8 +251,9 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
     ...Object.entries({ pass: 'passing', warn: 'warning', fail: 'critical' } as const).map(([path, status]) =>
       update(path, (request) => ({ status, output: valuesOf(request, 'note')[0] ?? '' })),
     ),
-    route('PUT', '/agent/force-leave/*', operations.removeDeadNode, async (request, reply) => {
-      await request.call.run(operations.removeDeadNode, { agent: restOfPath(request, 'node name').toLowerCase() });
+    route('PUT', '/agent/force-leave/*', operations.deregisterConsulNode, async (request, reply) => {
+      const agent = restOfPath(request, 'node name').toLowerCase();
+      await request.call.run(operations.deregisterConsulNode, { agent, serviceId: '', checkId: '', mustBeDead: true });
       reply.send();
     }),
     route('PUT', '/catalog/register', operations.registerConsulService, async (request, reply) => {

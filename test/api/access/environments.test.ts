@@ -114,6 +114,8 @@ describe("Consul's API", () => {
     .filter(({ operation }) => operation.right === 'write')
     // test/api/consul/nodes.test.ts covers the write of a host agent, which changes only that agent's instances.
     .filter(({ path }) => path !== '/agent/hosted')
+    // `force-leave` needs a dead node, and then removes it with the operation of `catalog/deregister`.
+    .filter(({ path }) => !path.startsWith('/agent/force-leave'))
     // A path that ends with a name has a twin without the name, which only returns 400.
     .filter(({ path }, _, all) => !all.some((other) => other.path === `${path}/*`));
 
