@@ -14,7 +14,7 @@ import type { HeartbeatTarget } from '../../model/records.ts';
 import { NoMemberError } from '../member-link.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
-import { lastingRefusalOfNode } from './node-refusals.ts';
+import { lastingRefusalOfNode } from './node/node-refusals.ts';
 import type { Problems } from './problems.ts';
 import { agentParameter, findStrays } from './strays.ts';
 

@@ -6,8 +6,8 @@ import { errorText } from '../../base/text/error-text.ts';
 import type { NodeClaim } from '../../model/nodes/hosted.ts';
 import type { SavedResult } from './check-runner.ts';
 import { lockDirectory } from './directory-lock.ts';
-import type { FormerInstance } from './former-node.ts';
 import type { InventoryRecord } from './inventory.ts';
+import type { FormerInstance } from './node/former-node.ts';
 import type { Log } from './problems.ts';
 import type { SavedInstance } from './registrar.ts';
 

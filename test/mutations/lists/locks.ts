@@ -67,8 +67,8 @@ export const lockMutations: readonly Mutation[] = [
     problem: null,
     title: 'A second machine takes the name and the sessions of a live node',
     file: 'src/api/consul-agent.ts',
-    search: 'refuseTakenName(hosted.node, holder, this.#services.registry);',
-    replacement: 'refuseTakenName(hosted.node, holder && undefined, this.#services.registry);',
+    search: 'refuseTakenName(hosted, holder, this.#services.registry);',
+    replacement: 'refuseTakenName(hosted, holder && undefined, this.#services.registry);',
     caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],
   },
   {

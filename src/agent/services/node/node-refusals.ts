@@ -1,5 +1,5 @@
-import { agentService } from '../../model/nodes/nodes.ts';
-import { Refusal } from './member-calls.ts';
+import { agentService } from '../../../model/nodes/nodes.ts';
+import { Refusal } from '../member-calls.ts';
 
 /** Adds the fix to a member's refusal of the node's own instance. Returns `null` if a retry alone can succeed. */
 export function lastingRefusalOfNode(error: unknown): Refusal | null {

@@ -1,7 +1,7 @@
-import type { Environment } from '../../client/calls/environment.ts';
-import { nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
-import type { HeartbeatTarget } from '../../model/records.ts';
-import { type MemberCalls, Refusal } from './member-calls.ts';
+import type { Environment } from '../../../client/calls/environment.ts';
+import { nodeHeartbeatSeconds } from '../../../model/nodes/node-times.ts';
+import type { HeartbeatTarget } from '../../../model/records.ts';
+import { type MemberCalls, Refusal } from '../member-calls.ts';
 
 /** An instance that this agent registered under an earlier name of its node. */
 export interface FormerInstance {
