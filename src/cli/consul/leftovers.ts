@@ -54,7 +54,7 @@ const kinds: readonly Kind[] = [
     title: 'keys of node meta',
     paths: ['/v1/catalog/nodes'],
     names: nodeMetaKeys,
-    effect: 'A read that filters by node meta finds nothing in Manifest.',
+    effect: 'A node has meta only with a host agent, which reads it from the files of its host.',
   },
   {
     title: 'intentions',
@@ -83,7 +83,9 @@ export async function leftoversIn(consul: ConsulApi, entries: readonly HealthEnt
   for (const kind of kinds) warnings.push(...warningsAbout(kind, await responsesOf(consul, kind)));
   const ofNodes = entries.flatMap(({ Checks }) => Checks.filter(({ ServiceID }) => ServiceID === ''));
   const checkIds = [...new Set(ofNodes.map(({ CheckID }) => CheckID))].filter((id) => id !== 'serfHealth');
-  warnings.push(...notCopied('checks of nodes', checkIds, 'Manifest has only checks of services.'));
+  warnings.push(
+    ...notCopied('checks of nodes', checkIds, 'A node has checks only with a host agent, which runs them.'),
+  );
   const ofTokens = await responsesOf(consul, tokens);
   warnings.push(...warningsAbout(tokens, ofTokens));
   if (ofTokens.some(({ status, text }) => status === 403 || (status === 200 && text.includes('AccessorID')))) {
