@@ -17,6 +17,7 @@ import { createForwarding, type Forwarding } from './forwarding.ts';
 import { listenOnAll, localUrlOf } from './listening.ts';
 import { HostServices } from './services/host-services.ts';
 import { StartError } from './start-error.ts';
+import { TakeoverStore } from './takeover/takeover.ts';
 import { type RunningWatches, startWatches } from './watches/watches.ts';
 
 export interface HostAgentOptions {
@@ -86,7 +87,18 @@ export class HostAgent {
       onLeave = resolve;
     });
     const [{ link }, onReload] = [this.#forwarding, () => this.reload()];
-    this.#services = new HostServices({ link, environment, log, dataDirectory, config, token, onReload, onLeave });
+    const store = new TakeoverStore(dataDirectory, config, log);
+    this.#services = new HostServices({
+      store,
+      link,
+      environment,
+      log,
+      dataDirectory,
+      config,
+      token,
+      onReload,
+      onLeave,
+    });
     this.#http = new HttpFront({ serve: (request) => this.#serve(request), allowedHosts, limits: agentLimits, log });
     this.#dns = new DnsFront(this.#forwarding.dns, agentLimits);
   }

@@ -24,7 +24,7 @@ export interface AgentConfig {
   readonly datacenter: string | null;
   /** In lower case and without a final dot. The default is `consul`. */
   readonly domain: string;
-  /** Consul's `data_dir`. It belongs to Consul's user, and has Consul's data. */
+  /** Consul's `data_dir`. The agent reads it at its first start, and never writes to it. */
   readonly dataDir: string | null;
   /** `default` is for requests without a token, and `agent` for the agent's own requests. */
   readonly tokens: { readonly default?: string; readonly agent?: string };

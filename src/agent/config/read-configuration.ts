@@ -54,7 +54,6 @@ function merged(files: readonly ConfigFile[], machine: Machine): Omit<AgentConfi
   const httpAddresses = listenAddresses(settings, 'addresses.http', machine, notSupported);
   const dnsAddresses = listenAddresses(settings, 'addresses.dns', machine, notSupported);
   const watches = files.flatMap((file) => watchesIn(file, notSupported));
-  const dataDir = settings.text('data_dir') ?? null;
   return {
     nodeName:
       matching(
@@ -76,13 +75,13 @@ function merged(files: readonly ConfigFile[], machine: Machine): Omit<AgentConfi
       matching(settings, 'domain', /^[\w-]+(\.[\w-]+)*\.?$/, 'a DNS name such as "consul"')
         ?.toLowerCase()
         .replace(/\.$/, '') ?? 'consul',
-    dataDir,
+    dataDir: settings.text('data_dir') ?? null,
     tokens: tokensOf(settings),
     allowsScripts,
     services: definitions.services,
     checks: definitions.checks,
     watches,
-    notNeeded: [...settings.notNeeded, ...(dataDir === null ? [] : ['data_dir'])],
+    notNeeded: settings.notNeeded,
     notSupported,
     warnings: [...files.flatMap((file) => file.warnings), ...definitions.warnings, ...scriptWarnings(settings)],
   };

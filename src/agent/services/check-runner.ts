@@ -165,6 +165,6 @@ function end({ ending, cancelExpiry, cancelRemoval }: Running): void {
 }
 
 /** Identifies what a check tests. A result says nothing about a check with another subject. */
-function subjectOf({ id, serviceId, kind, options, args }: OwnedCheck): string {
+export function subjectOf({ id, serviceId, kind, options, args }: OwnedCheck): string {
   return hashOf(JSON.stringify([id, serviceId, kind, options.target, args]));
 }

@@ -5,6 +5,7 @@ import { readConfiguration } from '../../agent/config/read-configuration.ts';
 import { HostAgent } from '../../agent/host-agent.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
 import { StartError } from '../../agent/start-error.ts';
+import { takeoverText } from '../../agent/takeover/takeover.ts';
 import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
@@ -41,8 +42,9 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const urls = urlsOf(flags, config);
   const ca = flags.ca ? usable('', () => certificatesIn(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
   const allowedHosts = hostNamesOf(flags);
+  const dataDirectory = flags.dataDir || '.manifest/agent';
   if (flags.dryRun) {
-    io.write(dryRunText(config, report));
+    io.write(dryRunText(config, report) + (await takeoverText(dataDirectory, config)));
     if (worksCompletely(config)) return;
     throw new CommandEnded(exitCodes.failure);
   }
@@ -61,7 +63,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     token,
     config: withProblemsLogged(config),
     readConfig: async () => withProblemsLogged(await configOf(flags)),
-    dataDirectory: flags.dataDir || '.manifest/agent',
+    dataDirectory,
     allowedHosts,
     log,
   });

@@ -22,7 +22,7 @@ it('lists the services and the settings that are not needed', async () => {
     'SERVICE   ID          FILE          CHECKS',
     'pg        pg-primary  db.json       http, script',
     'exporter  exporter    exporter.hcl  tcp',
-    'Not needed: encrypt, retry_join, data_dir.',
+    'Not needed: encrypt, retry_join.',
     '',
   ]);
   expect(worksCompletely(config)).toBe(true);
