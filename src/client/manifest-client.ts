@@ -1,5 +1,6 @@
 import type { Explanation, WhyQuery } from '../model/causes/explanation.ts';
 import type { DependencyGraph } from '../model/dependencies.ts';
+import type { NodeMaintenanceResult, NodeMaintenanceUpdate } from '../model/drains/node-drains.ts';
 import type { HistoryPage, HistoryQuery } from '../model/history.ts';
 import type { LockKey, LockRecord, LocksQuery } from '../model/locks/locks.ts';
 import type { Overview, SearchHit } from '../model/overview.ts';
@@ -171,10 +172,22 @@ export class ManifestClient {
   /**
    * Drains an instance (`draining: true`) or changes its `weight`. This call is meant for operators and deployment
    * tools. The values stay when the instance registers again, and end when it is deregistered or removed.
+   * @throws RegistryError `too_few_instances` if the drain would leave fewer instances than the service or `min_up`
+   * requires, unless `force` is true. The client does not repeat such a drain
    */
   async setMaintenance(update: MaintenanceUpdate, options?: RequestOptions): Promise<MaintenanceResult> {
     checkObject('instance', update);
     return this.calls.setMaintenance(update, options);
+  }
+
+  /**
+   * Drains all instances that the host agent of a node has registered, or ends their drains. If one of the services
+   * would keep too few instances, no instance is drained.
+   * @throws RegistryError `too_few_instances`, or `service_not_found` if no host agent has registered the node
+   */
+  async setNodeMaintenance(update: NodeMaintenanceUpdate, options?: RequestOptions): Promise<NodeMaintenanceResult> {
+    checkObject('update', update);
+    return this.calls.setNodeMaintenance(update, options);
   }
 
   #keptAs(target: Partial<HeartbeatTarget>): KeptRegistration | undefined {

@@ -9,6 +9,18 @@ export function isExpiredToken({ code, problem, message }: RegistryError): boole
   return problem === 'token_expired' || (code === 'unauthorized' && message.startsWith('The token expired at '));
 }
 
+/** Whether a member has rejected a request because it does not know this field, and not because of the field's value. */
+export function isUnknownField(field: string, error: unknown): boolean {
+  return error instanceof RegistryError && error.field === field && error.message.includes('is not a known field');
+}
+
+/** An older member would drain the instance however few instances remain. */
+export function cannotGuardError(): RegistryError {
+  const message =
+    'The registry runs an older release, which cannot keep a minimum of instances up, so nothing was drained. Upgrade the members and gateways, or force the drain.';
+  return new RegistryError('validation_error', message, { field: 'min_up' });
+}
+
 /** Whether a member has rejected a request for a token because the member does not know one of its rights yet. */
 export function isUnknownRight(error: unknown): boolean {
   return error instanceof RegistryError && error.message.includes('Unrecognized key');

@@ -65,6 +65,8 @@ export function messageFor(method: string, target: Target): object {
   const messages: Readonly<Record<string, object>> = {
     Register: { ...validRegistration, ...target },
     SetMaintenance: { ...target, draining: true },
+    SetGuardedMaintenance: { ...target, draining: true, min_up: 0 },
+    SetNodeMaintenance: { node: target.id, draining: true },
     Resign: { ...target, leader_token: 8 },
     Update: { ...target, version: '2.0.0' },
     FindCapabilities: { task: 'b' },

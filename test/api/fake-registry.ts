@@ -3,6 +3,8 @@ import { EventHistory } from '../../src/history/event-history.ts';
 import { PastChanges } from '../../src/history/past-changes.ts';
 import type { Explanation, WhyQuery } from '../../src/model/causes/explanation.ts';
 import type { DependencyGraph } from '../../src/model/dependencies.ts';
+import type { NodeMaintenanceResult } from '../../src/model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../src/model/drains/node-request.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import { byFigure, type FigureHistory } from '../../src/model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../src/model/history.ts';
@@ -283,6 +285,13 @@ export class FakeRegistry implements RegistryService, ClusterService {
     this.#instances.set(keyOf(name, id), after);
     this.#happened('updated', after, before);
     return { name, id, revision: after.revision, ...maintenance };
+  }
+
+  /** This registry has no host agents, so every node is without instances. */
+  async setNodeMaintenance(input: unknown, options: CallOptions = {}): Promise<NodeMaintenanceResult> {
+    await this.#enter(options);
+    const { node, draining } = parseNodeMaintenance(input);
+    return { node, draining, instances: [], revision: this.#revision };
   }
 
   async getInstances(

@@ -104,6 +104,8 @@ export function registryMethods(pipeline: Pipeline): Translations {
       call.run(operations.update, fromUpdateRequest(request)),
     ),
     SetMaintenance: plain(operations.setMaintenance),
+    SetGuardedMaintenance: plain(operations.setMaintenance),
+    SetNodeMaintenance: plain(operations.setNodeMaintenance),
     Resign: plain(operations.resign),
     GetCatalog: unary<ListServicesRequest>(operations.catalog, async (request, call) => {
       const { filter, limit, cursor } = request;

@@ -18,7 +18,7 @@ export function writeRoute(
 }
 
 /** @throws RegistryError `validation_error` if the body is not an object, or contradicts the path */
-function withBody(fields: Readonly<Record<string, string>>, { body }: RestRequest): object {
+export function withBody(fields: Readonly<Record<string, string>>, { body }: RestRequest): object {
   if (body === undefined || body === null) return fields;
   if (typeof body !== 'object' || Array.isArray(body)) {
     throw new RegistryError('validation_error', 'The request body must be a JSON object with named fields, or empty.');

@@ -13,8 +13,10 @@ import {
   registerInstance,
   resign,
   setMaintenance,
+  setNodeMaintenance,
   updateInstance,
 } from './contract/write-operations.ts';
+import { withBody } from './named-writes.ts';
 
 export function writeRoutes({ registry, limits }: Services): Route[] {
   const row = (endpoint: Endpoint, handle: Route['handle'], bodyBytes = limits.bodyBytes): Route => ({
@@ -51,6 +53,11 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
     }),
     row(setMaintenance, async (request, reply) => {
       const result = await request.call.run(operations.setMaintenance, targetOf(request));
+      reply.header('x-manifest-index', result.revision).send(result);
+    }),
+    row(setNodeMaintenance, async (request, reply) => {
+      const update = withBody({ node: request.params.node ?? '' }, request);
+      const result = await request.call.run(operations.setNodeMaintenance, update);
       reply.header('x-manifest-index', result.revision).send(result);
     }),
     row(resign, async (request, reply) => {

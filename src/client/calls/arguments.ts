@@ -1,5 +1,6 @@
 import type { WhyQuery } from '../../model/causes/explanation.ts';
 import { isShortReason, maxReasonCharacters } from '../../model/causes/reasons.ts';
+import { maxMinUp } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { checkFilters, isTime } from '../../model/queries/query-parameters.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
@@ -101,6 +102,21 @@ export function checkReason(input: unknown): void {
   if (typeof reason === 'string' && isShortReason(reason) && !/\p{Surrogate}/u.test(reason)) return;
   const message = `reason must be valid Unicode text of at most ${maxReasonCharacters} characters.`;
   throw new RegistryError('validation_error', message, { field: 'reason' });
+}
+
+/**
+ * Rejects an invalid guard of a drain before it is sent. Protobuf would convert a wrong value, and the client repeats a
+ * drain without `force` if a member rejects that field.
+ * @throws RegistryError `validation_error`
+ */
+export function checkGuard(input: unknown): void {
+  const { min_up = 0, force = false } = Object(input) as Readonly<Record<string, unknown>>;
+  if (typeof force !== 'boolean') {
+    throw new RegistryError('validation_error', 'force must be true or false.', { field: 'force', value: force });
+  }
+  if (Number.isInteger(min_up) && Number(min_up) >= 0 && Number(min_up) <= maxMinUp) return;
+  const message = `min_up must be a whole number from 0 to ${maxMinUp}.`;
+  throw new RegistryError('validation_error', message, { field: 'min_up', value: min_up });
 }
 
 /** Rejects what protobuf would omit or convert. @throws RegistryError that names the field */

@@ -1,5 +1,6 @@
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
+import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { FigureHistory } from '../../model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
@@ -38,6 +39,7 @@ import type {
 } from '../../model/service.ts';
 import type { SourceService } from '../../model/sources/sources.ts';
 import {
+  checkGuard,
   checkInstance,
   checkLeaseId,
   checkReason,
@@ -214,7 +216,19 @@ export class RegistryCalls implements RegistryService, ClusterService {
     const changes = jsonCopy(update);
     checkInstance(changes);
     checkReason(changes);
+    checkGuard(changes);
     return this.#write(options, write, (member, attempt) => member.setMaintenance(changes, attempt));
+  }
+
+  /** @throws RegistryError `not_found` if all members run a release that cannot drain a node */
+  async setNodeMaintenance(update: unknown, options: CallOptions = {}): Promise<NodeMaintenanceResult> {
+    const changes = jsonCopy(update);
+    checkText('node', Object(changes).node);
+    checkReason(changes);
+    checkGuard(changes);
+    return this.#write(options, write, (member, attempt) =>
+      member.setNodeMaintenance(changes, attempt).catch(withUpgradeAdvice('drain a node', 'drain each instance')),
+    );
   }
 
   async resign(resignation: unknown, options: CallOptions = {}): Promise<ResignationResult> {
@@ -251,7 +265,9 @@ export class RegistryCalls implements RegistryService, ClusterService {
   /** @throws RegistryError `not_found` if all members run a release that cannot explain outages */
   async why(query: WhyQuery, options: ReadOptions = {}): Promise<ReadResponse<Explanation>> {
     checkWhyQuery(query);
-    return this.#read(options, (member, attempt) => member.why(query, attempt).catch(throwWithUpgradeAdvice));
+    return this.#read(options, (member, attempt) =>
+      member.why(query, attempt).catch(withUpgradeAdvice('explain outages', 'read the history of the service')),
+    );
   }
 
   async search(query: SearchQuery, options: ReadOptions = {}): Promise<ReadResponse<readonly SearchHit[]>> {
@@ -350,12 +366,13 @@ const emptyHistory: HistoryPage = {
   interval_seconds: 1,
 };
 
-/** An older member knows neither the path nor the method of `why`. */
-function throwWithUpgradeAdvice(error: unknown): never {
-  if (!isMembersNotFound(error)) throw error;
-  const message =
-    'The registry runs an older release, which cannot explain outages. Upgrade the members and gateways, or read the history of the service.';
-  throw new RegistryError('not_found', message);
+/** An older member knows neither the path nor the method of a later call. */
+function withUpgradeAdvice(task: string, alternative: string): (error: unknown) => never {
+  return (error) => {
+    if (!isMembersNotFound(error)) throw error;
+    const message = `The registry runs an older release, which cannot ${task}. Upgrade the members and gateways, or ${alternative}.`;
+    throw new RegistryError('not_found', message);
+  };
 }
 
 function withoutRequest<T>(value: T): ReadResponse<T> {

@@ -35,9 +35,11 @@ import {
 import { fromListSourcesResponse, fromOpenSourceResponse, toListSourcesRequest } from '../../wire/sources.ts';
 import { toWatchRequest } from '../../wire/watch-messages.ts';
 import { fromWhyResponse, toWhyRequest } from '../../wire/why-messages.ts';
+import { isMembersNotFound } from '../calls/call-errors.ts';
 import type { Member, Transport } from '../calls/member.ts';
+import { cannotGuardError } from '../older-errors.ts';
 import { Channel } from './channel.ts';
-import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
+import { checkMaintenance, checkNodeMaintenance, checkRegistration, checkUpdate } from './registration.ts';
 import { withoutAlteredPuts } from './source-changes.ts';
 
 type UpdateResponse = { readonly instance: InstanceRecord } & Pick<RegistrationResult, 'warnings'>;
@@ -62,7 +64,19 @@ export function grpcMember(channel: Channel): Member {
       const { instance, warnings = [] } = await call<UpdateResponse>('Update', checkUpdate(update), options);
       return { ...instance, ...(warnings.length > 0 && { warnings }) };
     },
-    setMaintenance: async (update, options) => call('SetMaintenance', checkMaintenance(update), options),
+    async setMaintenance(input, options) {
+      const { min_up, ...update } = checkMaintenance(input);
+      if (min_up === undefined) return call('SetMaintenance', update, options);
+      // The check of later fields is not enough for a guard. A proxy can hide reflection, or pick another member.
+      try {
+        return await call('SetGuardedMaintenance', { ...update, min_up }, options);
+      } catch (error) {
+        if (!isMembersNotFound(error)) throw error;
+        if (!update.force) throw cannotGuardError();
+        return call('SetMaintenance', update, options);
+      }
+    },
+    setNodeMaintenance: async (update, options) => call('SetNodeMaintenance', checkNodeMaintenance(update), options),
     resign: async (resignation, options) => call('Resign', resignation, options),
 
     async getInstances(name, filter = {}, options = {}) {

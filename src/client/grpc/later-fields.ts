@@ -40,7 +40,9 @@ const fieldsInEveryRelease: Readonly<Record<string, number>> = {
   RevokeLockRequest: 2,
   SearchRequest: 3,
   ServiceLookup: 2,
+  SetGuardedMaintenanceRequest: 7,
   SetMaintenanceRequest: 4,
+  SetNodeMaintenanceRequest: 6,
   SourceInstance: 9,
   SourceRemoval: 2,
   StatusRequest: 1,
@@ -53,11 +55,12 @@ const fieldsInEveryRelease: Readonly<Record<string, number>> = {
 
 /**
  * An older member may skip these later fields, because the request still does what matters: the history lacks a reason,
- * or the result lacks events that the member does not record anyway.
+ * the result lacks events that the member does not record anyway, or a drain that the member never refuses is not forced.
  */
 const optionalFields: ReadonlySet<string> = new Set([
   'DeregisterRequest.reason',
   'GetHistoryRequest.cluster_events',
+  'SetMaintenanceRequest.force',
   'SetMaintenanceRequest.reason',
   'WatchRequest.cluster_events',
 ]);

@@ -1,3 +1,4 @@
+import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type {
   InstanceRecord,
@@ -116,24 +117,43 @@ export function checkUpdate(update: unknown): UpdateRequest {
   return toUpdateRequest(update as InstanceUpdate);
 }
 
-const typeOfMaintenance = {
+type FieldTypes<Request> = Readonly<Record<keyof Request, 'string' | 'boolean' | 'number'>>;
+
+const typeOfDrain = { draining: 'boolean', reason: 'string', min_up: 'number', force: 'boolean' } as const;
+
+const typeOfMaintenance: FieldTypes<MaintenanceUpdate> = {
+  ...typeOfDrain,
   name: 'string',
   id: 'string',
-  draining: 'boolean',
   weight: 'number',
-  reason: 'string',
-} as const;
+};
+
+const typeOfNodeMaintenance: FieldTypes<NodeMaintenanceUpdate> = {
+  ...typeOfDrain,
+  node: 'string',
+  until_boot: 'boolean',
+};
 
 /** Checks the names and types of the fields of a change of maintenance, which protobuf would omit or convert. */
-export function checkMaintenance(update: unknown): MaintenanceUpdate {
-  for (const [field, value] of Object.entries(update as MaintenanceUpdate)) {
-    const type = Object.hasOwn(typeOfMaintenance, field) && typeOfMaintenance[field as keyof MaintenanceUpdate];
-    if (!type) throw wrong(field, `${field} is not a known field. Set draining, weight or both.`);
+export function checkMaintenance(input: unknown): MaintenanceUpdate {
+  const update = checkFields(typeOfMaintenance, input, 'Set draining, weight or both.');
+  const { weight = 0 } = update;
+  if (weight >>> 0 !== weight) throw wrong('weight', 'weight must be a whole number from 1 to 65535.');
+  return update;
+}
+
+/** Works like `checkMaintenance`, for the drain of a node. */
+export function checkNodeMaintenance(input: unknown): NodeMaintenanceUpdate {
+  return checkFields(typeOfNodeMaintenance, input, 'Omit it.');
+}
+
+function checkFields<Request>(types: FieldTypes<Request>, input: unknown, advice: string): Request {
+  for (const [field, value] of Object.entries(input as object)) {
+    const type = Object.hasOwn(types, field) && types[field as keyof Request];
+    if (!type) throw wrong(field, `${field} is not a known field. ${advice}`);
     if (value !== undefined && typeof value !== type) throw wrong(field, `${field} must be a ${type}.`);
   }
-  const { weight = 0 } = update as MaintenanceUpdate;
-  if (weight >>> 0 !== weight) throw wrong('weight', 'weight must be a whole number from 1 to 65535.');
-  return update as MaintenanceUpdate;
+  return input as Request;
 }
 
 function wrong(field: string, message: string): RegistryError {

@@ -2,10 +2,11 @@ import { RegistryError } from '../../model/errors.ts';
 import { isWrongQuery } from '../calls/call-errors.ts';
 
 /**
- * The fields without which a request still does what matters: the history lacks a reason, or the result lacks events
- * that an older member does not record anyway. `client/grpc/later-fields.ts` lists the same fields for gRPC.
+ * The fields without which a request still does what matters: the history lacks a reason, the result lacks events
+ * that an older member does not record anyway, or a drain that such a member never refuses is not forced.
+ * `client/grpc/later-fields.ts` lists the same fields for gRPC.
  */
-export type OptionalField = 'reason' | 'cluster_events';
+export type OptionalField = 'reason' | 'cluster_events' | 'force';
 
 /**
  * Whether a member of an older release has rejected the request because of the field. The client validates the value

@@ -1,4 +1,5 @@
 import { isLoopback } from '../../base/loopback.ts';
+import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { HistoryQuery } from '../../model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../model/locks/locks.ts';
@@ -8,6 +9,7 @@ import type {
   Deregistration,
   InstanceRecord,
   InstanceUpdate,
+  MaintenanceResult,
   MaintenanceUpdate,
   RegistrationResult,
   Resignation,
@@ -22,6 +24,7 @@ import type {
 } from '../../model/service.ts';
 import type { OpenSourceRequest, SourceChange, SourceRecord } from '../../model/sources/sources.ts';
 import type { CaSource, Member, Transport } from '../calls/member.ts';
+import { cannotGuardError, isUnknownField } from '../older-errors.ts';
 import { eventsIn } from './events.ts';
 import { MemberUrl } from './member-url.ts';
 import { isRejected, withOptional } from './optional-fields.ts';
@@ -72,6 +75,15 @@ function restMember(given: string, ca: CaSource): Member {
     };
   }
 
+  function maintain(update: MaintenanceUpdate, options: CallOptions | undefined): Promise<MaintenanceResult> {
+    return withOptional('force', update, (sent) =>
+      withOptional('reason', sent, ({ name, id, ...body }) => {
+        const path = `${pathOf(name, id)}/maintenance`;
+        return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
+      }),
+    );
+  }
+
   async function* events(query: ClusterWatchQuery, options: ReadOptions): AsyncGenerator<AnyWatchEvent, void> {
     const { signal = new AbortController().signal } = options;
     const parameters = withReadOptions(queryOf(query), options);
@@ -116,11 +128,21 @@ function restMember(given: string, ca: CaSource): Member {
       const { name, id, ...body } = update as InstanceUpdate;
       return call(options, { method: 'PATCH', path: pathOf(name, id), body, returns: ['name', 'id', 'interfaces'] });
     },
-    setMaintenance: (update, options) =>
-      withOptional('reason', update as MaintenanceUpdate, ({ name, id, ...body }) => {
-        const path = `${pathOf(name, id)}/maintenance`;
-        return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
-      }),
+    async setMaintenance(input, options) {
+      const update = input as MaintenanceUpdate;
+      try {
+        return await maintain(update, options);
+      } catch (error) {
+        if (!isUnknownField('min_up', error)) throw error;
+        if (!update.force) throw cannotGuardError();
+        return maintain({ ...update, min_up: undefined }, options);
+      }
+    },
+    async setNodeMaintenance(update, options) {
+      const { node, ...body } = update as NodeMaintenanceUpdate;
+      const path = `/v1/nodes/${segmentOf(node, 'node', 'db-1')}/maintenance`;
+      return call(options, { method: 'PATCH', path, body, returns: ['draining', 'instances'] });
+    },
     resign: async (resignation, options) => {
       const { name, id, ...body } = resignation as Resignation;
       return call(options, { method: 'POST', path: `${pathOf(name, id)}/resign`, body, returns: ['resigned'] });
@@ -273,17 +295,17 @@ function definedIn(parameters: object): URLSearchParams {
   return new URLSearchParams(Object.fromEntries(defined.map(([name, value]) => [name, String(value)])));
 }
 
-/** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */
 function segmentsOf(...parts: readonly string[]): string {
-  for (const [index, part] of parts.entries()) {
-    if (typeof part === 'string' && !/^\.{0,2}$|\p{Surrogate}/u.test(part)) continue;
-    const field = index === 0 ? 'name' : 'id';
-    throw new RegistryError('validation_error', `${field} is required: it must be a string such as "my-service".`, {
-      field,
-      value: part,
-    });
-  }
-  return parts.map(encodeURIComponent).join('/');
+  return parts.map((part, index) => segmentOf(part, index === 0 ? 'name' : 'id', 'my-service')).join('/');
+}
+
+/** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */
+function segmentOf(part: string, field: string, example: string): string {
+  if (typeof part === 'string' && !/^\.{0,2}$|\p{Surrogate}/u.test(part)) return encodeURIComponent(part);
+  throw new RegistryError('validation_error', `${field} is required: it must be a string such as "${example}".`, {
+    field,
+    value: part,
+  });
 }
 
 function queryOf(query: ListQuery & ClusterWatchQuery & HistoryQuery): URLSearchParams {

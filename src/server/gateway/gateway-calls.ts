@@ -5,6 +5,8 @@ import { systemClock } from '../../base/runtime/system-environment.ts';
 import type { CallSettings } from '../../client/calls/attempts.ts';
 import { isLost, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
+import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type {
   AnyWatchEvent,
@@ -97,6 +99,11 @@ export class GatewayCalls extends RegistryCalls {
   override async setMaintenance(input: unknown, options: ServedOptions = {}): Promise<MaintenanceResult> {
     this.#pauses.rejectOldWrite(options.arrivedMs);
     return super.setMaintenance(parseMaintenance(input), options);
+  }
+
+  override async setNodeMaintenance(input: unknown, options: ServedOptions = {}): Promise<NodeMaintenanceResult> {
+    this.#pauses.rejectOldWrite(options.arrivedMs);
+    return super.setNodeMaintenance(parseNodeMaintenance(input), options);
   }
 
   override async resign(input: unknown, options: ServedOptions = {}): Promise<ResignationResult> {

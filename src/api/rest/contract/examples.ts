@@ -1,5 +1,6 @@
 import type { Explanation } from '../../../model/causes/explanation.ts';
 import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
+import type { NodeMaintenanceResult } from '../../../model/drains/node-drains.ts';
 import { byFigure, type FigureHistory } from '../../../model/figures.ts';
 import type { HistoryPage } from '../../../model/history.ts';
 import type { Overview, SearchHit } from '../../../model/overview.ts';
@@ -61,6 +62,16 @@ const maintenance: MaintenanceResult = {
   draining: true,
   weight: 100,
   revision: 43,
+};
+
+const nodeMaintenance: NodeMaintenanceResult = {
+  node: 'db-1',
+  draining: true,
+  instances: [
+    { name: 'billing', id: 'billing-1' },
+    { name: 'manifest-agent', id: 'db-1' },
+  ],
+  revision: 44,
 };
 
 const deregistration: DeregistrationResult = {
@@ -319,6 +330,7 @@ export const examples = {
   HeartbeatResult: heartbeat,
   HeartbeatsResult: heartbeats,
   MaintenanceResult: maintenance,
+  NodeMaintenanceResult: nodeMaintenance,
   ResignationResult: { resigned: true },
   DeregistrationResult: deregistration,
   ShownInstance: instance,

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { nodeMaintenanceBody } from '../../../model/drains/node-request.ts';
 import { defaultLimit } from '../../../model/queries/queries.ts';
 import { type FilterParameter, filterParameters } from '../../../model/queries/query-parameters.ts';
 import { querySchemas } from '../../../model/queries/query-schemas.ts';
@@ -16,6 +17,7 @@ interface Described {
 export const pathParameters = {
   name: { schema: serviceName, description: 'Name of the service.', example: 'billing' },
   id: { schema: instanceId, description: 'Id of the instance.', example: 'billing-1' },
+  node: { schema: nodeMaintenanceBody.shape.node, description: 'Name of the node.', example: 'db-1' },
   invitation: { schema: instanceId, description: 'Id of the invitation.', example: '5f0c2a9e71b4' },
   member: { schema: instanceId, description: 'Name of the member.', example: 'node-3' },
   token: { schema: tokenName, description: 'Name of the token.', example: 'billing' },

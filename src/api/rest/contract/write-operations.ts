@@ -97,7 +97,7 @@ export const setMaintenance = {
   prefixes: ['/v1'],
   summary: 'Drain an instance, or change its weight',
   description:
-    'Lets an operator steer traffic. Clients that pick one instance of a service avoid a draining instance while another one is up, and choose among the others in proportion to their weights. The values stay when the instance registers again, and end when it is deregistered or removed. Fields that you omit do not change.',
+    'Lets an operator steer traffic. Clients that pick one instance of a service avoid a draining instance while another one is up, and choose among the others in proportion to their weights. The values stay when the instance registers again, and end when it is deregistered or removed. Fields that you omit do not change. Unless force is true, a drain is refused if it would leave fewer instances than min_up in the request or in the metadata of the service.',
   headers: ['Idempotency-Key'],
   body: { schema: 'Maintenance', required: true, example: { draining: true } },
   responses: {
@@ -106,7 +106,25 @@ export const setMaintenance = {
       content: json('MaintenanceResult'),
     },
   },
-  errors: ['service_not_found'],
+  errors: ['service_not_found', 'too_few_instances'],
+} as const satisfies Endpoint;
+
+export const setNodeMaintenance = {
+  id: 'setNodeMaintenance',
+  operation: operations.setNodeMaintenance,
+  group: 'Instances',
+  method: 'PATCH',
+  path: '/nodes/{node}/maintenance',
+  prefixes: ['/v1'],
+  summary: 'Drain all instances of a node',
+  description:
+    'Drains all instances that the host agent of the node has registered, or ends their drains. If one of the services would keep fewer instances than its minimum, no instance is drained, unless force is true. The caller needs the right to write each of the services.',
+  headers: ['Idempotency-Key'],
+  body: { schema: 'NodeMaintenance', required: true, example: { draining: true } },
+  responses: {
+    200: { description: 'The instances of the node.', content: json('NodeMaintenanceResult') },
+  },
+  errors: ['service_not_found', 'too_few_instances'],
 } as const satisfies Endpoint;
 
 export const resign = {

@@ -3,6 +3,8 @@
 import { z } from 'zod';
 import { checkFields } from '../../../../model/checks/check-schemas.ts';
 import { type CheckRecord, checkStatuses, storedCheckTypes } from '../../../../model/checks/checks.ts';
+import type { NodeMaintenanceResult } from '../../../../model/drains/node-drains.ts';
+import { nodeMaintenanceBody } from '../../../../model/drains/node-request.ts';
 import type {
   CurrentRecord,
   DeregistrationResult,
@@ -176,6 +178,13 @@ export const instanceSchemas = {
     id,
     draining: z.boolean(),
     weight,
+    revision,
+  }),
+  NodeMaintenance: nodeMaintenanceBody.partial({ node: true }).describe('If you send node, it must match the path.'),
+  NodeMaintenanceResult: fieldsOf<NodeMaintenanceResult>()({
+    node: z.string(),
+    draining: z.boolean(),
+    instances: z.array(z.object({ name, id })),
     revision,
   }),
   Resignation: resignationBody
