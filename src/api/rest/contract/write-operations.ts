@@ -1,3 +1,4 @@
+import { nodeMaintenance } from '../../access/node-calls.ts';
 import { operations } from '../../operations.ts';
 import { type Endpoint, json, type SuccessfulResponse } from './endpoint.ts';
 
@@ -111,7 +112,7 @@ export const setMaintenance = {
 
 export const setNodeMaintenance = {
   id: 'setNodeMaintenance',
-  operation: operations.setNodeMaintenance,
+  operation: nodeMaintenance,
   group: 'Instances',
   method: 'PATCH',
   path: '/nodes/{node}/maintenance',
