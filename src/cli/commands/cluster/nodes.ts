@@ -14,6 +14,8 @@ interface NodesFlags extends ConnectionFlags {
 interface ListedNode extends Omit<NodeRecord, 'isSilent'> {
   /** The number of instances that the node's agent has registered. */
   readonly services: number;
+  /** Whether the node is drained, by an operator or by the maintenance of its agent. */
+  readonly draining: boolean;
 }
 
 const columns: readonly Column<ListedNode>[] = [
@@ -21,8 +23,9 @@ const columns: readonly Column<ListedNode>[] = [
   { title: 'ADDRESS', value: ({ address }) => address },
   {
     title: 'STATUS',
-    value: ({ status, maintenance }) => (maintenance ? `${status},maintenance` : status),
-    colour: ({ status, maintenance }) => (maintenance && status === 'up' ? 'yellow' : colourOfStatus(status)),
+    value: ({ status, maintenance, draining }) =>
+      draining ? `${status},${maintenance ? 'maintenance' : 'draining'}` : status,
+    colour: ({ status, draining }) => (draining && status === 'up' ? 'yellow' : colourOfStatus(status)),
   },
   { title: 'SERVICES', value: ({ services }) => String(services) },
   { title: 'VERSION', value: ({ version }) => version },
@@ -60,7 +63,10 @@ async function showNodes(flags: NodesFlags, io: CommandIo): Promise<void> {
 }
 
 async function readNodes(client: ManifestClient): Promise<readonly ListedNode[]> {
-  const nodes = (await client.list({ services: [agentService] })).flatMap((record) => nodeOfRecord(record) ?? []);
+  const nodes = (await client.list({ services: [agentService] })).flatMap((record) => {
+    const node = nodeOfRecord(record);
+    return node ? [{ ...node, draining: record.draining === true }] : [];
+  });
   if (nodes.length === 0) return [];
   const counts = new Map<string | undefined, number>();
   for await (const record of client.instances()) {

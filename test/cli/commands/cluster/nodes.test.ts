@@ -36,6 +36,15 @@ it('lists the nodes with their services and their maintenance', async () => {
   expect((await command('get', 'shop')).out).toMatch(/NODE.*\nshop .* web-4 /);
 });
 
+it('shows a node that an operator has drained', async () => {
+  const { name, id } = Object((await host('web-4', '10.0.0.4')).body);
+  const drain = (draining: boolean) =>
+    call(registry.url, 'PATCH', `/v1/services/${name}/${id}/maintenance`, { draining });
+  await drain(true);
+  expect((await command('nodes')).out).toMatch(/web-4 +10.0.0.4 +up,draining +2/);
+  await drain(false);
+});
+
 it('names both addresses in the status when a second agent asks for a name', async () => {
   expect((await host('WEB-4', '10.0.0.99')).status).toBe(409);
   await expect
