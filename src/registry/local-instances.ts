@@ -37,15 +37,11 @@ import {
   withResult,
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
+import { isOfOtherBoot, maintenanceAfterRegistration } from './drains/hosted-drains.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { copiedDependenciesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 import type { Locks } from './locks/locks.ts';
-import {
-  type ChangeOfMaintenance,
-  hostedMaintenanceAfter,
-  maintenanceAfter,
-  withWeightOf,
-} from './maintenance-changes.ts';
+import { type ChangeOfMaintenance, hostedMaintenanceAfter, maintenanceAfter } from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
 import { presumptionWith, withPresumption } from './presumptions.ts';
 import type { Copies } from './sources/copies.ts';
@@ -108,7 +104,9 @@ export class LocalInstances {
     if (before) this.#catalog.remove(before);
     else this.#host.sources.displaceCopy(name, id);
     if (leaseId !== undefined) this.#continueAfter(leaseId);
-    const checks = registration.checks && firstStates(registration, before, this.#nextMoment());
+    // Results from before a reboot say nothing about the programs that run now.
+    const checked = before && isOfOtherBoot(before, registration) ? undefined : before;
+    const checks = registration.checks && firstStates(registration, checked, this.#nextMoment());
     const fresh: Instance = {
       registration,
       leaseId: this.#host.nextLeaseId++,
@@ -120,10 +118,12 @@ export class LocalInstances {
       lastHeartbeatIndex: this.#host.entryIndex,
       revision: ++this.#host.revision,
       // An instance that restarts under the same id is still the one that an operator drains.
-      maintenance: registration.compat ? withWeightOf(registration, before) : before?.maintenance,
+      maintenance: registration.compat
+        ? maintenanceAfterRegistration(registration, before, this.#catalog)
+        : before?.maintenance,
       checks,
     };
-    const instance = withPresumption(fresh, checks && presumptionWith(before, checks));
+    const instance = withPresumption(fresh, checks && presumptionWith(checked, checks));
     this.#catalog.add(instance);
     this.#tombstones.clear(name, id);
     this.#announce(before ? 'updated' : 'registered', instance, before ?? null);

@@ -80,7 +80,7 @@ export function withoutOperatorsDrain({ weight, reason, drainedAtMs }: StoredMai
   return storedMaintenance({ draining: false, weight, ...ofAgent });
 }
 
-function isOperatorsDrain(stored: Instance['maintenance']): boolean {
+export function isOperatorsDrain(stored: Instance['maintenance']): boolean {
   return stored?.draining === true && (stored.reason === undefined || stored.note !== undefined);
 }
 
