@@ -5,7 +5,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import { unknown } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
-import type { HostedInstance, NodeClaim } from '../../model/nodes/hosted.ts';
+import { type HostedInstance, type NodeClaim, paceOf } from '../../model/nodes/hosted.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { AgentConfig } from '../config/agent-config.ts';
 import { Callers } from './callers.ts';
@@ -325,7 +325,8 @@ export class Host {
       checks: inventory.checksFor(key).map((check) => {
         const { id, name, notes, kind, serviceId } = check;
         const scheme = kind === 'http' && /^https:/i.test(check.options.target ?? '') && { is_https: true };
-        return { id, name, notes, kind, ...this.resultOf(check), of_node: serviceId === '', ...scheme };
+        const definition = { id, name, notes, kind, ...paceOf(check.options), of_node: serviceId === '', ...scheme };
+        return { ...definition, ...this.resultOf(check) };
       }),
       maintenance: service?.maintenance ?? inventory.record.maintenance,
     };

@@ -136,7 +136,7 @@ const optionsOf: Readonly<Record<CheckType, readonly (keyof Check)[]>> = {
   grpc: ['tls', ...tlsOptions, ...probeOptions],
   tcp: probeOptions,
   ttl: ['remove_after'],
-  reported: ['remove_after'],
+  reported: probeOptions,
 };
 
 /** A stored check has its options in this order. A leader of any release compares the JSON text, so never reorder them. */
@@ -164,9 +164,10 @@ export function completeChecks(bodies: readonly CheckBody[], interfaces: Interfa
     const foreign = options.find((option) => !optionsOf[type].includes(option));
     if (foreign) throw wrong(foreign, `does not apply to checks of the type ${type}. Omit it`);
     checkThresholds(body, wrong);
+    const { interval = ttl.heartbeat_interval, timeout = ttl.unhealthy_after } = type === 'reported' ? body : {};
     const probe = isProbed(body)
       ? { target: targetOf(body, interfaces, wrong), ...timesOf(body, wrong) }
-      : { target: '', interval: ttl.heartbeat_interval, timeout: ttl.unhealthy_after };
+      : { target: '', interval, timeout };
     checks.push({ id, type, ...probe, ...Object.fromEntries(options.map((option) => [option, body[option]])) });
   }
   return checks;

@@ -9,7 +9,7 @@ import type { Instance } from '../machine.ts';
 import type { Registration, Ttl } from '../records.ts';
 import { sortedJson } from '../validation/json-values.ts';
 import { environments } from '../validation/registration-schemas.ts';
-import type { HostedInstance } from './hosted.ts';
+import { type HostedInstance, paceOf } from './hosted.ts';
 import { nodeCriticalSeconds, nodeHeartbeatSeconds, nodeRemovalSeconds } from './node-times.ts';
 import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } from './nodes.ts';
 
@@ -24,10 +24,11 @@ const ttl: Ttl = {
 export function toHostedRegistration(hosted: HostedInstance): HostedRegistration {
   const { node, checks, maintenance } = hosted;
   const { body, compat } = hosted.service ? ofService(hosted, hosted.service) : ofNode(node);
-  const reported = checks.map(({ id, of_node, remove_after }) => ({
-    id,
+  const reported = checks.map((check) => ({
+    id: check.id,
     type: 'reported' as const,
-    remove_after: of_node ? undefined : remove_after,
+    ...paceOf(check),
+    remove_after: check.of_node ? undefined : check.remove_after,
   }));
   const ofAgent = { id: agentCheckId, type: 'ttl', remove_after: nodeRemovalSeconds } as const;
   // The drain is a second write, and a new instance must get no traffic before it.

@@ -49,6 +49,11 @@ const check = z.object(
     of_node: z.boolean({ error: 'must be true or false' }),
     is_https: z.boolean({ error: 'must be true or false' }).optional(),
     remove_after: checkFields.remove_after.optional(),
+    interval: checkFields.interval.optional(),
+    timeout: checkFields.timeout.optional(),
+    failures_before_critical: checkFields.failures_before_critical.optional(),
+    failures_before_warning: checkFields.failures_before_warning.optional(),
+    success_before_passing: checkFields.success_before_passing.optional(),
   },
   { error: 'must be an object' },
 );

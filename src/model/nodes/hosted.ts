@@ -1,5 +1,6 @@
 /** The types of `PUT /v1/agent/hosted`, with which a host agent says how one of its instances should be. */
 
+import type { CheckBody, thresholdFields } from '../checks/checks.ts';
 import type { HostNode } from './nodes.ts';
 
 export const hostedPath = '/v1/agent/hosted';
@@ -17,8 +18,16 @@ export const hostedCheckKinds = ['http', 'tcp', 'grpc', 'script', 'ttl'] as cons
 
 export type HostedCheckKind = (typeof hostedCheckKinds)[number];
 
+/** These options show how soon the agent notices a change. A TTL check has its TTL as its interval and its timeout. */
+export type CheckPace = Pick<CheckBody, 'interval' | 'timeout' | (typeof thresholdFields)[number]>;
+
+export function paceOf(check: CheckPace): CheckPace {
+  const { interval, timeout, failures_before_critical, failures_before_warning, success_before_passing } = check;
+  return { interval, timeout, failures_before_critical, failures_before_warning, success_before_passing };
+}
+
 /** A check that the agent runs, with its current result. */
-export interface HostedCheck {
+export interface HostedCheck extends CheckPace {
   readonly id: string;
   readonly name: string;
   readonly notes: string;
