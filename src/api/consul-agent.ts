@@ -8,7 +8,7 @@ import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Instance } from '../model/machine.ts';
-import type { HostedInstance, HostedResult } from '../model/nodes/hosted.ts';
+import type { HostedCheck, HostedInstance, HostedResult } from '../model/nodes/hosted.ts';
 import { isRegisteredAs, toHostedRegistration } from '../model/nodes/hosted-registration.ts';
 import { agentCheckId } from '../model/nodes/nodes.ts';
 import type { Registration } from '../model/records.ts';
@@ -16,6 +16,7 @@ import type { InstanceKey, ServedOptions } from '../model/service.ts';
 import { ownedBySource } from '../model/sources/source-errors.ts';
 import { isInMaintenance } from '../model/traffic.ts';
 import { renewOne } from './heartbeats.ts';
+import { beginMaintenance } from './nodes/hosted-maintenance.ts';
 import { findNode, refuseTakenName, requireDeadNode } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
@@ -73,23 +74,42 @@ export class ConsulAgent {
       instance = await this.#compat.find(consulKey(agent, 'service', serviceId), { ...options, consistency: 'stale' });
     }
     if (!instance) throw unknown('service', serviceId);
-    await this.#report(instance, hosted, options);
-    return { name, id, lease_id: instance.leaseId };
+    const drain_refusal = await this.#report(instance, hosted, options);
+    return { name, id, lease_id: instance.leaseId, drain_refusal };
   }
 
-  /** Writes the results and the maintenance that differ from those of the listed instance. */
-  async #report(instance: Instance, { checks, maintenance }: HostedInstance, options: ServedOptions): Promise<void> {
+  /**
+   * Writes the results and the maintenance that differ from those of the listed instance.
+   * @returns why the maintenance has not begun, if it is refused
+   */
+  async #report(instance: Instance, hosted: HostedInstance, options: ServedOptions): Promise<string | undefined> {
     const { name, id } = instance.registration;
+    const { checks, maintenance } = hosted;
     const [ofAgent, ...states] = instance.checks ?? [];
-    const writes = checks
-      .filter(({ status, output }, at) => states[at]?.status !== status || states[at].output !== asOutput(output))
-      .map(({ id: check, status, output }) => this.#compat.setCheck({ name, id, check, status, output }, options));
-    if (isInMaintenance(instance) !== (maintenance !== null))
-      writes.push(this.#compat.drain({ name, id }, maintenance === '' ? 'maintenance' : maintenance, options));
-    await Promise.all(writes);
+    const changed = checks.filter(
+      ({ status, output }, at) => states[at]?.status !== status || states[at].output !== asOutput(output),
+    );
+    const write = (results: readonly HostedCheck[]) =>
+      Promise.all(
+        results.map(({ id: check, status, output }) =>
+          this.#compat.setCheck({ name, id, check, status, output }, options),
+        ),
+      );
+    let refusal: string | undefined;
+    if (typeof maintenance === 'string' && !isInMaintenance(instance)) {
+      // An instance that has failed can always be drained, and one that has recovered must get no traffic before its drain.
+      await write(changed.filter(({ status }) => status === 'critical'));
+      const parts = { registry: this.#services.registry, compat: this.#compat, caller: this.#caller };
+      refusal = await beginMaintenance(parts, instance, maintenance, { ...this.#options, idempotencyKey: undefined });
+      await write(changed.filter(({ status }) => status !== 'critical'));
+    } else {
+      await write(changed);
+      if (maintenance === null && isInMaintenance(instance)) await this.#compat.drain({ name, id }, null, options);
+    }
     // The request shows that the agent is alive. This comes last, so that the instance gets no traffic with old results.
     if (ofAgent?.status !== 'passing')
       await this.#compat.setCheck({ name, id, check: agentCheckId, status: 'passing', output: '' }, options);
+    return refusal;
   }
 
   async deregister(id: string): Promise<void> {

@@ -34,7 +34,7 @@ export interface ConsulService {
   readonly hosted?:
     | {
         readonly meta: Readonly<Record<string, string>>;
-        /** The node's own instance has the id of its agent's `NodeClaim`. */
+        /** The id of the `NodeClaim` with which the agent has registered the instance. Another id shows a new boot. */
         readonly claim?: string | undefined;
       }
     | undefined;

@@ -45,8 +45,8 @@ export function writeEndpoints(host: Host): Endpoint[] {
     const given = query.get('reason') || (key === nodeSlot ? defaultReason.replace('service', 'node') : defaultReason);
     if (given.length > maxReasonCharacters)
       throw invalid(`The reason must have at most ${maxReasonCharacters} characters.`);
-    const reason = flagOf(query, 'enable') ? given : null;
-    await host.change(token, key, (before) => before.withMaintenance(key, reason));
+    if (flagOf(query, 'enable')) await host.beginMaintenance(token, key, given);
+    else await host.change(token, key, (before) => before.withMaintenance(key, null));
   };
   const removeCheck = async ({ token }: AgentRequest, id: string) => {
     const key = host.inventory.check(id)?.serviceId;

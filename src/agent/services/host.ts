@@ -5,19 +5,20 @@ import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import { unknown } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
+import { minUpOf } from '../../model/drains/guard.ts';
 import { type HostedInstance, type NodeClaim, paceOf } from '../../model/nodes/hosted.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { AgentConfig } from '../config/agent-config.ts';
 import { Callers } from './callers.ts';
 import { CheckRunner, type Probe, type Result } from './check-runner.ts';
 import { ClusterFacts } from './cluster-facts.ts';
-import type { OwnedCheck } from './definitions.ts';
+import type { OwnedCheck, OwnedService } from './definitions.ts';
 import { Drains } from './drains.ts';
 import { Inventory } from './inventory.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
 import { FormerNode } from './node/former-node.ts';
 import { type Log, Problems } from './problems.ts';
-import { nodeSlot, Registrar } from './registrar.ts';
+import { nodeSlot, type Outcome, Registrar } from './registrar.ts';
 import type { Saved, Store } from './store.ts';
 
 /** The most changes that may wait for a member at once. Results of TTL checks do not count, and are never refused. */
@@ -65,6 +66,8 @@ export class Host {
   );
   #cancelSave: (() => void) | undefined;
   #waitingChanges = 0;
+  /** The requests for a maintenance of the node on which the members are deciding. */
+  readonly #nodeDrains = new Set<object>();
   #isRunning = false;
   #isOpen = false;
 
@@ -193,9 +196,15 @@ export class Host {
   /**
    * Makes a caller's change of one service or of the node.
    * @param changed is called again after each wait, because other services can change meanwhile
+   * @param vet throws if the change must not be stored after this outcome
    * @throws Refusal or RegistryError
    */
-  async change(caller: string | undefined, key: string, changed: (before: Inventory) => Inventory): Promise<void> {
+  async change(
+    caller: string | undefined,
+    key: string,
+    changed: (before: Inventory) => Inventory,
+    vet?: (outcome: Outcome) => void,
+  ): Promise<void> {
     if (this.#waitingChanges >= maxWaitingChanges) {
       throw new Refusal(429, `${maxWaitingChanges} changes already wait for the members. Try again later.`);
     }
@@ -211,8 +220,9 @@ export class Host {
           sent = JSON.stringify(instance);
           return instance;
         },
-        commit: () => {
+        commit: (outcome) => {
           this.#requireRunning();
+          vet?.(outcome);
           const next = changed(this.inventory);
           // A removal that is sent later needs the token that was allowed to remove the service.
           if (this.inventory.service(key) && !next.service(key)) this.#registrar.setOwner(key, caller);
@@ -225,6 +235,46 @@ export class Host {
     } finally {
       this.#waitingChanges--;
     }
+  }
+
+  /** Begins the maintenance of one service or of the node, unless a service would get too few instances. @throws as `change` */
+  async beginMaintenance(caller: string | undefined, key: string, reason: string): Promise<void> {
+    const request = {};
+    const changed = (before: Inventory) => {
+      if (key === nodeSlot) this.#nodeDrains.add(request);
+      return before.withMaintenance(key, reason);
+    };
+    const vet = ({ isConfirmed, drainRefusal }: Outcome) => {
+      if (drainRefusal) throw new Refusal(409, drainRefusal);
+      const guarded = isConfirmed ? undefined : this.#guardedService(key);
+      if (!guarded) return;
+      throw new Refusal(
+        503,
+        `The service ${JSON.stringify(guarded.id)} declares min_up, and no member can count its instances now. Try again when a member responds.`,
+      );
+    };
+    try {
+      await this.change(caller, key, changed, vet);
+    } catch (error) {
+      // The members may have drained all services, although their response was lost.
+      if (this.#nodeDrains.delete(request)) void this.#updateServices();
+      throw error;
+    }
+    this.#nodeDrains.delete(request);
+    // If the node was in maintenance already, the members have judged each service on its own.
+    const refusal = key === nodeSlot && this.#registrar.drainRefusal;
+    if (refusal)
+      throw new Refusal(409, `The node is in maintenance, but one of its services is still in use. ${refusal}`);
+  }
+
+  /** Finds a service that declares a minimum, and that this maintenance would take out of use. */
+  #guardedService(key: string): OwnedService | undefined {
+    const { services, maintenance: ofNode } = this.inventory.record;
+    return services.find(({ id, meta, maintenance }) => {
+      if ((key !== nodeSlot && id !== key) || !minUpOf(meta)) return false;
+      if ((maintenance ?? ofNode) !== null) return this.#registrar.drainRefusal !== undefined;
+      return this.inventory.checksFor(id).every((check) => this.resultOf(check).status !== 'critical');
+    });
   }
 
   /** Sets the result of a TTL check. @throws Refusal or RegistryError */
@@ -317,6 +367,8 @@ export class Host {
   #instanceIn(inventory: Inventory, key: string): HostedInstance | null {
     const service = inventory.service(key);
     if (key !== nodeSlot && !service) return null;
+    // A new result of a service must not undo the drain of the node, which the members apply before the agent stores it.
+    const none = service && this.#nodeDrains.size > 0 ? undefined : null;
     return {
       node: this.node,
       claim: this.claim,
@@ -328,7 +380,7 @@ export class Host {
         const definition = { id, name, notes, kind, ...paceOf(check.options), of_node: serviceId === '', ...scheme };
         return { ...definition, ...this.resultOf(check) };
       }),
-      maintenance: service?.maintenance ?? inventory.record.maintenance,
+      maintenance: service?.maintenance ?? inventory.record.maintenance ?? none,
     };
   }
 

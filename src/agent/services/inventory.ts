@@ -132,10 +132,16 @@ export class Inventory {
     return next;
   }
 
-  /** A registration without a check would otherwise return as healthy, although its program ended with the reboot. */
+  /**
+   * A registration without a check would otherwise return as healthy, although its program ended with the reboot. For
+   * the same reason, the first status that a program has given its check no longer applies.
+   */
   afterReboot(): Inventory {
     const checked = new Set(this.record.checks.map(({ serviceId }) => serviceId));
-    return this.#with({ services: this.record.services.filter(({ id, isFromFile }) => isFromFile || checked.has(id)) });
+    return this.#with({
+      services: this.record.services.filter(({ id, isFromFile }) => isFromFile || checked.has(id)),
+      checks: this.record.checks.map((check) => ({ ...check, initialStatus: 'critical' })),
+    });
   }
 
   #adding(added: readonly OwnedCheck[]): Inventory {

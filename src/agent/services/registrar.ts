@@ -32,6 +32,9 @@ const longestRetryMs = 30_000;
 /** Every service waits for the node's own instance, which therefore retries sooner. */
 const longestNodeRetryMs = 5_000;
 
+/** The agent asks this often whether a stored maintenance that the members have refused can begin now. */
+const refusedDrainMs = 10_000;
+
 export interface SavedInstance {
   readonly key: string;
   /** The token of the instance's last owner. It is needed to remove the instance after the agent has forgotten it. */
@@ -58,7 +61,14 @@ export interface Proposal {
   readonly token: string | undefined;
   /** Returns the instance after the change. It throws if the change is not valid or not allowed. */
   prepare(): Promise<HostedInstance | null>;
-  commit(): void;
+  /** It throws if the change must not be stored after this outcome. The registrar then sends the unchanged instance. */
+  commit(outcome: Outcome): void;
+}
+
+export interface Outcome {
+  /** Whether a member has responded to the change. */
+  readonly isConfirmed: boolean;
+  readonly drainRefusal?: string | undefined;
 }
 
 class Slot {
@@ -69,6 +79,8 @@ class Slot {
   accepted: string | undefined;
   /** The members refuse the owner's token, so the heartbeats use the agent's. */
   isOwnerRefused = false;
+  /** Why the members refused the maintenance in the last write. This is no failure, so results are still sent at once. */
+  drainRefusal: string | undefined;
   /** Whether the members may have the instance, even if its lease is unknown. */
   wasWritten = false;
   /** A heartbeat has shown that the members need the instance again, as they do after a restart of the cluster. */
@@ -163,6 +175,11 @@ export class Registrar {
     return this.#slots.get(key)?.isOwnerRefused ?? false;
   }
 
+  /** Why the members refuse the stored maintenance of some instance, if they do. */
+  get drainRefusal(): string | undefined {
+    return [...this.#slots.values()].find((slot) => slot.drainRefusal)?.drainRefusal;
+  }
+
   /** Sends an instance that has changed, unless its slot waits for a retry. Resolves after the attempt, even if it failed. */
   async update(key: string): Promise<void> {
     const slot = this.#slot(key);
@@ -190,14 +207,17 @@ export class Registrar {
           await this.#write(slot, instance, proposal.token, signal);
         } catch (error) {
           if (error instanceof Refusal) throw error;
-          proposal.commit();
-          return this.#retry(slot, error);
+          try {
+            return proposal.commit({ isConfirmed: false });
+          } finally {
+            this.#retry(slot, error);
+          }
         }
         try {
-          proposal.commit();
+          proposal.commit({ isConfirmed: true, drainRefusal: slot.drainRefusal });
           this.#succeed(slot);
         } catch (error) {
-          // A change of another service has made this change invalid, so the member must forget it again.
+          // The change is not stored, so the member must forget it again.
           void this.#sync(slot);
           throw error;
         }
@@ -310,13 +330,15 @@ export class Registrar {
       else if (slot.target)
         await this.#members.send({ method: 'DELETE', path: `/v1/services/${name}/${id}`, token }).catch(unlessMissing);
       slot.accepted = undefined;
+      slot.drainRefusal = undefined;
       return this.#setTarget(slot, undefined);
     }
     const isRecovery = slot.isLost || (isNode && this.#name !== 'ours');
     slot.canBeQueued = !isRecovery;
     try {
       const request = { method: 'PUT', path: hostedPath, token, body: instance, isRecovery, signal } as const;
-      const { name, id, lease_id } = await this.#members.send<HostedResult>(request);
+      const { name, id, lease_id, drain_refusal } = await this.#members.send<HostedResult>(request);
+      slot.drainRefusal = drain_refusal;
       slot.wasWritten = true;
       slot.accepted = definitionOf(instance);
       if (isNode) this.nodeRefusal = null;
@@ -381,7 +403,14 @@ export class Registrar {
     const message =
       slot.key === nodeSlot ? 'the node is registered' : 'the members have the current state of a service';
     this.#problems.end(`write ${slot.key}`, message, slot.key === nodeSlot ? {} : { id: slot.key });
-    this.#syncIn(slot, resendMs * (0.75 + this.#environment.random() / 2));
+    const { key: id, drainRefusal: cause } = slot;
+    if (cause)
+      this.#problems.begin(`drain ${id}`, 'the members refuse a maintenance, and the agent keeps trying', {
+        id,
+        cause,
+      });
+    else this.#problems.end(`drain ${id}`, 'a refused maintenance has begun, or was disabled', { id });
+    this.#syncIn(slot, (cause ? refusedDrainMs : resendMs) * (0.75 + this.#environment.random() / 2));
     if (slot.isBehind) void this.#sync(slot);
   }
 

@@ -32,13 +32,13 @@ export function toHostedRegistration(hosted: HostedInstance): HostedRegistration
   }));
   const ofAgent = { id: agentCheckId, type: 'ttl', remove_after: nodeRemovalSeconds } as const;
   // The drain is a second write, and a new instance must get no traffic before it.
-  const status = maintenance === null ? 'passing' : 'critical';
+  const status = typeof maintenance === 'string' ? 'critical' : 'passing';
   const details: ConsulCheck[] = [
     { name: 'Serf Health Status', notes: '', status, ofNode: true },
     ...checks.map(({ name, notes, status, kind, of_node }) => ({ name, notes, status, kind, ofNode: of_node })),
   ];
   const others = { ...compat.consul.others, Node: { name: node.name, address: node.address } };
-  const claim = !hosted.service && hosted.claim ? { claim: hosted.claim.id } : {};
+  const claim = hosted.claim ? { claim: hosted.claim.id } : {};
   return {
     body,
     own: {

@@ -69,7 +69,7 @@ const hostedInstance = z.object(
     checks: z
       .array(check, { error: 'must be an array' })
       .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not have two checks with one id'),
-    maintenance: z.string({ error: 'must be a reason, or null' }).nullable(),
+    maintenance: z.string({ error: 'must be a reason, or null' }).nullish(),
   },
   { error: 'must be a JSON object' },
 );

@@ -62,8 +62,11 @@ export interface HostedInstance {
   readonly service: Readonly<Record<string, unknown>> | null;
   /** The member adds the check `serfHealth`. */
   readonly checks: readonly HostedCheck[];
-  /** The reason of the maintenance of the service or of its node, or `null` if there is none. */
-  readonly maintenance: string | null;
+  /**
+   * The reason of the maintenance of the service or of its node, or `null` if there is none. Without this field, the
+   * maintenance stays as the members have it. A maintenance of the node's own instance begins for all its services at once.
+   */
+  readonly maintenance?: string | null | undefined;
 }
 
 /**
@@ -75,4 +78,6 @@ export interface HostedResult {
   readonly name: string;
   readonly id: string;
   readonly lease_id: number;
+  /** Why the maintenance has not begun. The members have stored everything else. */
+  readonly drain_refusal?: string | undefined;
 }
