@@ -376,3 +376,105 @@ tests:
             value: 1
           - labels: '{alertname="ManifestSourceIncomplete", source="partial"}'
             value: 1
+
+  - interval: 1m
+    input_series:
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", instance="a"}'
+        values: "0.1x40"
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", instance="b"}'
+        values: "0.1x40"
+      # The member c is cut off, and reports an outage that is over.
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", instance="c"}'
+        values: "60+60x40"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="c", service="recovered", environment="production", state="down"}'
+        values: "1x40"
+      - series: 'manifest_node_state{job="manifest-services", instance="c", node="recovered", state="down"}'
+        values: "1x40"
+      # The service billing is down, and later missing. It gets no second alert for its minimum.
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="billing", environment="production", state="down"}'
+        values: "1x10 stale"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="b", service="billing", environment="production", state="down"}'
+        values: "1x10 stale"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="billing", environment="production", state="missing"}'
+        values: "_x11 1x30"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="b", service="billing", environment="production", state="missing"}'
+        values: "_x11 1x30"
+      - series: 'manifest_service_instances{job="manifest-services", instance="a", service="billing", environment="production", state="serving"}'
+        values: "0x40"
+      - series: 'manifest_service_min_up{job="manifest-services", instance="a", service="billing", environment="production"}'
+        values: "2x10 stale"
+      # This dependency is a system outside the registry.
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="stripe", environment="production", state="missing"}'
+        values: "1x40"
+      # The service search has lost an instance. The sum over both members would reach its minimum.
+      - series: 'manifest_service_instances{job="manifest-services", instance="a", service="search", environment="production", state="serving"}'
+        values: "1x40"
+      - series: 'manifest_service_instances{job="manifest-services", instance="b", service="search", environment="production", state="serving"}'
+        values: "1x40"
+      - series: 'manifest_service_min_up{job="manifest-services", instance="a", service="search", environment="production"}'
+        values: "2x40"
+      - series: 'manifest_service_min_up{job="manifest-services", instance="b", service="search", environment="production"}'
+        values: "2x40"
+      # The service shop restarts safely.
+      - series: 'manifest_service_instances{job="manifest-services", instance="a", service="shop", environment="production", state="serving"}'
+        values: "2x40"
+      - series: 'manifest_service_instances{job="manifest-services", instance="a", service="shop", environment="production", state="draining"}'
+        values: "1x40"
+      - series: 'manifest_service_min_up{job="manifest-services", instance="a", service="shop", environment="production"}'
+        values: "2x40"
+      # The instances of mail are unknown after a restart of the registry.
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="mail", environment="production", state="unknown"}'
+        values: "1x40"
+      - series: 'manifest_service_instances{job="manifest-services", instance="a", service="mail", environment="production", state="serving"}'
+        values: "0x40"
+      - series: 'manifest_service_instances{job="manifest-services", instance="a", service="mail", environment="production", state="unknown"}'
+        values: "2x40"
+      - series: 'manifest_service_min_up{job="manifest-services", instance="a", service="mail", environment="production"}'
+        values: "2x40"
+      # The node db-1 dies, and db-2 does not return from its reboot.
+      - series: 'manifest_node_state{job="manifest-services", instance="a", node="db-1", state="down"}'
+        values: "1x40"
+      - series: 'manifest_node_state{job="manifest-services", instance="b", node="db-1", state="down"}'
+        values: "1x40"
+      - series: 'manifest_node_state{job="manifest-services", instance="a", node="db-2", state="down"}'
+        values: "1x40"
+      - series: 'manifest_node_state{job="manifest-services", instance="b", node="db-2", state="down"}'
+        values: "1x40"
+      - series: 'manifest_node_draining{job="manifest-services", instance="a", node="db-2"}'
+        values: "1x40"
+      - series: 'manifest_node_draining{job="manifest-services", instance="b", node="db-2"}'
+        values: "1x40"
+    promql_expr_test:
+      - expr: count by (alertname, service, node) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="ManifestServiceDown", service="billing"}'
+            value: 1
+          - labels: '{alertname="ManifestServiceBelowMinimum", service="search"}'
+            value: 1
+          - labels: '{alertname="ManifestNodeDown", node="db-1"}'
+            value: 1
+      - expr: count by (alertname, service, node) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - labels: '{alertname="ManifestServiceDown", service="billing"}'
+            value: 1
+          - labels: '{alertname="ManifestServiceBelowMinimum", service="search"}'
+            value: 1
+          - labels: '{alertname="ManifestNodeDown", node="db-1"}'
+            value: 1
+          - labels: '{alertname="ManifestDrainedNodeDown", node="db-2"}'
+            value: 1
+
+  - interval: 1m
+    input_series:
+      - series: 'up{job="manifest", instance="a"}'
+        values: "1x10"
+      - series: 'up{job="manifest-services", instance="a"}'
+        values: "0x10"
+    promql_expr_test:
+      - expr: count by (alertname, service, node) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - labels: '{alertname="ManifestServicesNotScraped"}'
+            value: 1

@@ -1,5 +1,5 @@
-# Alerts for the members of a cluster, for Prometheus. The scrape job is called "manifest".
-# If it has several clusters, give the targets of each one its own label "cluster".
+# Alerts for Prometheus. The scrape jobs are called "manifest" and "manifest-services", as in docs/monitoring.md.
+# If the jobs have several clusters, give the targets of each one its own label "cluster".
 groups:
   - name: manifest
     rules:
@@ -220,3 +220,74 @@ groups:
         annotations:
           summary: "Keys, sessions or claims use {{ $value | humanizePercentage }} of their quota"
           description: New ones get 429 at 100 %. `chora-manifest status` names the quota, and says how to find what fills it.
+
+  # Every member reports all services and nodes, so each rule merges the members into one alert. It ignores a member whose
+  # state is old, because that member is cut off from the leader.
+  - name: manifest-services
+    rules:
+      # An hour after its last crash, a service that others need becomes "missing", and the alert goes on. A dependency that
+      # is only missing starts no alert, because it may be a system outside the registry.
+      - alert: ManifestServiceDown
+        expr: >
+          max by (job, cluster, service, environment) (
+            (
+              manifest_service_verdict{state="down"}
+              or manifest_service_verdict{state="missing"}
+              and on (job, cluster, service, environment) ALERTS{alertname="ManifestServiceDown", alertstate="firing"}
+            )
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.service }} is down in {{ $labels.environment }}"
+          description: No instance serves. "chora-manifest why {{ $labels.service }}" names the cause.
+
+      # Unknown instances count, or a restart of the registry or a stale source would raise this alert for all services.
+      - alert: ManifestServiceBelowMinimum
+        expr: >
+          max by (job, cluster, service, environment) (
+            (
+              sum without (state) (manifest_service_instances{state=~"serving|unknown"}) < manifest_service_min_up
+              unless ignoring (state) manifest_service_verdict{state="down"}
+            )
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.service }} is below its minimum in {{ $labels.environment }}, with {{ $value }} left"
+          description: Drains of its other instances are refused. Start an instance, or undo a drain. "chora-manifest get {{ $labels.service }}" shows the instances.
+
+      - alert: ManifestNodeDown
+        expr: >
+          max by (job, cluster, node) (
+            (manifest_node_state{state="down"} unless ignoring (state) manifest_node_draining)
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The node {{ $labels.node }} is down"
+          description: Its agent is silent, or a check of the node fails, so its services get no traffic. "chora-manifest status" says which.
+
+      # A drained node gets time for a reboot.
+      - alert: ManifestDrainedNodeDown
+        expr: >
+          max by (job, cluster, node) (
+            (manifest_node_state{state="down"} and ignoring (state) manifest_node_draining)
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The drained node {{ $labels.node }} has not returned"
+          description: Other nodes may be waiting for their turn to restart. Look at the machine and its agent.
+
+      - alert: ManifestServicesNotScraped
+        expr: max by (cluster) (up{job="manifest-services"}) == 0 and max by (cluster) (up{job="manifest"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus gets no metrics of services and nodes
+          description: No alert for a service or a node can fire. The page "Targets" of Prometheus shows the error of the job manifest-services.

@@ -4,6 +4,7 @@ import { parse } from 'yaml';
 import { errorTable } from '../../src/api/error-table.ts';
 import { memberGauges } from '../../src/api/metrics/member-gauges.ts';
 import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
+import { serviceGauges } from '../../src/api/metrics/service-metrics.ts';
 import { type OptionSpec, optionTable, variableOf } from '../../src/config/option-table.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import { featureLevels, firstLevel } from '../../src/registry/levels.ts';
@@ -17,6 +18,7 @@ export function referenceTables(): Readonly<Record<string, string>> {
     options: options(),
     errors: errors(),
     metrics: metrics(),
+    services: serviceMetrics(),
     alerts: alerts(),
     limits: limitsTable(),
     traffic: trafficTable(),
@@ -56,6 +58,16 @@ function errors(): string {
   return markdownTable([['`error`', 'HTTP', 'gRPC'], ...rows]);
 }
 
+function serviceMetrics(): string {
+  const rows = serviceGauges.map(({ name, labelNames, help }) => [
+    code(name),
+    'gauge',
+    labelNames.map(code).join(', '),
+    help,
+  ]);
+  return markdownTable([['metric', 'type', 'labels', 'meaning'], ...rows]);
+}
+
 function metrics(): string {
   const all = new PrometheusMetrics();
   all.watchServices({ health: () => Promise.reject(new RegistryError('service_unavailable', 'No member runs.')) });
@@ -84,7 +96,10 @@ function alerts(): string {
       code(rule.alert),
       rule.labels.severity,
       rule.for ?? '',
-      rule.annotations.summary.replaceAll('{{ $labels.instance }}', 'MEMBER').replaceAll(/\{\{.*?\}\}B?/g, 'N'),
+      rule.annotations.summary
+        .replaceAll('{{ $labels.instance }}', 'MEMBER')
+        .replaceAll(/\{\{ \$labels\.(service|environment|node) \}\}/g, (_, label: string) => label.toUpperCase())
+        .replaceAll(/\{\{.*?\}\}B?/g, 'N'),
     ]);
   return markdownTable([['alert', 'severity', 'after', 'summary'], ...rows]);
 }

@@ -240,6 +240,11 @@ export const operations = {
     if (!metrics) throw new RegistryError('not_found', 'This process has no metrics.');
     return { contentType: metrics.contentType, text: await metrics.render(options.authToken) };
   }),
+  serviceMetrics: monitoring(async ({ metrics }) => {
+    const pieces = await metrics?.renderServices();
+    if (!metrics || !pieces) throw onlyMembers();
+    return { contentType: metrics.contentType, pieces };
+  }),
   readiness: probe(({ cluster }, _, options) => cluster.health(options)),
   /** Does nothing. The protocol itself writes the response, such as a liveness report or a description of the API. */
   describe: probe(() => {}),

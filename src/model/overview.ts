@@ -1,6 +1,6 @@
 import type { NodeProblem } from './nodes/node-problems.ts';
 import type { Environment, Status } from './records.ts';
-import type { Verdict } from './verdict.ts';
+import type { Verdict, VerdictState } from './verdict.ts';
 
 /**
  * The verdict decides whether a service has a problem. The kind says which of its instances are affected:
@@ -162,4 +162,25 @@ export interface WatcherRecord {
   readonly kind?: 'xds' | undefined;
   /** How an xDS client describes itself: its node id and its gRPC library, in at most 200 characters. */
   readonly agent?: string | undefined;
+}
+
+/** What the metrics report about a service in one environment. */
+export interface ServiceState {
+  readonly service: string;
+  /** Instances without an environment count as production. */
+  readonly environment: Environment;
+  readonly state: VerdictState;
+  readonly minUp: number | undefined;
+  readonly instances: Readonly<Record<'serving' | 'draining' | 'unknown' | 'failed', number>>;
+}
+
+export interface NodeState {
+  readonly node: string;
+  readonly state: 'up' | 'unknown' | 'down';
+  readonly isDraining: boolean;
+}
+
+export interface ServiceStates {
+  readonly services: readonly ServiceState[];
+  readonly nodes: readonly NodeState[];
 }

@@ -120,6 +120,7 @@ export async function serveMember(
   storeForRecovery();
   metrics.watchServices(member.cluster);
   metrics.watchVerdicts(member.registry);
+  metrics.watchServiceStates(member.registry);
   metrics.watchSources(() => member.sources.records);
   if (options.backupDir !== '') backups = new BackupSchedule(member, options, systemClock, logger);
   metrics.watchMember(() => ({

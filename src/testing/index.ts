@@ -70,6 +70,7 @@ export async function startTestRegistry({ authToken }: TestRegistryOptions = {})
   );
   const { registry, cluster } = member;
   metrics.watchServices(cluster);
+  metrics.watchServiceStates(registry);
   const compat = compatOf(member, options);
   const apis = {
     registry,

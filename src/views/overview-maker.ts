@@ -23,7 +23,7 @@ import {
   unhealthySince,
 } from './service-past.ts';
 import { type Surroundings, Verdicts } from './verdict/index.ts';
-import { isOutsideProduction } from './verdict/needs.ts';
+import { isOutsideProduction, maxMissing } from './verdict/needs.ts';
 import { isPlainlyUp } from './verdict/tally.ts';
 
 const maxProblems = 10_000;
@@ -36,12 +36,6 @@ const maxNames = 10;
 
 /** If a service has thousands of dependents, the names to show are taken from this many dependent instances. */
 const maxDependentInstances = 100;
-
-/**
- * At most this many missing services are examined, and the rest are only counted. A few hundred registrations can name
- * a million missing dependencies.
- */
-const maxMissing = 10_000;
 
 type ProblemSummary = Pick<
   Problem,

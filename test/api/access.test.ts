@@ -78,10 +78,10 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'read',
     names:
-      'awaitClaim capabilities catalog dependencies figures follow health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search sources stateHash status watch watchers whoAmI why',
+      'awaitClaim capabilities catalog dependencies figures follow health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search serviceMetrics sources stateHash status watch watchers whoAmI why',
     rest:
       'awaitClaim findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
-      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances listLocks listSources search watch whoAmI why',
+      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getServiceMetrics getWatchers listInstances listLocks listSources search watch whoAmI why',
     grpc: 'AwaitClaim Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListLocks ListServices ListSources Search Status Watch Watchers WhoAmI Why',
   },
   {
@@ -150,8 +150,8 @@ describe.each(Object.entries(restServers))('the tokens that are accepted by %s',
     parsedByNode = 0;
     for (const prefix of prefixes) {
       const call = (headers: Readonly<Record<string, string>>) => outcomeOf(endpoint, prefix + path, headers);
-      if (name !== 'a gateway' || !['admin', 'backup'].includes(operation.right))
-        await expectRight(operation, testServer.fake, call);
+      const isOfMembers = ['admin', 'backup'].includes(operation.right) || endpoint.id === 'getServiceMetrics';
+      if (name !== 'a gateway' || !isOfMembers) await expectRight(operation, testServer.fake, call);
       else expect(await call({ authorization: `Bearer ${tokens.admin}` })).toBe('404');
     }
     if (name === 'the fast path') expect(parsedByNode).toBe(0);

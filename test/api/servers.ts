@@ -67,6 +67,7 @@ export function operatorFor(clusterSecrets: readonly string[] | null, asked: str
 
 function optionsFor(fake: FakeRegistry, metrics: PrometheusMetrics, settings: TestServerSettings): ApiOptions {
   metrics.watchServices(fake);
+  metrics.watchServiceStates({ serviceStates: async () => null });
   const common = { registry: fake, cluster: fake, authToken: null, passTokenOn: false, logger: silent, metrics };
   return { ...common, locks: fakeLocks(fake), sources: fakeSources(fake), operator: operatorFor(null), ...settings };
 }

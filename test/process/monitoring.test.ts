@@ -14,7 +14,8 @@ afterEach(() => cluster?.stop());
 test('members have every metric that the alerts and the dashboard use, and docs/metrics.md lists them all', async () => {
   cluster = await startCluster({ nodes: 1 });
   await fetch(`${cluster.url(0)}/v1/services`);
-  const metrics = await (await fetch(`${cluster.url(0)}/v1/metrics`)).text();
+  const read = async (path: string) => (await fetch(`${cluster?.url(0)}${path}`)).text();
+  const metrics = (await read('/v1/metrics')) + (await read('/v1/metrics/services'));
   for (const file of ['alerts.yml', 'dashboard.json']) {
     const used = readFileSync(join(directory, file), 'utf8').match(/\b(?:manifest|process)_\w+/g) ?? [];
     expect(used.length).toBeGreaterThan(5);

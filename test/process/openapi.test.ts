@@ -113,7 +113,9 @@ test('real members answer as their description says: well, badly, and without a 
     // The example has removed node-3.
     const request = { ...example, path: example.path.replace('node-3', 'node-2') };
     const { status } = await ask({ ...request, headers: admin });
-    const isOwn = /\/(livez|whoami|cluster|figures|watchers|metrics|docs|openapi\.json)$/.test(request.path);
+    const isOwn = /\/(livez|whoami|cluster|figures|watchers|metrics|metrics\/services|docs|openapi\.json)$/.test(
+      request.path,
+    );
     // Each member keeps its own invitations, so it lists and revokes them without a majority.
     const isListing = request.method === 'GET' && request.path.endsWith('/invitations');
     // Prometheus's discovery falls back to a stale read, so that the monitoring works during an outage.

@@ -24,9 +24,29 @@ interface Target {
   readonly discoveredLabels: Readonly<Record<string, string>>;
 }
 
+interface Alert {
+  readonly state: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly annotations: { readonly summary: string };
+}
+
+const documented = (path: string): string => readFileSync(join(projectDirectory, 'docs', path), 'utf8');
+
+/** Returns the documented jobs for the members and the documented rules, with shorter times, and one more job. */
+function withAlerts(configuration: string, urls: readonly string[]): Record<string, string> {
+  const [, jobs = ''] =
+    /```yaml\nscrape_configs:\n( {2}- job_name: manifest\n[^`]*)```/.exec(documented('monitoring.md')) ?? [];
+  const targets = JSON.stringify(urls.map((url) => new URL(url).host));
+  const changed = jobs.replaceAll(/targets: .*/g, `targets: ${targets}`).replaceAll('15s', '1s');
+  return {
+    'prometheus.yml': `global: { evaluation_interval: 1s }\nrule_files: [alerts.yml]\n${configuration}${changed}`,
+    'alerts.yml': documented('monitoring/alerts.yml').replaceAll(/ for: \w+/g, ' for: 1s'),
+  };
+}
+
 /** The configuration in the documentation, for another address and less patient. */
 function documentedConfiguration(discoveryUrl: string): string {
-  const text = readFileSync(join(projectDirectory, 'docs/monitoring.md'), 'utf8');
+  const text = documented('monitoring.md');
   const [, yaml = ''] = /```yaml\n(scrape_configs:\n {2}- job_name: services[^`]*)```/.exec(text) ?? [];
   const changed = yaml
     .replace(/url: .*/, `url: '${discoveryUrl}'`)
@@ -50,11 +70,12 @@ class Prometheus {
     this.#exited = new Promise((resolve) => process.once('exit', resolve));
   }
 
-  static async start(discoveryUrl: string): Promise<Prometheus> {
+  /** @param files the texts of `prometheus.yml` and of the files that it names */
+  static async start(files: Readonly<Record<string, string>>): Promise<Prometheus> {
     const directory = mkdtempSync(join(tmpdir(), 'manifest-prometheus-'));
     const [port = 0] = await freePorts(1);
     const file = join(directory, 'prometheus.yml');
-    writeFileSync(file, documentedConfiguration(discoveryUrl));
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
     const process = spawn(
       'prometheus',
       [
@@ -71,7 +92,7 @@ class Prometheus {
   async targets(): Promise<readonly Target[]> {
     const { status, body } = await call(this.#url, 'GET', '/api/v1/targets?state=active');
     expect(status).toBe(200);
-    return body.data.activeTargets;
+    return body.data.activeTargets.filter(({ labels }: Target) => labels.job === 'services');
   }
 
   /** Waits until it knows these instances, and no others. */
@@ -89,6 +110,21 @@ class Prometheus {
     });
   }
 
+  /** Returns the summaries of the alerts about services that fire. */
+  async firing(): Promise<readonly string[]> {
+    const { body } = await call(this.#url, 'GET', '/api/v1/alerts');
+    const alerts: readonly Alert[] = body.data.alerts;
+    return alerts
+      .filter(({ state, labels }) => state === 'firing' && labels.service)
+      .map(({ annotations }) => annotations.summary);
+  }
+
+  /** Returns how many members report the service as down. */
+  async reportersOfOutage(service: string): Promise<number> {
+    const query = encodeURIComponent(`manifest_service_verdict{service="${service}",state="down"}`);
+    return (await call(this.#url, 'GET', `/api/v1/query?query=${query}`)).body.data.result.length;
+  }
+
   /** How often it asked the registry in vain. */
   async failures(): Promise<number> {
     const { body } = await call(this.#url, 'GET', '/metrics');
@@ -103,7 +139,7 @@ class Prometheus {
   }
 }
 
-test('Prometheus watches exactly the instances that are listed, and goes on while the registry cannot tell', async ({
+test('Prometheus watches exactly the instances that are listed, alerts when a service is down, and goes on while the registry cannot tell', async ({
   skip,
 }) => {
   if (!isInstalled) {
@@ -126,7 +162,8 @@ test('Prometheus watches exactly the instances that are listed, and goes on whil
   await register(registration('billing', 'billing-3', { metadata: { tags: ['a', 'internal'] } }));
   await register(registration('ledger', 'ledger-1', { interfaces: { gRPC: '127.0.0.1:9' } }));
 
-  prometheus = await Prometheus.start(`${url}/v1/sd/prometheus?name=b&consistency=linearizable`);
+  const discovery = documentedConfiguration(`${url}/v1/sd/prometheus?name=b&consistency=linearizable`);
+  prometheus = await Prometheus.start(withAlerts(discovery, cluster.urls));
   const targets = await prometheus.knows(['billing-1', 'billing-2']);
   const urls = targets.map(({ scrapeUrl }) => scrapeUrl).toSorted();
   expect(urls).toEqual(['http://127.0.0.1:9/internal/metrics', 'https://127.0.0.1:9/metrics']);
@@ -141,8 +178,15 @@ test('Prometheus watches exactly the instances that are listed, and goes on whil
     __meta_manifest_metadata_odd_key_1: 'x',
   });
 
+  expect(await prometheus.firing()).toEqual([]);
+
   await call(url, 'DELETE', '/v1/services/billing/billing-2');
+  // The last instance of ledger crashes, and is removed at once, as the command `run` reports it.
+  const crash = await call(url, 'DELETE', '/v1/services/ledger/ledger-1?reason=exit%20code%207');
+  expect(crash.status).toBeLessThan(300);
   await prometheus.knows(['billing-1']);
+  await expect.poll(() => prometheus?.reportersOfOutage('ledger'), { timeout: 60_000 }).toBe(2);
+  await expect.poll(() => prometheus?.firing(), { timeout: 60_000 }).toEqual(['ledger is down in production']);
 
   await cluster.kill(1);
   const before = await prometheus.failures();
@@ -154,6 +198,6 @@ test('Prometheus watches exactly the instances that are listed, and goes on whil
 
   // By default, a Prometheus that starts during the outage finds its targets too.
   await prometheus.stop();
-  prometheus = await Prometheus.start(`${url}/v1/sd/prometheus?name=b`);
+  prometheus = await Prometheus.start({ 'prometheus.yml': documentedConfiguration(`${url}/v1/sd/prometheus?name=b`) });
   await prometheus.knows(['billing-1']);
 });

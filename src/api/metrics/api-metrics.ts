@@ -28,4 +28,6 @@ export interface ApiMetrics {
    * @param authToken the token with which a gateway queries the members
    */
   render(authToken?: string): Promise<string>;
+  /** Returns the metrics of services and nodes in pieces, or `undefined` in a gateway, which has no such metrics. */
+  renderServices(): Promise<readonly Buffer[]> | undefined;
 }

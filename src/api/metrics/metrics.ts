@@ -8,6 +8,7 @@ import type { MemberMetrics } from '../../node/context/member-metrics.ts';
 import type { ApiMetrics, Protocol, XdsMetrics } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';
+import { renderingServices, type ServiceReport } from './service-metrics.ts';
 import { addSourceGauges } from './source-gauges.ts';
 import { SuccessWindow } from './success-window.ts';
 import { addVerdictGauges } from './verdict-gauges.ts';
@@ -54,6 +55,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     () => this.#registry.metrics(),
     () => processScheduler.end(),
   );
+  #servicesRendering: SharedWork<readonly Buffer[]> | undefined;
 
   /** @param nowMs a clock that never goes back */
   constructor(nowMs: () => number = () => performance.now()) {
@@ -162,6 +164,14 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     );
   }
 
+  /** Adds the metrics of services and nodes, which have their own path. Concurrent scrapes share one rendering. */
+  watchServiceStates(registry: { serviceStates(): Promise<ServiceReport | null> }): void {
+    this.#servicesRendering = new SharedWork(
+      async () => processScheduler.inSlices(renderingServices(await registry.serviceStates())),
+      () => processScheduler.end(),
+    );
+  }
+
   /** Adds gauges for the size and the age of each source that `read` returns. */
   watchSources(read: () => readonly SourceRecord[]): void {
     addSourceGauges(this.#registry, read);
@@ -194,6 +204,10 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   render(authToken?: string): Promise<string> {
     this.#authToken = authToken;
     return this.#rendering.result();
+  }
+
+  renderServices(): Promise<readonly Buffer[]> | undefined {
+    return this.#servicesRendering?.result();
   }
 
   served(protocol: Protocol, endpoint: string, method: string, status: number, durationSeconds: number): void {

@@ -15,6 +15,7 @@ import {
   getLiveness,
   getMetrics,
   getReadiness,
+  getServiceMetrics,
   getSnapshot,
   getWatchers,
   inviteMember,
@@ -57,6 +58,10 @@ export const clusterRoutes: readonly Route[] = [
   row(getMetrics, async ({ call }, reply) => {
     const { contentType, text } = await call.run(operations.metrics, undefined);
     reply.type(contentType).send(text);
+  }),
+  row(getServiceMetrics, async ({ call }, reply) => {
+    const { contentType, pieces } = await call.run(operations.serviceMetrics, undefined);
+    reply.type(contentType).send(Readable.from(pieces, { objectMode: false }));
   }),
   row(getSnapshot, async ({ call }, reply) => {
     const backup = await call.run(operations.backUp, undefined);

@@ -12,7 +12,7 @@ import { GraphMaker } from '../../model/dependency-graph.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { Overview, SearchQuery } from '../../model/overview.ts';
+import type { Overview, SearchQuery, ServiceStates } from '../../model/overview.ts';
 import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
 import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
@@ -36,6 +36,7 @@ import { makingOverview } from '../../views/overview-maker.ts';
 import { searching } from '../../views/search.ts';
 import { TaskIndex } from '../../views/task-index.ts';
 import { addingVerdicts, type Records } from '../../views/verdict/index.ts';
+import { findingServiceStates } from '../../views/verdict/service-states.ts';
 import { explain } from '../../views/why/index.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
@@ -303,6 +304,14 @@ export class LocalReads {
       await this.#overviews.untilOld();
     }
     return this.#share(this.#overviews, memoryOfOverview, options);
+  }
+
+  /** Returns this member's own view of all services and nodes, or `null` while it has no state. It asks no leader. */
+  async serviceStates(): Promise<(ServiceStates & { readonly ageMs: number }) | null> {
+    const options = { consistency: 'stale' } as const;
+    if (!this.#readiness.isReady(options)) return null;
+    const ageMs = this.#readiness.stalenessMs(options) ?? 0;
+    return { ...(await this.#scheduler.inSlices(findingServiceStates(this.#records()))), ageMs };
   }
 
   async #share<T>(

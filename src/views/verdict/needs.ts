@@ -10,6 +10,12 @@ export type Environments = Set<Environment | undefined>;
 
 export const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
 
+/**
+ * At most this many missing services are examined, and the rest are only counted. A few hundred registrations can name
+ * a million missing dependencies.
+ */
+export const maxMissing = 10_000;
+
 const maxKeyedDependents = 4;
 
 /** Returns the environments of the listed instances that depend on a service. */

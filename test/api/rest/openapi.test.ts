@@ -231,7 +231,10 @@ describe('names every error', () => {
     await ask(register);
     for (const request of documented
       .examples()
-      .filter(({ path }) => /\/(services|heartbeats?|dependencies|sd|locks|sources)\b/.test(path))) {
+      .filter(
+        ({ path }) =>
+          /\/(services|heartbeats?|dependencies|sd|locks|sources)\b/.test(path) && !path.includes('/metrics'),
+      )) {
       const operation = documented.operationOf(request.method ?? 'GET', request.path.split('?', 1)[0] ?? '');
       if (!operation) throw new Error(`${request.path} is not described.`);
       const isRead = request.method === 'GET';

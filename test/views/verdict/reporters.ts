@@ -23,6 +23,7 @@ import { shownVerdict, verdictOfProblem, verdictOfService, worstOutages } from '
 import { makingGraph } from '../../../src/views/graph.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { addingVerdicts } from '../../../src/views/verdict/index.ts';
+import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
 import { explain } from '../../../src/views/why/index.ts';
 import type { World } from './world.ts';
 
@@ -181,6 +182,20 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
     return [
       own.map(({ labels }) => [labels.environment, labels.state]),
       expected.map((each) => [each.environment, each.state]),
+    ];
+  },
+  'the metrics of services'({ world, service, environment, verdict }) {
+    if (environment) return null;
+    const own = inOneGo(findingServiceStates(world.records)).services.filter((each) => each.service === service);
+    const hasSeries = verdict.state !== 'stopped' || world.state.catalog.has(service);
+    return [
+      own.map(({ environment, state, instances }) => [environment, state, instances.serving, instances.failed]),
+      (hasSeries ? verdictsOf(verdict) : []).map((each) => [
+        each.environment ?? 'production',
+        each.state,
+        each.serving,
+        each.failed,
+      ]),
     ];
   },
   async 'the tool what_breaks'(question) {

@@ -116,6 +116,29 @@ export const getMetrics = {
   errors: ['not_found'],
 } as const satisfies Endpoint;
 
+export const getServiceMetrics = {
+  ...looks,
+  id: 'getServiceMetrics',
+  operation: operations.serviceMetrics,
+  path: '/metrics/services',
+  summary: 'Get the metrics of all services and nodes',
+  description:
+    'Uses the text format of Prometheus. A member responds from its own state, also without a leader. A gateway responds with 404.',
+  responses: {
+    200: {
+      description: 'The metrics.',
+      headers: ['Cache-Control'],
+      content: {
+        'text/plain': {
+          schema: 'Text',
+          example: 'manifest_service_instances{service="billing",environment="production",state="serving"} 2\n',
+        },
+      },
+    },
+  },
+  errors: ['not_found'],
+} as const satisfies Endpoint;
+
 export const getSnapshot = {
   ...looks,
   id: 'getSnapshot',
