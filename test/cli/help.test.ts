@@ -142,7 +142,7 @@ describe('the main help', () => {
   });
 
   it('lists every exit code', () => {
-    expect(mainHelp.match(/(?<=^ {2})\d+(?= {2}\w)/gm)?.map(Number)).toEqual(Object.values(exitCodes));
+    expect(mainHelp.match(/(?<=^ {1,2})\d+(?= {2}\w)/gm)?.map(Number)).toEqual(Object.values(exitCodes));
   });
 });
 

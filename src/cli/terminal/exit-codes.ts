@@ -15,6 +15,9 @@ export const exitCodes = {
   timedOut: 6,
   notAcquired: 7,
   lockLost: 8,
+  tooFewInstances: 9,
+  commandFailed: 10,
+  notUpAgain: 11,
 } as const;
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
@@ -26,16 +29,19 @@ const meanings: Readonly<Record<ExitCode, string>> = {
   3: 'not found',
   4: 'registry unavailable, no leader, or quota reached',
   5: 'missing or wrong token, or request not allowed',
-  6: 'timed out (wait)',
+  6: 'timed out (wait, drain --wait)',
   7: 'the lock was not acquired (lock)',
   8: 'the lock was lost (lock)',
+  9: 'refused, because too few instances would remain (drain)',
+  10: 'the command after -- has failed (drain)',
+  11: 'the instance or node is not up again in time (drain)',
 };
 
 /** Only the main help lists the exit codes. */
 export const exitCodesTable = `
 Exit codes:
 ${Object.entries(meanings)
-  .map(([code, meaning]) => `  ${code}  ${meaning}`)
+  .map(([code, meaning]) => `${code.padStart(3)}  ${meaning}`)
   .join('\n')}`;
 
 /** The help of a command ends with this line, unless the command has its own list of exit codes. */
@@ -82,6 +88,7 @@ const setToken = 'set the token with MANIFEST_AUTH_TOKEN or --token-file, or use
 export const setAuthority =
   'give the CA with --ca. On the machine of a member, use --config or --cluster-secret-file instead';
 const passProxy = 'give the token that the proxy expects with --token-file, or set --url to a member itself';
+const waitOrForce = 'Add --wait 10m to wait for your turn, or --force to drain it anyway.';
 
 type Outcome = readonly [exitCode: ExitCode, hint?: string];
 
@@ -105,7 +112,7 @@ const outcomes = (at: string): Readonly<Record<RegistryError['code'], Outcome>> 
   unsupported_media_type: [failure, notRegistry],
   lease_mismatch: [failure],
   source_conflict: [failure],
-  too_few_instances: [failure],
+  too_few_instances: [exitCodes.tooFewInstances, waitOrForce],
   internal_error: [failure],
   client_closed: [failure],
   rate_limit_exceeded: [unavailable],

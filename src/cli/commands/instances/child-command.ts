@@ -77,6 +77,7 @@ export class ChildCommand {
   readonly #handlers = new Map<string, () => void>();
   readonly #ignored = new Set<string>();
   readonly #cancelling = new AbortController();
+  readonly #stopping = new AbortController();
   #child: ChildProcess | null = null;
   #beforeStop = async () => {};
   #stoppedBy: string | null = null;
@@ -110,6 +111,11 @@ export class ChildCommand {
   /** This signal is aborted if a signal arrives before the command has started. Its reason is the exit code to return. */
   get cancelled(): AbortSignal {
     return this.#cancelling.signal;
+  }
+
+  /** Works like `cancelled`, and is also aborted by a stop signal that arrives while the command runs, or after its end. */
+  get stopped(): AbortSignal {
+    return this.#stopping.signal;
   }
 
   /**
@@ -170,6 +176,7 @@ export class ChildCommand {
 
   async #forward(name: NodeJS.Signals): Promise<void> {
     if (this.#ignored.has(name)) return;
+    if (this.#child === null || this.#stopSignals.has(name)) this.#stopping.abort(exitCodeOf(null, name));
     if (this.#child === null) {
       this.#stoppedBy ??= name;
       this.#cancelling.abort(exitCodeOf(null, name));

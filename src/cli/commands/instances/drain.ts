@@ -1,36 +1,50 @@
 import type { Command } from 'commander';
+import { shellWord } from '../../../base/text/shell-word.ts';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { unservedText } from '../../../model/advice/unserved.ts';
+import { shortfallIn } from '../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { defaultWeight } from '../../../model/maintenance.ts';
+import { agentService } from '../../../model/nodes/nodes.ts';
 import type { MaintenanceResult } from '../../../model/records.ts';
 import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
+import type { InstanceKey } from '../../../model/service.ts';
 import { chosenRecords } from '../../../model/traffic.ts';
 import { type Verdict, verdictIn, verdictsOf } from '../../../model/verdict.ts';
-import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
-import { instanceOf, wholeNumberOf } from '../../options/flag-values.ts';
+import { drainInstance, InstanceTarget } from '../../drain/instance-target.ts';
+import { NodeTarget } from '../../drain/node-target.ts';
+import { type DrainFlags, type DrainPlan, planOf } from '../../drain/plan.ts';
+import type { Surroundings } from '../../drain/progress.ts';
+import { defaultReturnMs, noticeMs, restart } from '../../drain/restart.ts';
+import { hasCode } from '../../drain/target.ts';
+import { type Patience, takeTurn } from '../../drain/turn.ts';
+import { addConnectionOptions, clientFor, lastingClientFor } from '../../options/connection-options.ts';
+import { once } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { printable, renderData } from '../../terminal/output.ts';
-
-interface DrainFlags extends ConnectionFlags {
-  readonly weight?: string;
-  readonly reason?: string;
-  readonly undo?: boolean;
-}
+import { terminalUse } from '../locks/terminal-use.ts';
+import { ChildCommand, obstacleTo } from './child-command.ts';
 
 /** An error message lists at most this many instance ids. */
 const maxNamedIds = 5;
 
-export function addDrainCommand(program: Command, io: CommandIo): void {
+export function addDrainCommand(program: Command, io: CommandIo, trailing: readonly string[]): void {
   addConnectionOptions(program.command('drain'))
-    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[NAME]', 'name of the service, or NAME/ID (required without --node)')
     .argument('[ID]', 'id of the instance (required without NAME/ID)')
-    .summary('let clients use other instances, for example before a restart')
+    .argument('[COMMAND...]', 'the command that restarts the instance; no shell interprets it')
+    .usage('[options] (NAME ID | --node NAME) [-- COMMAND…]')
+    .summary('let clients use other instances, or restart an instance safely')
     .description(
       'Clients and DNS skip a draining instance while another instance of the service is up. Programs that use the API of ' +
-        'Consul always skip it. The instance stays registered and finishes its requests. This lasts until you undo it, or until the instance is deregistered or removed.',
+        'Consul always skip it. The instance stays registered and finishes its requests. This lasts until you undo it, or until the instance is deregistered or removed. ' +
+        'A drain is refused if fewer instances would remain up than the service declares in metadata.min_up.',
     )
+    .option('--node <NAME>', 'drain all instances of a machine with a host agent, or none of them', once)
+    .option('--min-up <COUNT>', 'drain only if this many other instances are up; a greater metadata.min_up applies')
+    .option('--wait <TIME>', 'wait this long for your turn, such as 30m, instead of failing at a refusal')
+    .option('--force', 'drain even if too few instances would remain; the history records that')
     .option(
       '--weight <NUMBER>',
       `do not drain the instance, but change its share of the requests; the default is ${defaultWeight}`,
@@ -44,22 +58,110 @@ Examples:
   $ chora-manifest drain billing billing-1 --reason "kernel update"
   $ chora-manifest drain billing billing-1 --undo
 
+  Restart an instance. You can run this on all machines at the same time:
+  $ chora-manifest drain billing/billing-2 --wait 30m -- ./restart.sh
+
+  Reboot a machine when all its services can spare it:
+  $ chora-manifest drain --node db-1 --wait 1h -- reboot
+
   Give a new version a tenth of the requests of the others:
   $ chora-manifest drain billing billing-2 --weight 10
+
+With a command:
+  - The command runs ${noticeMs / 1_000} s after the drain. Signals are forwarded to it.
+  - The drain ends when new heartbeats or checks show that the instance is up. It needs the same id as before.
+  - The instance has the time of --wait again to be up, or ${defaultReturnMs / 60_000} minutes without --wait. Otherwise it stays drained.
+  - With --node, the command must reboot the machine. The drain ends after the boot.
+
+The exit code is ${exitCodes.tooFewInstances} if the drain is refused, ${exitCodes.timedOut} if your turn did not come in time, ${exitCodes.commandFailed} if the command failed, and ${exitCodes.notUpAgain} if the instance is not up again in time.
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string | undefined, flags: DrainFlags) => drain(...instanceOf(name, id), flags, io));
+    .action((_name: unknown, _id: unknown, _command: unknown, flags: DrainFlags, parsed: Command) => {
+      const at = parsed.getOptionValueSource('url') === 'cli' ? ` --url ${shellWord(flags.url)}` : '';
+      return drain(planOf(parsed.args, trailing, flags), flags, at, io);
+    });
 }
 
-async function drain(name: string, id: string, flags: DrainFlags, io: CommandIo): Promise<void> {
-  const client = await clientFor(flags);
-  const update = { name, id, ...changesIn(flags), reason: flags.reason };
-  const result = await client.setMaintenance(update).catch(async (error: unknown) => {
-    if (!(error instanceof RegistryError) || error.code !== 'service_not_found') throw error;
-    throw new CommandError(`${error.message} [${error.code}]`, exitCodes.notFound, await idsHint(client, name));
-  });
-  io.write((await renderData(result, flags.output)) ?? `${name}/${id} ${describe(result)}\n`);
+/** @param at the user's `--url` option, which is appended to the commands that hints suggest */
+async function drain(plan: DrainPlan, flags: DrainFlags, at: string, io: CommandIo): Promise<void> {
+  const { subject, command, wait } = plan;
+  using client = await (command.length > 0 || wait ? lastingClientFor(flags) : clientFor(flags));
+  const patience = wait && { ...wait, follow: (name: string) => client.follow({ services: [name] }, { keepMs: 0 }) };
+  const surroundings = {
+    environment: client.calls.environment,
+    report: (line: string) => io.writeError(`${printable(line)}\n`),
+  };
+  const print = async (result: object, line: string) =>
+    io.write((await renderData(result, flags.output)) ?? `${printable(line)}\n`);
+  const call = { client, plan, patience, surroundings, print };
+  try {
+    if (command.length > 0) await restartWithCommand(call, at, io);
+    else if ('node' in subject) await changeNode(call, subject.node);
+    else await changeInstance(call, subject, io);
+  } catch (error) {
+    if (shortfallIn(error)?.impossible && error instanceof RegistryError) {
+      const hint = 'Add --force to drain it anyway.';
+      throw new CommandError(`${error.message} [${error.code}]`, exitCodes.tooFewInstances, hint);
+    }
+    if (!hasCode(error, 'service_not_found') || 'node' in subject) throw error;
+    const hint = await idsHint(client, subject.name);
+    throw new CommandError(`${error.message} [${error.code}]`, exitCodes.notFound, hint);
+  }
+}
+
+/** One run of `drain`. */
+interface Call {
+  readonly client: ManifestClient;
+  readonly plan: DrainPlan;
+  readonly patience: Patience | undefined;
+  readonly surroundings: Surroundings;
+  /** Prints the result in the format of `--output`, or else the line. */
+  print(result: object, line: string): Promise<void>;
+}
+
+async function changeInstance(call: Call, { name, id }: InstanceKey, io: CommandIo): Promise<void> {
+  const { client, plan, patience, surroundings } = call;
+  const update = { name, id, ...plan.changes, ...plan.request };
+  const result = update.draining
+    ? await takeTurn(() => drainInstance(client, update), patience, surroundings)
+    : await client.setMaintenance(update);
+  await call.print(result, `${name}/${id} ${describe(result)}`);
   if (result.draining) await warnIfLast(client, name, id, io);
+}
+
+async function changeNode({ client, plan, patience, surroundings, print }: Call, node: string): Promise<void> {
+  const update = { node, draining: plan.changes.draining === true, ...plan.request };
+  const result = await takeTurn(() => client.setNodeMaintenance(update), patience, surroundings);
+  const count = result.instances.filter(({ name }) => name !== agentService).length;
+  const state = result.draining ? 'is draining' : 'is in use';
+  await print(result, `node ${result.node} ${state}, with ${count} ${count === 1 ? 'instance' : 'instances'}`);
+}
+
+async function restartWithCommand(call: Call, at: string, io: CommandIo): Promise<void> {
+  const { client, patience, surroundings } = call;
+  const { subject, request, command } = call.plan;
+  const obstacle = await obstacleTo(command);
+  if (obstacle !== null) {
+    surroundings.report(obstacle.message);
+    throw new CommandEnded(obstacle.exitCode);
+  }
+  const terminal = terminalUse();
+  const child = new ChildCommand(io.signals, terminal.isShared);
+  if (terminal.survivesHangup) child.ignore('SIGHUP');
+  try {
+    const words = 'node' in subject ? ['--node', subject.node] : [subject.name, subject.id];
+    const undoLine = `chora-manifest drain ${words.map(shellWord).join(' ')} --undo${at}`;
+    const shared = { ...surroundings, stopped: child.stopped, client, request, undoLine };
+    const target = 'node' in subject ? new NodeTarget(subject.node, shared) : new InstanceTarget(subject, shared);
+    const run = async () => {
+      const exitCode = await child.run(command, surroundings.report, async () => {});
+      return { exitCode, hasStarted: child.pid !== undefined };
+    };
+    const result = await restart({ ...shared, target, patience, isForced: request.force === true, command, run });
+    await call.print(result, `${target.label} is up and in use again`);
+  } finally {
+    child.release();
+  }
 }
 
 async function warnIfLast(client: ManifestClient, name: string, id: string, io: CommandIo): Promise<void> {
@@ -106,12 +208,6 @@ async function failoverRegionOf(client: ManifestClient, name: string): Promise<s
     if (error instanceof RegistryError) return undefined;
     throw error;
   }
-}
-
-function changesIn({ weight, undo }: DrainFlags): { readonly draining?: boolean; readonly weight?: number } {
-  const share = weight === undefined ? {} : { weight: wholeNumberOf(weight, '--weight', 1) };
-  if (undo) return { draining: false, ...share };
-  return weight === undefined ? { draining: true } : share;
 }
 
 function describe({ draining, weight }: MaintenanceResult): string {

@@ -1,0 +1,87 @@
+/**
+ * Decides whether an instance is really up after a restart. Its status does not tell: `systemctl restart` returns before
+ * anything is known, and the registry shows a crashed instance as `up` until its heartbeats or probes fail. So only what
+ * the registry observes after the end of the command counts.
+ */
+
+import { type CheckRecord, needsHeartbeats } from '../../model/checks/checks.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import { checkReason } from '../terminal/checks.ts';
+
+/** The time in which a second member confirms a failed probe, and the result reaches the registry. */
+const reportingMs = 2_000;
+
+/** The old process may have sent a heartbeat just before it ended, so its lease needs a further one. */
+const heartbeatsOfOldLease = 2;
+
+/** Returns how long a check can keep passing after its target has failed. */
+function blindMsOf({ type, interval, timeout, failures_before_critical = 1 }: CheckRecord): number {
+  if (type === 'ttl') return 0;
+  return (failures_before_critical * Math.max(interval, timeout) + timeout) * 1_000 + reportingMs;
+}
+
+/** Returns how long an instance must stay `up` before its checks or its source would have reported a failure. */
+function holdMsOf({ checks = [], source, ttl }: InstanceRecord): number {
+  return Math.max(source ? ttl.unhealthy_after * 1_000 : 0, ...checks.map(blindMsOf));
+}
+
+/** Returns how long the proof takes at most for an instance that works. */
+export function proofMsOf(record: InstanceRecord): number {
+  const heartbeatsMs = needsHeartbeats(record) ? heartbeatsOfOldLease * record.ttl.unhealthy_after * 1_000 : 0;
+  return Math.max(holdMsOf(record), heartbeatsMs);
+}
+
+/** A permanent instance without checks is always `up`. */
+export function isUnobserved(record: InstanceRecord): boolean {
+  return proofMsOf(record) === 0;
+}
+
+/** Says why an instance is not `up`, in words that follow its name. */
+export function downText(record: InstanceRecord): string {
+  const reason = checkReason(record);
+  return `is ${record.status}${reason && `, because ${reason}`}`;
+}
+
+/** A time in which an instance was `up` with one lease, and no check changed its status. */
+interface Stretch {
+  readonly key: string;
+  readonly sinceMs: number;
+  lastHeartbeat: string;
+  heartbeats: number;
+}
+
+/** Collects the evidence from reads that follow the end of the command. It compares no clocks of different machines. */
+export class Recovery {
+  readonly #oldLeaseId: number | undefined;
+  #stretch: Stretch | null = null;
+
+  /** @param oldLeaseId the lease that the instance had before the command */
+  constructor(oldLeaseId: number | undefined) {
+    this.#oldLeaseId = oldLeaseId;
+  }
+
+  /** Discards the evidence, because the instance is gone, or because the registry could not observe it. */
+  reset(): void {
+    this.#stretch = null;
+  }
+
+  /** @returns what is still missing, in words that follow the instance's name, or `null` if it is up again */
+  observe(record: InstanceRecord, nowMs: number): string | null {
+    if (record.status !== 'up') {
+      this.reset();
+      return downText(record);
+    }
+    // A registration begins a new stretch, and is no evidence itself: a release that crashes in a loop registers too.
+    const key = [record.lease_id, ...(record.checks ?? []).map(({ since }) => since)].join();
+    if (this.#stretch?.key !== key)
+      this.#stretch = { key, sinceMs: nowMs, lastHeartbeat: record.last_heartbeat, heartbeats: 0 };
+    const stretch = this.#stretch;
+    if (record.last_heartbeat !== stretch.lastHeartbeat) stretch.heartbeats++;
+    stretch.lastHeartbeat = record.last_heartbeat;
+
+    const holdMs = holdMsOf(record);
+    if (nowMs - stretch.sinceMs < holdMs) return `must stay up for ${Math.ceil(holdMs / 1_000)} s`;
+    const needed = record.lease_id === this.#oldLeaseId ? heartbeatsOfOldLease : 1;
+    return needsHeartbeats(record) && stretch.heartbeats < needed ? 'has yet to send new heartbeats' : null;
+  }
+}

@@ -1,0 +1,127 @@
+/** The steps of `drain -- COMMAND`: take a turn, let clients notice, run the command, and wait for the target's return. */
+
+import { errorText } from '../../base/text/error-text.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { Ending } from '../../client/calls/ending.ts';
+import { sleep } from '../../client/calls/environment.ts';
+import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { renderDuration } from '../terminal/output.ts';
+import { type Surroundings, WaitingCause } from './progress.ts';
+import { hasCode, isTemporary, type RestartTarget } from './target.ts';
+import { type Patience, takeTurn } from './turn.ts';
+
+/** Clients get this long to notice the drain before the command runs. */
+export const noticeMs = 5_000;
+
+/** Without `--wait`, the target has this long to be up again. */
+export const defaultReturnMs = 600_000;
+
+/** Heartbeats are no events of a watch, so the command reads the target this often. */
+const lookMs = 500;
+
+export interface Restart extends Surroundings {
+  readonly target: RestartTarget;
+  readonly patience: Patience | undefined;
+  readonly isForced: boolean;
+  readonly command: readonly string[];
+  /** Runs the command. If it has not started, the exit code says why. */
+  run(): Promise<{ readonly exitCode: number; readonly hasStarted: boolean }>;
+}
+
+/**
+ * @returns the result for `--output`
+ * @throws CommandError, CommandEnded after a signal or if the command cannot start, or an error of the client
+ */
+export async function restart(steps: Restart): Promise<object> {
+  const { target, command, report, stopped } = steps;
+  let exitCode: number;
+  try {
+    await leaveUse(steps);
+    report(`running: ${command.map(shellWord).join(' ')}`);
+    const outcome = await steps.run();
+    if (!outcome.hasStarted) throw new CommandEnded(outcome.exitCode);
+    exitCode = outcome.exitCode;
+  } catch (error) {
+    await takeBack(steps);
+    throw stopped?.aborted ? new CommandEnded(stopped.reason) : error;
+  }
+  try {
+    if (exitCode !== 0)
+      throw new CommandError(`the command failed with exit code ${exitCode}`, exitCodes.commandFailed);
+    return await returnToUse(steps);
+  } catch (error) {
+    // Nobody knows in which state the command has left the target, so the drain stays.
+    const { state, hint } = await target.aftermath();
+    if (error instanceof CommandError && !stopped?.aborted)
+      throw new CommandError(`${error.message.replace(/\.$/, '')}. ${state}.`, error.exitCode, hint);
+    report(`${stopped?.aborted ? 'stopped' : 'failed'} after the command had started. ${state}.`);
+    report(`hint: ${hint}`);
+    throw stopped?.aborted ? new CommandEnded(stopped.reason) : error;
+  }
+}
+
+/** Resolves when the target gets no more requests. */
+async function leaveUse(steps: Restart): Promise<void> {
+  const { target, patience, environment, report, stopped } = steps;
+  for (let isFirst = true; ; isFirst = false) {
+    const state = await takeTurn(() => target.drain(), patience, steps);
+    stopped?.throwIfAborted();
+    if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
+    if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
+    report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
+    await sleep(environment, noticeMs, stopped);
+    // If the drain has ended meanwhile, another machine may have taken the turn.
+    if (await takeTurn(() => target.isOutOfUse(), patience, steps)) return stopped?.throwIfAborted();
+    report(`${target.label} has lost its drain, so it needs a new turn`);
+  }
+}
+
+function warningsOf({ target: { label, unguarded, isUnobserved }, isForced }: Restart): readonly string[] {
+  const warnings: string[] = [];
+  if (unguarded.length > 0 && !isForced) {
+    const subject = `${unguarded.join(', ')} ${unguarded.length === 1 ? 'has' : 'have'}`;
+    warnings.push(
+      `${subject} no minimum, so nothing keeps other machines from restarting at the same time. Set metadata.min_up, or add --min-up`,
+    );
+  }
+  if (isUnobserved)
+    warnings.push(`${label} has neither heartbeats nor checks, so it counts as up even if it does not start`);
+  return warnings;
+}
+
+async function takeBack({ target, report }: Restart): Promise<void> {
+  try {
+    if (await target.takeBack()) report(`the command was not run, so the drain of ${target.label} is undone`);
+  } catch (error) {
+    report(`warning: the command was not run, but ${target.label} may still be draining: ${errorText(error)}`);
+    report(`hint: ${(await target.aftermath()).hint}`);
+  }
+}
+
+async function returnToUse({ target, patience, environment, report, stopped }: Restart): Promise<object> {
+  stopped?.throwIfAborted();
+  // A short `--wait` must still leave a working instance the time to start, and to prove that it works.
+  const limitMs = Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.leastReturnMs);
+  const limit = limitMs === patience?.waitMs ? patience.text : renderDuration(limitMs / 1_000);
+  report(`waiting at most ${limit} until ${target.label} is up again`);
+  const deadline = new Ending([stopped], limitMs, environment);
+  const cause = new WaitingCause(report);
+  try {
+    do {
+      try {
+        const obstacle = await target.obstacle();
+        if (obstacle === null) return await target.finish();
+        cause.note(obstacle);
+      } catch (error) {
+        if (isTemporary(error)) cause.noteOutage(error);
+        else if (hasCode(error, 'service_not_found')) cause.note(`${target.label} is not registered`);
+        else throw error;
+      }
+      await sleep(environment, lookMs, deadline.signal);
+      stopped?.throwIfAborted();
+    } while (!deadline.timedOut);
+  } finally {
+    deadline.release();
+  }
+  throw new CommandError(`not up again after ${limit}: ${cause.text}`, exitCodes.notUpAgain);
+}

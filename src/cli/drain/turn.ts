@@ -1,0 +1,83 @@
+/** Repeats a drain that the guard refuses, until the service can spare the instance. */
+
+import { Ending } from '../../client/calls/ending.ts';
+import { sleep } from '../../client/calls/environment.ts';
+import type { ServiceView } from '../../client/discovery/service-view.ts';
+import { shortfallIn, shortfallText } from '../../model/drains/refusal.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { type Surroundings, WaitingCause } from './progress.ts';
+import { hasCode, isTemporary } from './target.ts';
+
+/** The least pause between two attempts. Each attempt is a log entry, and a large service changes all the time. */
+const pauseMs = 250;
+
+/** The pause after an attempt that the registry could not serve. */
+const outagePauseMs = 1_000;
+
+/** The longest pause. The watch of one service does not show that a node's other services have changed. */
+const longestPauseMs = 60_000;
+
+export type Changes = Pick<ServiceView, 'next' | 'close'>;
+
+export interface Patience {
+  readonly waitMs: number;
+  /** The time as the user wrote it. */
+  readonly text: string;
+  /** Opens a watch of one service. It must report its first state as a change. */
+  follow(service: string): Changes;
+}
+
+/**
+ * @param attempt tries the drain once
+ * @param patience without it, the first error is final
+ * @throws CommandError when the time is over, the reason of `stopped`, or an error of `attempt` that waiting cannot fix
+ */
+export async function takeTurn<Result>(
+  attempt: () => Promise<Result>,
+  patience: Patience | undefined,
+  { environment, report, stopped }: Surroundings,
+): Promise<Result> {
+  stopped?.throwIfAborted();
+  if (!patience) return attempt();
+  const deadline = new Ending([stopped], patience.waitMs, environment);
+  const cause = new WaitingCause(report);
+  let watch: { readonly service: string; readonly changes: Changes } | undefined;
+  try {
+    for (;;) {
+      const round = new Ending([deadline.signal], longestPauseMs, environment);
+      // The wait for a change begins before the attempt, so that a change during the attempt is not missed.
+      let changed = watch?.changes.next(round.signal);
+      try {
+        return await attempt();
+      } catch (error) {
+        stopped?.throwIfAborted();
+        const shortfall = shortfallIn(error);
+        if (shortfall) {
+          cause.note(shortfallText(shortfall));
+          if (watch?.service !== shortfall.service) {
+            watch?.changes.close();
+            watch = { service: shortfall.service, changes: patience.follow(shortfall.service) };
+            changed = watch.changes.next(round.signal);
+          }
+          await Promise.all([changed, sleep(environment, pauseMs, deadline.signal)]);
+        } else {
+          if (isTemporary(error)) cause.noteOutage(error);
+          // A registry that has lost its data knows the instance again after its next heartbeat.
+          else if (watch && hasCode(error, 'service_not_found')) cause.note(error.message);
+          else throw error;
+          await sleep(environment, outagePauseMs, deadline.signal);
+        }
+        stopped?.throwIfAborted();
+        if (!deadline.timedOut) continue;
+        if (hasCode(error, 'outcome_unknown')) throw error;
+        const why = shortfall?.impossible && error instanceof Error ? error.message : cause.text;
+        throw new CommandError(`not drained after ${patience.text}: ${why}`, exitCodes.timedOut);
+      } finally {
+        round.release();
+      }
+    }
+  } finally {
+    deadline.release();
+    watch?.changes.close();
+  }
+}

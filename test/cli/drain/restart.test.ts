@@ -1,0 +1,299 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { CheckRecord } from '../../../src/model/checks/checks.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
+import { ScriptedRegistry } from './scripted-registry.ts';
+
+const outage = (message = 'No leader.') => new RegistryError('service_unavailable', message);
+const failed = (exitCode: number, text = '') => ({ exitCode, message: expect.stringContaining(text) });
+
+let registry: ScriptedRegistry;
+const pass = (durationMs: number) => registry.time.pass(durationMs);
+
+beforeEach(() => {
+  registry = new ScriptedRegistry();
+  for (const id of ['b-1', 'b-2', 'b-3']) registry.register(id);
+});
+
+/** Returns a command that does something, and succeeds. */
+const doing = (work: () => void) => () => {
+  work();
+  return 0;
+};
+
+describe('the wait for a turn', () => {
+  beforeEach(() => registry.change('b-2', { draining: true }));
+
+  it('tries again after each change, and prints each cause once', async () => {
+    const run = registry.start({ waitMs: 600_000 });
+    await pass(10_000);
+    registry.change('b-3', { version: '1.0.1' });
+    await pass(10_000);
+    expect(registry.writes).toHaveLength(2);
+    registry.change('b-2', { draining: undefined, status: 'unhealthy' });
+    await pass(1_000);
+    registry.change('b-2', { status: 'up' });
+    await pass(1_000);
+    expect(run.lines).toEqual([
+      'waiting: billing needs 2 instances that are up, and only b-3 would remain. b-2 is draining.',
+      'waiting: billing needs 2 instances that are up, and only b-3 would remain. b-2 is unhealthy.',
+      'billing/b-1 is draining; waiting 5 s for clients to notice',
+    ]);
+  });
+
+  it('lasts through an outage, and through a loss of all data', async () => {
+    registry.failure = outage();
+    const run = registry.start({ waitMs: 600_000 });
+    await pass(3_000);
+    registry.failure = outage('No member responded.');
+    await pass(3_000);
+    expect(run.lines).toEqual(['waiting: the registry is not available: No leader.']);
+    registry.failure = null;
+    await pass(3_000);
+    registry.loseData();
+    await pass(10_000);
+    expect(run).toMatchObject({ commands: 0, end: null });
+    for (const id of ['b-1', 'b-2', 'b-3']) registry.register(id);
+    await pass(6_000);
+    expect(run.commands).toBe(1);
+  });
+
+  it('ends with 6 and the cause when the time is over', async () => {
+    const run = registry.start({ waitMs: 90_000 });
+    await pass(90_000);
+    expect(run).toMatchObject({ commands: 0, end: failed(6, 'not drained after 90s: billing needs 2 instances') });
+  });
+
+  it('does not happen without --wait', async () => {
+    const run = registry.start();
+    await pass(0);
+    expect(run).toMatchObject({ commands: 0, end: { code: 'too_few_instances' } });
+  });
+
+  it('sends the declared minimum, which a member of 0.2.0 would not know', async () => {
+    registry.start();
+    await pass(0);
+    expect(registry.writes).toMatchObject([{ draining: true, min_up: 2 }]);
+  });
+});
+
+describe('before the command runs', () => {
+  it('clients get five seconds', async () => {
+    const run = registry.start();
+    await pass(4_999);
+    expect([run.commands, registry.draining]).toEqual([0, ['b-1']]);
+    await pass(1);
+    expect(run.commands).toBe(1);
+  });
+
+  it('an instance that has lost its drain needs a new turn', async () => {
+    const run = registry.start({ waitMs: 60_000 });
+    await pass(1_000);
+    registry.change('b-1', { draining: undefined });
+    registry.change('b-2', { draining: true });
+    await pass(20_000);
+    expect(run).toMatchObject({ commands: 0, end: null });
+  });
+
+  it.each([
+    ['its own drain', () => {}, []],
+    ['a drain whose response was lost', () => (registry.losesResponse = true), []],
+    ['no earlier drain', () => registry.change('b-1', { draining: true }), ['b-1']],
+  ])('a signal undoes %s', async (_title, prepare, draining) => {
+    prepare();
+    const run = registry.start({ waitMs: 60_000 });
+    await pass(3_000);
+    run.stop();
+    await pass(0);
+    expect([run.commands, run.end, registry.draining]).toMatchObject([0, { exitCode: 143 }, draining]);
+  });
+
+  it('a command that cannot start undoes the drain', async () => {
+    const run = registry.start({ command: () => null });
+    await pass(5_000);
+    expect([run.end, registry.draining]).toMatchObject([{ exitCode: 126 }, []]);
+  });
+
+  it('a service without a minimum, or without any evidence of life, gets a warning', async () => {
+    for (const id of ['b-1', 'b-2', 'b-3']) registry.register(id, { metadata: {}, permanent: true });
+    const [bare, guarded] = [registry.start(), registry.start({ id: 'b-2', request: { min_up: 1 } })];
+    await pass(5_000);
+    expect(bare.lines.join()).toMatch(/warning: billing has no minimum.*warning: billing\/b-1 has neither heartbeats/);
+    expect([guarded.lines.join(), guarded.end]).toEqual([expect.not.stringContaining('no minimum'), 'done']);
+  });
+});
+
+describe('after the command', () => {
+  it.each([
+    ['keeps its registration', () => {}, ['b-1']],
+    ['deregisters', () => registry.deregister('b-1'), []],
+  ])('an instance that %s is up again after a heartbeat of its new lease', async (_title, stop, draining) => {
+    const run = registry.start({ command: doing(stop) });
+    await pass(8_000);
+    registry.register('b-1');
+    await pass(10_000);
+    expect([run.end, registry.draining]).toEqual([null, draining]);
+    await registry.heartbeat('b-1');
+    expect([run.end, registry.draining]).toEqual(['done', []]);
+  });
+
+  it('a dead process does not count, although its old lease is alive', async () => {
+    const run = registry.start();
+    await pass(5_000);
+    // This heartbeat was on its way when the process died.
+    await registry.heartbeat('b-1');
+    await pass(20_000);
+    registry.change('b-1', { status: 'unhealthy' });
+    await pass(600_000);
+    expect([run.end, registry.draining]).toMatchObject([
+      {
+        ...failed(11, 'not up again after 10m00s: billing/b-1 is unhealthy. billing/b-1 stays drained.'),
+        hint: expect.stringMatching(/run this command again.*UNDO$/),
+      },
+      ['b-1'],
+    ]);
+  });
+
+  it('a process that keeps its lease counts after two heartbeats, also with a very short --wait', async () => {
+    const run = registry.start({ waitMs: 1_000 });
+    await pass(6_000);
+    for (let i = 0; i < 2; i++) await registry.heartbeat('b-1');
+    expect(run.end).toBe('done');
+  });
+
+  it('a release that registers and crashes in a loop does not count', async () => {
+    const run = registry.start({ waitMs: 120_000 });
+    await pass(5_000);
+    for (let i = 0; i < 41; i++) {
+      registry.register('b-1');
+      await pass(3_000);
+    }
+    expect([run.end, registry.draining]).toMatchObject([failed(11), ['b-1']]);
+  });
+
+  describe('an instance with a check', () => {
+    const check: CheckRecord = {
+      ...{ id: 'http', type: 'http', target: '', interval: 10, timeout: 5 },
+      ...{ status: 'passing', output: '', since: 'before' },
+    };
+
+    it.each([
+      [1, 17_000],
+      [3, 37_000],
+    ])('with a threshold of %i must stay up for %i ms', async (failures_before_critical, holdMs) => {
+      registry.register('b-1', { checks: [{ ...check, failures_before_critical }] });
+      const run = registry.start();
+      await pass(5_000 + holdMs - 1);
+      expect(run.end).toBeNull();
+      await pass(1);
+      expect(run.end).toBe('done');
+    });
+
+    it.each([
+      ['a failure between two reads', () => registry.change('b-1', { checks: [{ ...check, since: 'later' }] })],
+      ['an outage of the registry', () => (registry.failure = outage())],
+    ])('begins its time again after %s', async (_title, disturb) => {
+      registry.register('b-1', { checks: [check] });
+      const run = registry.start();
+      await pass(15_000);
+      disturb();
+      await pass(1_000);
+      registry.failure = null;
+      await pass(15_000);
+      expect(run.end).toBeNull();
+      await pass(3_000);
+      expect(run.end).toBe('done');
+    });
+  });
+
+  it('an instance with a new id is named', async () => {
+    const run = registry.start({ command: doing(() => registry.deregister('b-1')) });
+    await pass(6_000);
+    registry.register('b-7fea');
+    await pass(600_000);
+    expect(run.end).toMatchObject(failed(11, 'If it has returned as b-7fea, give it a fixed id'));
+  });
+
+  it('a failure keeps the drain', async () => {
+    const run = registry.start({ command: () => 3 });
+    await pass(5_000);
+    expect([run.end, registry.draining]).toMatchObject([failed(10, 'exit code 3. billing/b-1 stays drained'), ['b-1']]);
+  });
+
+  it('a signal keeps the drain', async () => {
+    const run = registry.start();
+    await pass(6_000);
+    run.stop();
+    await pass(0);
+    expect([run.end, registry.draining]).toMatchObject([{ exitCode: 143 }, ['b-1']]);
+    expect(run.lines.at(-1)).toContain('UNDO');
+  });
+});
+
+describe('a second run after a failed release', () => {
+  beforeEach(() => registry.change('b-2', { draining: true }));
+
+  it.each([
+    ['drained', () => registry.change('b-1', { draining: true })],
+    ['unhealthy', () => registry.change('b-1', { status: 'unhealthy' })],
+    ['not registered', () => registry.deregister('b-1')],
+  ])('repairs an instance that is %s, although the service is below its minimum', async (_title, fail) => {
+    fail();
+    const run = registry.start({ command: doing(() => registry.register('b-1')) });
+    await pass(6_000);
+    await registry.heartbeat('b-1');
+    expect([run.end, registry.draining]).toEqual(['done', ['b-2']]);
+  });
+
+  it('runs no command for a mistyped id, unless it is forced', async () => {
+    const mistyped = registry.start({ id: 'b1', waitMs: 60_000 });
+    const forced = registry.start({ id: 'b1', request: { force: true } });
+    await pass(0);
+    expect([mistyped, forced]).toMatchObject([{ commands: 0, end: { code: 'service_not_found' } }, { commands: 1 }]);
+  });
+});
+
+describe('the reboot of a node', () => {
+  const ofNode = { manifest_node: 'db-1' };
+  const all = ['b-1', 'agent', 'mail-1'];
+
+  beforeEach(() => {
+    registry.register('b-1', { metadata: { ...ofNode, min_up: 2 } });
+    registry.register('agent', { name: 'manifest-agent', metadata: ofNode });
+    registry.register('mail-1', { name: 'mail', metadata: ofNode });
+  });
+
+  it('leaves the end of the drain to the next boot, and waits for all instances', async () => {
+    const run = registry.start({ node: 'DB-1' });
+    await pass(5_000);
+    for (const id of [...all, ...all, ...all]) await registry.heartbeat(id);
+    expect([run.end, registry.draining]).toEqual([null, all]);
+    for (const id of all) registry.change(id, { draining: undefined, status: id === 'b-1' ? 'unhealthy' : 'up' });
+    await pass(60_000);
+    registry.change('b-1', { status: 'up' });
+    await pass(1_000);
+    expect(registry.writes).toEqual([{ node: 'DB-1', draining: true, until_boot: true }]);
+    expect([run.end, run.lines.filter((line) => /^(waiting|warning):/.test(line))]).toEqual([
+      'done',
+      [
+        expect.stringContaining('warning: mail has no minimum'),
+        'waiting: node DB-1 has not booted again',
+        'waiting: billing/b-1 is unhealthy',
+      ],
+    ]);
+  });
+
+  it('keeps the drain of a machine that does not reboot', async () => {
+    const run = registry.start({ node: 'db-1' });
+    await pass(605_000);
+    expect([run.end, registry.draining]).toMatchObject([failed(11, 'has not booted again'), all]);
+  });
+
+  it.each([[[]], [['mail-1']]])('keeps only the earlier drains %j after a signal', async (earlier: string[]) => {
+    for (const id of earlier) registry.change(id, { draining: true });
+    const run = registry.start({ node: 'db-1' });
+    await pass(1_000);
+    run.stop();
+    await pass(0);
+    expect([run.commands, registry.draining]).toEqual([0, earlier]);
+  });
+});

@@ -1,0 +1,159 @@
+import { InstanceTarget } from '../../../src/cli/drain/instance-target.ts';
+import { NodeTarget } from '../../../src/cli/drain/node-target.ts';
+import { restart } from '../../../src/cli/drain/restart.ts';
+import type { DrainClient, DrainRequest } from '../../../src/cli/drain/target.ts';
+import { shortfallOf } from '../../../src/model/drains/guard.ts';
+import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
+import type { HistoryPage } from '../../../src/model/history.ts';
+import { nodeNameOf } from '../../../src/model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../../src/model/records.ts';
+import { ManualTime } from '../../agent/services/manual-time.ts';
+
+interface Start {
+  /** The id of an instance of `billing`. */
+  readonly id?: string;
+  readonly node?: string;
+  readonly waitMs?: number;
+  readonly request?: DrainRequest;
+  /** What the command does. It returns its exit code, or `null` if it cannot start. */
+  readonly command?: () => number | null;
+}
+
+/** Records that a test changes by hand, behind the real rule of the guard, in virtual time. */
+export class ScriptedRegistry {
+  readonly time = new ManualTime();
+  /** Every write that has arrived, including the refused ones. */
+  readonly writes: object[] = [];
+  /** While this error is set, all calls fail with it. */
+  failure: RegistryError | null = null;
+  /** If true, the next write is applied, but its response is lost. */
+  losesResponse = false;
+  readonly #records = new Map<string, InstanceRecord>();
+  readonly #everListed = new Set<string>();
+  readonly #waiting = new Set<() => void>();
+  #counter = 0;
+
+  /** Registers an instance with a new lease. An earlier drain stays. */
+  register(id: string, fields: Partial<InstanceRecord> = {}): void {
+    this.#everListed.add(id);
+    this.change(id, {
+      name: 'billing',
+      id,
+      version: '1.0.0',
+      interfaces: {},
+      metadata: { min_up: 2 },
+      ttl: { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 },
+      status: 'up',
+      last_heartbeat: String(++this.#counter),
+      registered_at: '',
+      revision: this.#counter,
+      lease_id: this.#counter,
+      ...fields,
+    });
+  }
+
+  change(id: string, fields: Partial<InstanceRecord>): void {
+    this.#records.set(id, { ...this.#records.get(id), ...fields } as InstanceRecord);
+    for (const wake of this.#waiting) wake();
+  }
+
+  deregister(id: string): void {
+    this.#records.delete(id);
+  }
+
+  loseData(): void {
+    this.#records.clear();
+    this.#everListed.clear();
+    for (const wake of this.#waiting) wake();
+  }
+
+  /** Sends a heartbeat, which no watch reports, and lets ten seconds pass. */
+  async heartbeat(id: string): Promise<void> {
+    this.#records.set(id, { ...this.#records.get(id), last_heartbeat: String(++this.#counter) } as InstanceRecord);
+    await this.time.pass(10_000);
+  }
+
+  get draining(): string[] {
+    return this.#all(({ draining }) => draining === true).map(({ id }) => id);
+  }
+
+  #all(matches: (record: InstanceRecord) => boolean): InstanceRecord[] {
+    return [...this.#records.values()].filter(matches);
+  }
+
+  #read(matches: (record: InstanceRecord) => boolean): InstanceRecord[] {
+    if (this.failure) throw this.failure;
+    return this.#all(matches);
+  }
+
+  #write(update: DrainRequest & { readonly draining?: boolean | undefined }, records: InstanceRecord[]): void {
+    this.writes.push(update);
+    if (records.length === 0) throw new RegistryError('service_not_found', 'Not found.');
+    for (const { name, id } of update.draining && !update.force ? records : []) {
+      const shortfall = shortfallOf(
+        this.#all((each) => each.name === name),
+        [id],
+        update.min_up,
+      );
+      if (shortfall) throw tooFewInstances(shortfall);
+    }
+    for (const { id } of records) this.change(id, { draining: update.draining || undefined });
+    if (!this.losesResponse) return;
+    this.losesResponse = false;
+    throw new RegistryError('outcome_unknown', 'The response was lost.');
+  }
+
+  readonly client: DrainClient = {
+    getInstances: async (name, { instance_id } = {}) =>
+      this.#read((each) => each.name === name && each.id === (instance_id ?? each.id)),
+    list: async ({ services, metadata } = {}) =>
+      this.#read((each) => services?.includes(each.name) ?? nodeNameOf(each) === metadata?.manifest_node),
+    history: async ({ instance_id = '' } = {}) =>
+      ({ changes: this.#everListed.has(instance_id) ? [{}] : [] }) as unknown as HistoryPage,
+    setMaintenance: async (update) => {
+      this.#write(
+        update,
+        this.#read(({ id }) => id === update.id),
+      );
+      return { ...update, draining: update.draining === true, weight: 100, revision: 1 };
+    },
+    setNodeMaintenance: async (update) => {
+      const instances = this.#read((each) => nodeNameOf(each) === update.node.toLowerCase());
+      this.#write(update, instances);
+      return { ...update, instances, revision: 1 };
+    },
+  };
+
+  #next(signal?: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.add(resolve);
+      signal?.addEventListener('abort', () => resolve());
+    });
+  }
+
+  /** Starts a restart. Its `end` is `null` while it runs, and then `done` or its error. */
+  start({ id = 'b-1', node, waitMs, request = {}, command = () => 0 }: Start = {}) {
+    const stopping = new AbortController();
+    const run = { lines: [] as string[], commands: 0, end: null as unknown, stop: () => stopping.abort(143) };
+    const shared = { client: this.client, environment: this.time, request, undoLine: 'UNDO', stopped: stopping.signal };
+    const follow = () => ({ next: (signal?: AbortSignal) => this.#next(signal), close: () => {} });
+    restart({
+      ...shared,
+      target: node ? new NodeTarget(node, shared) : new InstanceTarget({ name: 'billing', id }, shared),
+      patience: waitMs === undefined ? undefined : { waitMs, text: `${waitMs / 1_000}s`, follow },
+      isForced: request.force === true,
+      command: ['restart'],
+      report: (line) => run.lines.push(line),
+      async run() {
+        run.commands++;
+        const exitCode = command();
+        return { exitCode: exitCode ?? 126, hasStarted: exitCode !== null };
+      },
+    }).then(
+      () => (run.end = 'done'),
+      (error) => (run.end = error),
+    );
+    return run;
+  }
+}
