@@ -156,6 +156,24 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
     });
   });
 
+  test('refuses a drain below min_up unless it is forced, and warns of a min_up that guards nothing', async () => {
+    const register = (id: string, min_up: unknown) =>
+      send(url, { ...registration, json: { ...validRegistration, id, metadata: { min_up } } });
+    const drain = (id: string, more = {}) =>
+      send(url, { method: 'PATCH', path: `/v1/services/billing/${id}/maintenance`, json: { draining: true, ...more } });
+    await register('a', '1');
+    expect((await register('b', 'two')).body).toMatchObject({ warnings: [{ field: 'metadata.min_up' }] });
+    expect((await drain('a', { min_up: 2 })).status).toBe(409);
+    expect((await drain('a')).status).toBe(200);
+    expect((await drain('b')).body).toMatchObject({
+      error: 'too_few_instances',
+      message: expect.stringMatching(/^billing needs 1 instance .+ a is draining since [\d:T-]+Z\. Try again/),
+    });
+    expect((await drain('b', { force: true })).status).toBe(200);
+    const { body } = await send(url, { path: '/v1/history?limit=1' });
+    expect(body).toMatchObject({ changes: [{ reason: 'forced below min_up 1' }] });
+  });
+
   test('responds to a repeated write with the instance as it is now', async () => {
     const headers = { 'idempotency-key': 'one' };
     const update = { method: 'PATCH', path: instance, json: { version: '2.0.0' } };

@@ -8,6 +8,7 @@ from ._version import __version__
 from .cached_registry import CachedRegistry
 from .causes import ClusterEvent, Explanation, Fact, Leadership
 from .client import ManifestClient
+from .drain_records import NodeMaintenance, Shortfall, UncountedInstance
 from .errors import (
     DependenciesNotReadyError,
     DependencyNotFoundError,
@@ -20,6 +21,7 @@ from .errors import (
     RateLimitError,
     ServiceGoneError,
     ServiceNotFoundError,
+    TooFewInstancesError,
     UnauthorizedError,
     UnavailableError,
     ValidationError,
@@ -98,6 +100,7 @@ __all__ = [
     "Maintenance",
     "ManifestClient",
     "ManifestError",
+    "NodeMaintenance",
     "OutcomeUnknownError",
     "Overview",
     "PastChange",
@@ -112,9 +115,12 @@ __all__ = [
     "ServiceNotFoundError",
     "ServiceRecord",
     "ServiceSummary",
+    "Shortfall",
     "Term",
+    "TooFewInstancesError",
     "UnauthorizedError",
     "UnavailableError",
+    "UncountedInstance",
     "ValidationError",
     "WaitProgress",
     "Watch",

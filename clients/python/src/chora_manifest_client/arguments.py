@@ -10,6 +10,7 @@ from .errors import ValidationError
 from .suggestions import question_for
 
 _NAME = re.compile(r"[a-z0-9-]{1,64}")
+_NODE = re.compile(r"[a-zA-Z0-9_.-]{1,253}")
 _INSTANCE_ID = re.compile(r"[a-zA-Z0-9-]{1,128}")
 _TOKEN = re.compile(r"[\x21-\x7e]+")
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
@@ -47,6 +48,25 @@ def instance_id(value: Any, field: str = "instance_id") -> str:
         field=field,
         value=value,
     )
+
+
+def node_name(value: Any) -> str:
+    """The name of a host agent's node. "." and ".." would lead to another path."""
+    if isinstance(value, str) and _NODE.fullmatch(value) and value not in (".", ".."):
+        return plain(value)
+    raise ValidationError(
+        "validation_error",
+        f"node must be 1 to 253 letters, digits, '_', '.' and '-', such as 'db-1'; got {_shown(value)}.",
+        field="node",
+        value=value,
+    )
+
+
+def flag(value: Any, field: str) -> bool:
+    """A boolean. A string such as "no" would otherwise count as true."""
+    if isinstance(value, bool):
+        return value
+    raise ValidationError("validation_error", f"{field} must be True or False; got {_shown(value)}.", field=field, value=value)
 
 
 def auth_token(value: Any) -> Optional[str]:

@@ -24,6 +24,7 @@ from typing import (
 from .ca_file import FilePath
 from .call_threads import CallThreads
 from .causes import Explanation
+from .drain_records import NodeMaintenance
 from .environment import Environment
 from .filters import Filters, InstanceFilters
 from .heartbeat_schedule import HookResult
@@ -202,10 +203,31 @@ class ManifestClient(SyncManifestClient):
         draining: Optional[bool] = None,
         weight: Optional[int] = None,
         reason: Optional[str] = None,
+        min_up: Optional[int] = None,
+        force: bool = False,
     ) -> Maintenance:
         """See ``set_maintenance``."""
         return await self._in_thread(
-            functools.partial(self.set_maintenance, name, instance_id, draining=draining, weight=weight, reason=reason)
+            lambda: self.set_maintenance(
+                name, instance_id, draining=draining, weight=weight, reason=reason, min_up=min_up, force=force
+            )
+        )
+
+    async def set_node_maintenance_async(
+        self,
+        node: str,
+        *,
+        draining: bool,
+        reason: Optional[str] = None,
+        min_up: Optional[int] = None,
+        force: bool = False,
+        until_boot: bool = False,
+    ) -> NodeMaintenance:
+        """See ``set_node_maintenance``."""
+        return await self._in_thread(
+            lambda: self.set_node_maintenance(
+                node, draining=draining, reason=reason, min_up=min_up, force=force, until_boot=until_boot
+            )
         )
 
     async def deregister_async(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, List, Mapping, Optional, cast
 
+from .drain_records import Shortfall
+
 
 class ManifestError(Exception):
     """The registry rejected a call, or no member responded.
@@ -72,6 +74,15 @@ class LeaseMismatchError(ManifestError):
     """Another registration of the same instance holds the lease."""
 
 
+class TooFewInstancesError(ManifestError):
+    """The drain would leave fewer instances than ``min_up``, so nothing has changed."""
+
+    @property
+    def shortfall(self) -> Shortfall:
+        """The minimum, the instances that count, and those that do not."""
+        return cast(Shortfall, self.details)
+
+
 class DependencyNotFoundError(ManifestError):
     """The registry validates dependencies, and some are not registered: see ``details["missing_dependencies"]``."""
 
@@ -126,6 +137,7 @@ _CLASS_BY_CODE = {
     "service_not_found": ServiceNotFoundError,
     "service_gone": ServiceGoneError,
     "lease_mismatch": LeaseMismatchError,
+    "too_few_instances": TooFewInstancesError,
     "dependency_not_found": DependencyNotFoundError,
     "rate_limit_exceeded": RateLimitError,
     "service_unavailable": UnavailableError,

@@ -77,7 +77,7 @@ class HistoryCalls:
             consistency=consistency,
         )
         returns = ("changes", "intervals")
-        request = Request("GET", "/v1/history", query + types + page, returns=returns, dispensable="cluster_events")
+        request = Request("GET", "/v1/history", query + types + page, returns=returns, dispensable=("cluster_events",))
         return cast(HistoryPage, self._calls.call(request).content)
 
     def why(

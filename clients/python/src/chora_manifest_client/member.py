@@ -35,8 +35,8 @@ class Request:
     returns: Tuple[str, ...] = ()
     #: The registry carries out requests with the same key and body once.
     idempotency_key: Optional[str] = None
-    #: A query parameter or a field of the body that members of earlier releases reject, and that the call can do without.
-    dispensable: Optional[str] = None
+    #: Query parameters and fields of the body that members of earlier releases reject, and that the call can do without.
+    dispensable: Tuple[str, ...] = ()
     #: The registry responds with ``not_found`` if the subject of the request does not exist.
     may_miss: bool = False
     #: A long poll gets this much more time for each attempt.
@@ -48,12 +48,13 @@ class Request:
         return self.may_miss and error.error_code == "not_found" and is_members
 
     def for_earlier_release(self, error: ManifestError) -> Optional[Request]:
-        """The request without its dispensable part, or ``None`` if the member has rejected something else."""
-        name = self.dispensable
-        if name is None or not isinstance(error, ValidationError) or error.field != name:
+        """The request without the dispensable part that the member has rejected, or ``None`` for any other error."""
+        name = error.field
+        if not isinstance(error, ValidationError) or name not in self.dispensable:
             return None
         body = self.body and json_body({field: value for field, value in json.loads(self.body).items() if field != name})
-        return replace(self, query=tuple(each for each in self.query if each[0] != name), body=body, dispensable=None)
+        others = tuple(each for each in self.dispensable if each != name)
+        return replace(self, query=tuple(each for each in self.query if each[0] != name), body=body, dispensable=others)
 
     @property
     def target(self) -> str:

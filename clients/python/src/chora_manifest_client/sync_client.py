@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, 
 from . import arguments, fork_safety, waiting
 from .address import DEFAULT_URL, parse_addresses
 from .ca_file import FilePath, trust_of
+from .drain_calls import DrainCalls
 from .environment import Environment
 from .errors import ServiceNotFoundError, ValidationError
 from .filters import Filters, InstanceFilters, datacenter_query, filter_query, matches_nothing, query_of
@@ -29,7 +30,6 @@ from .records import (
     DependencyGraph,
     FigureHistory,
     HealthReport,
-    Maintenance,
     Overview,
     SearchHit,
     ServiceDependencies,
@@ -56,7 +56,7 @@ elif TYPE_CHECKING:
 UNSTATED_VERSION = "0.0.0"
 
 
-class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
+class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
     """See ``ManifestClient``."""
 
     def __init__(
@@ -273,40 +273,6 @@ class SyncManifestClient(HistoryCalls, LockCalls, LookupCalls):
         """
         changes = _given(version, interfaces=interfaces, metadata=metadata)
         return self._leases.update(name, instance_id, changes, lease_id)
-
-    def set_maintenance(
-        self,
-        name: str,
-        instance_id: str,
-        *,
-        draining: Optional[bool] = None,
-        weight: Optional[int] = None,
-        reason: Optional[str] = None,
-    ) -> Maintenance:
-        """Drains an instance or changes its weight: for operators and deployment tools.
-
-        The values stay when the instance registers again. They end when it is deregistered or removed.
-
-        >>> client.set_maintenance("my-service", instance_id, draining=True)
-
-        Args:
-            draining: whether clients should use another instance while one is up.
-            weight: share of the requests, relative to the other instances of the service, from 1 to 65535. The default is 100.
-            reason: why the instance is drained, in at most 200 characters. The history shows it.
-
-        Returns:
-            The values of the instance. What you do not give stays as it is.
-
-        Raises:
-            ValidationError: ``field`` names what is wrong.
-            ServiceNotFoundError: the instance is not registered.
-            UnavailableError: no member could be reached.
-        """
-        path = f"/v1/services/{arguments.service_name(name)}/{arguments.instance_id(instance_id)}/maintenance"
-        given = {"draining": draining, "weight": weight, "reason": arguments.reason(reason)}
-        body = arguments.json_body({field: value for field, value in given.items() if value is not None})
-        request = Request("PATCH", path, body=body, returns=("draining", "weight"), dispensable="reason")
-        return cast(Maintenance, self._calls.call(request).content)
 
     def deregister(self, name: str, instance_id: str, lease_id: Optional[int] = None, *, reason: Optional[str] = None) -> None:
         """Removes an instance. Repeating this is no error, and leaves a successor of this client's own instance listed.

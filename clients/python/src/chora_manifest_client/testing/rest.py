@@ -44,6 +44,7 @@ _FIELDS = (
 )  # fmt: skip
 #: Only a new registration changes these fields.
 _FIXED = ("ttl", "checks", "permanent", "candidate", "confirms_handover")
+_OF_DRAIN = ("reason", "min_up", "force")
 _CHANGE_TYPES = ("registered", "updated", "status", "deregistered", "expired")
 _READS = ("health", "cluster", "watch", "dependencies", "catalog", "overview", "history", "search")
 _HEALTH_ORDER = {"up": 0, "unknown": 1, "unhealthy": 2}
@@ -164,6 +165,8 @@ class RestApi:
             return {"GET": self._figures}
         if len(path) == 2 and path[0] == "why":
             return {"GET": self._why}
+        if len(path) == 3 and (path[0], path[2]) == ("nodes", "maintenance"):
+            return {"PATCH": lambda call: self._maintain_node(path[1])}
         if len(path) < 2 or path[0] != "services":
             return {}
         name, rest = path[1], list(path[2:])
@@ -221,9 +224,13 @@ class RestApi:
     def _maintain(self, call: Call, key: Record) -> Reply:
         refuse_unknown(call.query, ())
         fields = ("draining", "weight")
-        target = self._target(call, key, (*fields, "reason"))
-        result = self.state.set_maintenance(target["name"], target["id"], _only(target, fields), target.get("reason"))
+        target = self._target(call, key, (*fields, *_OF_DRAIN))
+        result = self.state.set_maintenance(target["name"], target["id"], _only(target, fields), **_only(target, _OF_DRAIN))
         return Reply(200, result, {"X-Manifest-Index": str(result["revision"])})
+
+    def _maintain_node(self, node: str) -> Reply:
+        message = f"No host agent has registered a node '{node}'. A registry for tests has no host agents."
+        raise Rejection(404, "service_not_found", message, field="node")
 
     def _resign(self, call: Call, key: Record) -> Reply:
         refuse_unknown(call.query, ())

@@ -19,6 +19,7 @@ from ..filters import text_of
 from ..suggestions import question_for
 from .causes import Journal, observed_reason
 from .claims import Claims
+from .drains import MAX_MIN_UP, refusal_text, shortfall_of
 from .elections import LEADER_FIELDS, Elections, loss_of, without_leadership
 from .versions import is_version, is_within
 
@@ -157,6 +158,8 @@ class State:
         self.changed_at: Dict[str, str] = {}
         #: Only of the instances that need heartbeats.
         self._beats: Dict[Key, float] = {}
+        #: When each draining instance was drained.
+        self._drained_at: Dict[Key, float] = {}
         self._tombstones: Dict[Key, Tuple[str, str]] = {}
         self.founding_revision = revision
         #: ``history`` has all changes after this revision.
@@ -323,7 +326,9 @@ class State:
                 self._elect()
             return self.instances[key]
 
-    def set_maintenance(self, name: Any, instance_id: Any, changes: Record, reason: Any = None) -> Record:
+    def set_maintenance(
+        self, name: Any, instance_id: Any, changes: Record, reason: Any = None, min_up: Any = None, force: Any = None
+    ) -> Record:
         """Sets ``draining``, ``weight`` or both. Fields with their default are not in the record."""
         key, reason = (valid_name(name), valid_id(instance_id)), _valid_reason(reason)
         draining, weight = changes.get("draining"), changes.get("weight")
@@ -337,11 +342,14 @@ class State:
             raise invalid("weight", "must be at least 1. To send no requests to the instance, drain it", weight)
         if weight is not None and weight > 65_535:
             raise invalid("weight", "must be at most 65535", weight)
+        _check_guard(min_up, force)
         with self._writing():
             record = self.instances.get(key)
             if record is None:
                 message = f"No instance '{key[1]}' of service '{key[0]}' is registered."
                 raise Rejection(404, "service_not_found", message)
+            if draining and not record.get("draining"):
+                reason = self._admit_drain(record, min_up or 0, bool(force), reason)
             before = {name: record.get(name, default) for name, default in _MAINTENANCE.items()}
             after = {**before, **{name: value for name, value in changes.items() if value is not None}}
             if after != before:
@@ -349,6 +357,23 @@ class State:
                 shown = {name: value for name, value in after.items() if value != _MAINTENANCE[name]}
                 record = self._change("updated", {**others, **shown}, reason)
             return {"name": key[0], "id": key[1], **after, "revision": record["revision"]}
+
+    def _admit_drain(self, record: Record, min_up: int, force: bool, reason: Optional[str]) -> Optional[str]:
+        """Refuses a drain that would leave too few instances. Returns the reason for the history."""
+        records = [each for each in self.instances.values() if each["name"] == record["name"]]
+        shortfall = shortfall_of(records, record, min_up, self._not_counted_since)
+        if shortfall and not force:
+            raise Rejection(409, "too_few_instances", refusal_text(shortfall), details=shortfall)
+        self._drained_at[record["name"], record["id"]] = self.now()
+        return f"forced below min_up {shortfall['min_up']}{f': {reason}' if reason else ''}" if shortfall else reason
+
+    def _not_counted_since(self, record: Record, why: str) -> Optional[str]:
+        key = (record["name"], record["id"])
+        if why == "draining":
+            return time_text(self._drained_at[key])
+        if "checks" in record:
+            return _ttl_check(record).get("since")
+        return time_text(self._beats[key] + record["ttl"]["unhealthy_after"]) if record["status"] == "unhealthy" else None
 
     def deregister(self, name: Any, instance_id: Any, lease_id: Any = None, reason: Any = None) -> str:
         """Returns the time."""
@@ -427,6 +452,7 @@ class State:
         self._tombstones[key] = (time_text(self.now()), cause)
         self._change(cause, {**record, "status": "down"}, reason)
         self._beats.pop(key, None)
+        self._drained_at.pop(key, None)
         del self.instances[key]
 
     def _change(self, kind: str, record: Record, reason: Optional[str] = None) -> Record:
@@ -549,6 +575,15 @@ def _valid_reason(value: Any) -> Optional[str]:
     if value is None or (isinstance(value, str) and len(value) <= MAX_REASON_LENGTH):
         return value
     raise invalid("reason", f"must be a text of at most {MAX_REASON_LENGTH} characters")
+
+
+def _check_guard(min_up: Any, force: Any) -> None:
+    if min_up is not None and (isinstance(min_up, bool) or not isinstance(min_up, int)):
+        raise invalid("min_up", "must be a whole number", min_up)
+    if min_up is not None and not 0 <= min_up <= MAX_MIN_UP:
+        raise invalid("min_up", "must not be negative" if min_up < 0 else f"must be at most {MAX_MIN_UP}", min_up)
+    if force is not None and not isinstance(force, bool):
+        raise invalid("force", "must be true or false", force)
 
 
 def _check_lease_value(lease_id: Any) -> None:

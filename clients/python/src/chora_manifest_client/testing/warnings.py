@@ -8,6 +8,7 @@ import re
 from typing import Any, List, Mapping, Optional
 
 from .addresses import address_problems
+from .drains import min_up_of
 from .state import Record
 
 _INTERFACE_TYPES = ("REST", "gRPC", "CLI", "MCP", "Native")
@@ -61,6 +62,9 @@ def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> 
         if meant is not None and meant not in metadata:
             message = f'The registry ignores "{key}". Did you mean "{meant}"?'
             warnings.append({"field": f"metadata.{key}", "message": message})
+    if "min_up" in metadata and min_up_of(metadata) is None:
+        message = "This min_up guards no drain, because it is not a whole number. Use a value such as 2."
+        warnings.append({"field": "metadata.min_up", "message": message})
     return warnings
 
 

@@ -1,0 +1,123 @@
+"""The calls that drain instances and nodes."""
+
+from __future__ import annotations
+
+from typing import Any, Dict, Optional, cast
+
+from . import arguments
+from .drain_records import NodeMaintenance
+from .errors import ManifestError, ValidationError
+from .member import Request
+from .records import Maintenance
+from .registry_calls import RegistryCalls
+
+_CANNOT_GUARD = (
+    "The registry runs an older release, which cannot keep a minimum of instances up, so nothing was drained. "
+    "Upgrade the members and gateways, or force the drain."
+)
+_CANNOT_DRAIN_NODES = (
+    "The registry runs an older release, which cannot drain a node. Upgrade the members and gateways, or drain each instance."
+)
+
+
+class DrainCalls:
+    """A part of ``ManifestClient``."""
+
+    _calls: RegistryCalls
+
+    def set_maintenance(
+        self,
+        name: str,
+        instance_id: str,
+        *,
+        draining: Optional[bool] = None,
+        weight: Optional[int] = None,
+        reason: Optional[str] = None,
+        min_up: Optional[int] = None,
+        force: bool = False,
+    ) -> Maintenance:
+        """Drains an instance or changes its weight: for operators and deployment tools.
+
+        The values stay when the instance registers again. They end when it is deregistered or removed.
+
+        >>> client.set_maintenance("my-service", instance_id, draining=True)
+
+        Args:
+            draining: whether clients should use another instance while one is up.
+            weight: share of the requests, relative to the other instances of the service, from 1 to 65535. The default is 100.
+            reason: why the instance is drained, in at most 200 characters. The history shows it.
+            min_up: how many other instances must be up. A greater ``min_up`` in the service's metadata applies in any case.
+            force: drain the instance even if too few instances remain.
+
+        Returns:
+            The values of the instance. What you do not give stays as it is.
+
+        Raises:
+            TooFewInstancesError: the drain would leave too few instances, so nothing has changed.
+            ValidationError: ``field`` names what is wrong. It is ``min_up`` also if the registry is too old for a minimum.
+            ServiceNotFoundError: the instance is not registered.
+            UnavailableError: no member could be reached.
+        """
+        path = f"/v1/services/{arguments.service_name(name)}/{arguments.instance_id(instance_id)}/maintenance"
+        body = _body({"draining": draining, "weight": weight}, reason, min_up, force)
+        # An older member never refuses a drain, so only a forced drain can do without its guard.
+        dispensable = ("reason", "force", "min_up") if force else ("reason",)
+        request = Request("PATCH", path, body=body, returns=("draining", "weight"), dispensable=dispensable)
+        try:
+            return cast(Maintenance, self._calls.call(request).content)
+        except ValidationError as error:
+            if error.field != "min_up" or "is not a known field" not in error.message:
+                raise
+            raise _reworded(error, _CANNOT_GUARD) from None
+
+    def set_node_maintenance(
+        self,
+        node: str,
+        *,
+        draining: bool,
+        reason: Optional[str] = None,
+        min_up: Optional[int] = None,
+        force: bool = False,
+        until_boot: bool = False,
+    ) -> NodeMaintenance:
+        """Drains all instances that the host agent of a node has registered, or ends their drains.
+
+        >>> client.set_node_maintenance("db-1", draining=True, reason="kernel update")
+
+        Args:
+            reason: why the node is drained, in at most 200 characters. The history shows it.
+            min_up: how many instances each service must keep on other nodes, unless it declares a greater minimum.
+            force: drain the node even if too few instances remain.
+            until_boot: end the drains when the host agent registers the instances after the next boot of the machine.
+
+        Raises:
+            TooFewInstancesError: one of the services would keep too few instances, so no instance was drained.
+            ServiceNotFoundError: no host agent has registered the node.
+            ForbiddenError: the token may not change one of the instances.
+            ValidationError: ``field`` names what is wrong.
+            UnavailableError: no member could be reached.
+        """
+        path = f"/v1/nodes/{arguments.node_name(node)}/maintenance"
+        fields = {"draining": draining, "until_boot": arguments.flag(until_boot, "until_boot") or None}
+        body = _body(fields, reason, min_up, force)
+        try:
+            return cast(NodeMaintenance, self._calls.call(Request("PATCH", path, body=body, returns=("instances",))).content)
+        except ManifestError as error:
+            if error.error_code != "not_found" or "url" in error.details:
+                raise
+            raise _reworded(error, _CANNOT_DRAIN_NODES) from None
+
+
+def _body(fields: Dict[str, Any], reason: Optional[str], min_up: Optional[int], force: bool) -> bytes:
+    """The client validates the guard, because it repeats a forced drain without the fields that a member rejects."""
+    given = {
+        **fields,
+        "reason": arguments.reason(reason),
+        "min_up": None if min_up is None else arguments.whole_number(min_up, "min_up", 0),
+        "force": arguments.flag(force, "force") or None,
+    }
+    return arguments.json_body({field: value for field, value in given.items() if value is not None})
+
+
+def _reworded(error: ManifestError, message: str) -> ManifestError:
+    return type(error)(error.error_code, message, field=error.field, request_id=error.request_id, http_status=error.http_status)

@@ -1,0 +1,103 @@
+"""The rule that refuses a drain which would leave a service too few instances, with the words of a real registry."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence
+
+Record = Dict[str, Any]
+
+MAX_MIN_UP = 1_000_000_000
+_MAX_IN_DETAILS = 10
+_MAX_IN_SENTENCE = 3
+
+
+def min_up_of(metadata: Mapping[str, Any]) -> Optional[int]:
+    """The minimum that metadata declares: a whole number, also as a string. Any other value guards nothing."""
+    declared = metadata.get("min_up")
+    if isinstance(declared, str):
+        return int(min(float(declared), MAX_MIN_UP)) if re.fullmatch("[0-9]+", declared) else None
+    if isinstance(declared, bool) or not isinstance(declared, (int, float)):
+        return None
+    return int(min(declared, MAX_MIN_UP)) if declared >= 0 and declared % 1 == 0 else None
+
+
+def shortfall_of(
+    records: Sequence[Record], drained: Record, requested: int, since_of: Callable[[Record, str], Optional[str]]
+) -> Optional[Record]:
+    """The details of the refusal, or ``None`` if the instance may be drained.
+
+    Args:
+        records: all instances of the service.
+        since_of: tells when an instance got into the state in which it does not count.
+    """
+    # An unknown instance does not count, but it still gets traffic. So its own drain is guarded.
+    if _why_not_counted(drained) in ("draining", "unhealthy"):
+        return None
+    environment = _environment_of(drained)
+    peers = sorted((each for each in records if _environment_of(each) == environment), key=lambda each: each["id"])
+    minimum = max(requested, *(min_up_of(each["metadata"]) or 0 for each in peers))
+    others = [(each, _why_not_counted(each)) for each in peers if each["id"] != drained["id"]]
+    counting = [each["id"] for each, why in others if why is None]
+    if len(counting) >= minimum:
+        return None
+    uncounted: List[Record] = []
+    for each, why in others:
+        if why is not None:
+            since = since_of(each, why)
+            uncounted.append({"id": each["id"], "why": why, **({"since": since} if since else {})})
+    return {
+        "service": drained["name"],
+        "environment": environment,
+        "min_up": minimum,
+        "instances": len(peers),
+        "counting": counting[:_MAX_IN_DETAILS],
+        "counting_total": len(counting),
+        "not_counting": uncounted[:_MAX_IN_DETAILS],
+        "not_counting_total": len(uncounted),
+        "impossible": len(others) < minimum,
+    }
+
+
+def refusal_text(shortfall: Record) -> str:
+    """The message of the error ``too_few_instances``."""
+    service, minimum, instances = shortfall["service"], shortfall["min_up"], shortfall["instances"]
+    needed = "1 instance that is up" if minimum == 1 else f"{minimum} instances that are up"
+    place = "" if shortfall["environment"] == "production" else f" in {shortfall['environment']}"
+    named = shortfall["not_counting"][:_MAX_IN_SENTENCE]
+    sentences = [f"{service} needs {needed}{place}, and {_remaining(shortfall)} would remain.", *map(_uncounted_text, named)]
+    more = shortfall["not_counting_total"] - len(named)
+    if more > 0:
+        sentences.append(f"{more} more {'instance does' if more == 1 else 'instances do'} not count.")
+    if shortfall["impossible"]:
+        has = f"{service} has only {instances} {'instance' if instances == 1 else 'instances'}"
+        sentences.append(f"{has}, so this drain cannot succeed until you add an instance or lower min_up.")
+    else:
+        sentences.append("Try again when more instances are up.")
+    return " ".join(sentences)
+
+
+def _environment_of(record: Record) -> str:
+    return str(record["metadata"].get("environment", "production"))
+
+
+def _why_not_counted(record: Record) -> Optional[str]:
+    if record.get("draining"):
+        return "draining"
+    if record["status"] == "up":
+        return None
+    return "unhealthy" if "unhealthy" in (record["status"], record.get("presumed")) else "unknown"
+
+
+def _remaining(shortfall: Record) -> str:
+    ids, total = shortfall["counting"], shortfall["counting_total"]
+    if total == 0:
+        return "none"
+    if total > _MAX_IN_SENTENCE:
+        return f"only {total}"
+    return f"only {', '.join(ids[:-1])} and {ids[-1]}" if total > 1 else f"only {ids[0]}"
+
+
+def _uncounted_text(instance: Record) -> str:
+    since = f" since {instance['since'].partition('.')[0]}Z" if "since" in instance else ""
+    return f"{instance['id']} is {instance['why']}{since}."

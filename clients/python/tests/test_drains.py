@@ -1,0 +1,93 @@
+"""Drains with a minimum of instances, and drains of nodes."""
+
+import asyncio
+import json
+import unittest
+from typing import Any, List
+
+import support  # noqa: F401
+from support.scripted_server import Respond, ScriptedServer, refuse
+
+from chora_manifest_client import ManifestClient, ManifestError, ServiceNotFoundError, TooFewInstancesError, ValidationError
+from chora_manifest_client.testing import TestRegistry as Registry
+
+DRAINED = {"name": "billing", "id": "a", "draining": True, "weight": 100, "revision": 7}
+
+
+def unknown_field(field: str) -> Respond:
+    message = f"{field} is not a known field; omit it, or check its spelling."
+    return Respond(400, {"error": "validation_error", "message": message, "field": field})
+
+
+class Base(unittest.TestCase):
+    def client_of(self, url: str) -> ManifestClient:
+        client = ManifestClient(url, discover=False)
+        self.addCleanup(client.close)
+        return client
+
+
+class AtTheTestRegistry(Base):
+    def setUp(self) -> None:
+        self.registry = Registry()
+        self.addCleanup(self.registry.stop)
+        self.client = self.client_of(self.registry.url)
+        for each in "abc":
+            self.client.register("billing", "1.0.0", {"CLI": "billing"}, instance_id=each, metadata={"min_up": "2"})
+
+    def test_a_refusal_has_its_details_and_changes_nothing(self) -> None:
+        revision = self.client.set_maintenance("billing", "a", draining=True)["revision"]
+        with self.assertRaises(TooFewInstancesError) as refused:
+            self.client.set_maintenance("billing", "b", draining=True, weight=5)
+        shortfall = refused.exception.shortfall
+        self.assertEqual((shortfall["min_up"], shortfall["counting"], shortfall["impossible"]), (2, ["c"], False))
+        uncounted = [(each["id"], each["why"], "since" in each) for each in shortfall["not_counting"]]
+        self.assertEqual(uncounted, [("a", "draining", True)])
+        self.assertEqual((refused.exception.http_status, refused.exception.retryable), (409, False))
+        self.assertEqual(self.client.set_maintenance("billing", "a", draining=False)["revision"], revision + 1)
+
+    def test_the_history_records_a_forced_drain(self) -> None:
+        with self.assertRaises(TooFewInstancesError):
+            asyncio.run(self.client.set_maintenance_async("billing", "a", draining=True, min_up=3))
+        asyncio.run(self.client.set_maintenance_async("billing", "a", draining=True, min_up=3, force=True, reason="fire"))
+        self.assertEqual(self.client.history()["changes"][0].get("reason"), "forced below min_up 3: fire")
+
+    def test_no_node_is_known(self) -> None:
+        with self.assertRaises(ServiceNotFoundError) as missing:
+            self.client.set_node_maintenance("db-1", draining=True)
+        self.assertEqual(missing.exception.field, "node")
+
+    def test_wrong_arguments_are_rejected(self) -> None:
+        cases: List[Any] = [{"min_up": -1}, {"min_up": "2"}, {"min_up": True}, {"min_up": 10**10}, {"force": "no"}]
+        for wrong in cases:
+            with self.subTest(wrong), self.assertRaises(ValidationError) as rejected:
+                self.client.set_maintenance("billing", "a", draining=True, **wrong)
+            self.assertIn(rejected.exception.field, wrong)
+        for node in ("", "..", "a/b"):
+            with self.subTest(node), self.assertRaises(ValidationError):
+                self.client.set_node_maintenance(node, draining=True)
+
+
+class Requests(Base):
+    def test_the_drain_of_a_node_is_sent_once_although_it_is_refused(self) -> None:
+        with ScriptedServer(refuse(409, "too_few_instances")) as server, self.assertRaises(TooFewInstancesError):
+            asyncio.run(self.client_of(server.url).set_node_maintenance_async("db-1", draining=True, min_up=2, until_boot=True))
+        self.assertEqual(
+            [(each.path, json.loads(each.body)) for each in server.received],
+            [("/v1/nodes/db-1/maintenance", {"draining": True, "min_up": 2, "until_boot": True})],
+        )
+
+    def test_an_older_member_gets_no_drain_without_its_minimum(self) -> None:
+        with ScriptedServer(unknown_field("min_up"), Respond(200, DRAINED)) as server:
+            with self.assertRaisesRegex(ValidationError, "Upgrade the members"):
+                self.client_of(server.url).set_maintenance("billing", "a", draining=True, min_up=2)
+        self.assertEqual(len(server.received), 1)
+
+    def test_an_older_member_gets_a_forced_drain_without_the_later_fields(self) -> None:
+        with ScriptedServer(*map(unknown_field, ("reason", "min_up", "force")), Respond(200, DRAINED)) as server:
+            self.client_of(server.url).set_maintenance("billing", "a", draining=True, min_up=2, force=True, reason="fire")
+        self.assertEqual(json.loads(server.received[-1].body), {"draining": True})
+
+    def test_an_older_member_cannot_drain_a_node(self) -> None:
+        with ScriptedServer(refuse(404, "not_found", field="path")) as server:
+            with self.assertRaisesRegex(ManifestError, "Upgrade the members"):
+                self.client_of(server.url).set_node_maintenance("db-1", draining=True)
