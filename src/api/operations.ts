@@ -28,6 +28,7 @@ import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
 import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
+import { setNodeMaintenance } from './access/node-calls.ts';
 import { hashOf, newToken } from './access/secrets.ts';
 import { changeSource, deleteSource, openSource, sourcesOf } from './access/source-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
@@ -148,6 +149,7 @@ export const operations = {
     return { instance, warnings: warningsForUpdate(input as InstanceUpdate, options.client ?? '') };
   }),
   setMaintenance: write(({ registry }, input: unknown, options) => registry.setMaintenance(input, options)),
+  setNodeMaintenance: write(setNodeMaintenance),
   resign: write(({ registry }, input: unknown, options) => registry.resign(input, options)),
   deregister: write(({ registry }, input: unknown, options) => registry.deregister(input, options)),
   heartbeat: renewal(renewOne),

@@ -71,9 +71,9 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'write',
     names:
-      'changeSource claimLock deleteSource deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats openSource register registerConsulCheck registerConsulService registerHosted releaseClaim renewClaim resign revokeLock setMaintenance update updateConsulCheck',
-    rest: 'changeSource claimLock deleteSource deregisterInstance heartbeat heartbeatInstance heartbeats openSource registerInstance releaseClaim renewClaim resign revokeLock setMaintenance updateInstance',
-    grpc: 'ChangeSource Claim DeleteSource Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats OpenSource Register ReleaseClaim RenewClaim Resign RevokeLock SetMaintenance Update',
+      'changeSource claimLock deleteSource deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats openSource register registerConsulCheck registerConsulService registerHosted releaseClaim renewClaim resign revokeLock setMaintenance setNodeMaintenance update updateConsulCheck',
+    rest: 'changeSource claimLock deleteSource deregisterInstance heartbeat heartbeatInstance heartbeats openSource registerInstance releaseClaim renewClaim resign revokeLock setMaintenance setNodeMaintenance updateInstance',
+    grpc: 'ChangeSource Claim DeleteSource Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats OpenSource Register ReleaseClaim RenewClaim Resign RevokeLock SetGuardedMaintenance SetMaintenance SetNodeMaintenance Update',
   },
   {
     right: 'read',
@@ -234,7 +234,14 @@ describe('the service of the members', () => {
       return testServer.close();
     });
     await expectUnchanged(testServer.fake, async () => {
-      for (const method of ['Register', 'Heartbeat', 'Update', 'SetMaintenance', 'Deregister']) {
+      for (const method of [
+        'Register',
+        'Heartbeat',
+        'Update',
+        'SetMaintenance',
+        'SetGuardedMaintenance',
+        'Deregister',
+      ]) {
         const answer = await client.call(`manifest.v1.Registry/${method}`, { ...forged, draining: true });
         expect(answer, method).toMatchObject({ code: grpcStatus.PERMISSION_DENIED, error: { code: 'forbidden' } });
       }

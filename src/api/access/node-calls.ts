@@ -5,7 +5,6 @@ import { RegistryError } from '../../model/errors.ts';
 import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import type { Permissions, Services } from '../operation-context.ts';
-import type { Operation } from '../operations.ts';
 import { environmentsOf } from './grants.ts';
 
 /**
@@ -27,9 +26,3 @@ export function setNodeMaintenance(
   // The environments in the options are those that all grants have in common, which can be too few for one service.
   return registry.setNodeMaintenance(input, { ...options, environments: undefined, limitsFor });
 }
-
-export const nodeMaintenance: Operation<unknown, NodeMaintenanceResult> = {
-  right: 'write',
-  lane: 'request',
-  run: setNodeMaintenance,
-};

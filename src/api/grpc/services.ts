@@ -43,7 +43,6 @@ import {
 } from '../../wire/query-messages.ts';
 import { fromUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
 import type { WhyRequest } from '../../wire/why-messages.ts';
-import { nodeMaintenance } from '../access/node-calls.ts';
 import type { Freshness } from '../call.ts';
 import { checkBatchLength } from '../heartbeats.ts';
 import { type Operation, operations } from '../operations.ts';
@@ -106,7 +105,7 @@ export function registryMethods(pipeline: Pipeline): Translations {
     ),
     SetMaintenance: plain(operations.setMaintenance),
     SetGuardedMaintenance: plain(operations.setMaintenance),
-    SetNodeMaintenance: plain(nodeMaintenance),
+    SetNodeMaintenance: plain(operations.setNodeMaintenance),
     Resign: plain(operations.resign),
     GetCatalog: unary<ListServicesRequest>(operations.catalog, async (request, call) => {
       const { filter, limit, cursor } = request;

@@ -1,5 +1,4 @@
 import { RegistryError } from '../../model/errors.ts';
-import { nodeMaintenance } from '../access/node-calls.ts';
 import { checkBatchLength, type HeartbeatBatch } from '../heartbeats.ts';
 import { refuseConditions, refuseOtherParameters, targetOf, wantsRepresentation } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
@@ -58,7 +57,7 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
     }),
     row(setNodeMaintenance, async (request, reply) => {
       const update = withBody({ node: request.params.node ?? '' }, request);
-      const result = await request.call.run(nodeMaintenance, update);
+      const result = await request.call.run(operations.setNodeMaintenance, update);
       reply.header('x-manifest-index', result.revision).send(result);
     }),
     row(resign, async (request, reply) => {

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import dnsPacket from 'dns-packet';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { ManifestClient } from '../../../src/client/index.ts';
 import { decode, edns, framed, queryOf, responsesOn, serveDns, startMember } from '../../api/dns/dns-member.ts';
 import { askDns, scriptedMember, send, startForwarder } from './bench.ts';
 
@@ -15,6 +16,20 @@ beforeAll(async () => {
 });
 
 afterAll(() => member.stop());
+
+test('passes a guarded drain and the drain of a node to a member, and returns its refusals', async () => {
+  const { port } = await startForwarder([member]);
+  const client = new ManifestClient(`http://127.0.0.1:${port}`, { discover: false });
+  onTestFinished(() => client.close());
+  await expect(client.setMaintenance({ name: 'db', id: 'one', draining: true, min_up: 1 })).rejects.toMatchObject({
+    code: 'too_few_instances',
+    details: { service: 'db', impossible: true },
+  });
+  await expect(client.setNodeMaintenance({ node: 'db-9', draining: true })).rejects.toMatchObject({
+    code: 'service_not_found',
+    field: 'node',
+  });
+});
 
 describe('DNS', () => {
   test.each([

@@ -69,6 +69,7 @@ export async function startMemberApis(
     registry,
     url,
     gateway,
+    grpcAddress: address,
     client,
     async stop() {
       client.close();

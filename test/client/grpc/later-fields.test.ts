@@ -73,6 +73,15 @@ test('an older member gets a drain and a deregistration although it skips their 
   expect(received).toHaveLength(2);
 });
 
+test('an older member gets a drain with a minimum only if it is forced, even if a proxy hides its schema', async () => {
+  const { member, received } = await startOlderMember(null);
+  const drain = { name: 'billing', id: 'one', draining: true, min_up: 2 };
+  await expect(member.setMaintenance(drain)).rejects.toThrow('Upgrade the members');
+  expect(received).toEqual([]);
+  await member.setMaintenance({ ...drain, force: true });
+  expect(received).toHaveLength(1);
+});
+
 test('a registration is sent if a proxy does not pass reflection on', async () => {
   const { member, received } = await startOlderMember(null);
   await member.register({ ...body, permanent: true });

@@ -1,4 +1,3 @@
-import { nodeMaintenance } from '../../access/node-calls.ts';
 import { operations } from '../../operations.ts';
 import { type Endpoint, json, type SuccessfulResponse } from './endpoint.ts';
 
@@ -112,7 +111,7 @@ export const setMaintenance = {
 
 export const setNodeMaintenance = {
   id: 'setNodeMaintenance',
-  operation: nodeMaintenance,
+  operation: operations.setNodeMaintenance,
   group: 'Instances',
   method: 'PATCH',
   path: '/nodes/{node}/maintenance',
