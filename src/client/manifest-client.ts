@@ -186,7 +186,7 @@ export class ManifestClient {
    * @throws RegistryError `too_few_instances`, or `service_not_found` if no host agent has registered the node
    */
   async setNodeMaintenance(update: NodeMaintenanceUpdate, options?: RequestOptions): Promise<NodeMaintenanceResult> {
-    checkObject('update', update);
+    checkObject('drain', update);
     return this.calls.setNodeMaintenance(update, options);
   }
 

@@ -37,6 +37,7 @@ class WatchedRegistry {
     getInstances: () => this.#called('getInstances', null),
     update: (input) => this.#called('update', input),
     setMaintenance: (input) => this.#called('setMaintenance', input),
+    setNodeMaintenance: (input) => this.#called('setNodeMaintenance', input),
     resign: (input) => this.#called('resign', input),
     list: () => this.#called('list', null),
     catalog: () => this.#called('catalog', null),

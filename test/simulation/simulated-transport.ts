@@ -20,6 +20,7 @@ export function memberOver(call: Call, watch: Member['watch']): Member {
     getInstances: (name, filter, options) => call(options, async ({ registry }) => registry.getInstances(name, filter)),
     update: (update, options) => call(options, ({ registry }) => registry.update(update)),
     setMaintenance: (update, options) => call(options, ({ registry }) => registry.setMaintenance(update)),
+    setNodeMaintenance: (update, options) => call(options, ({ registry }) => registry.setNodeMaintenance(update)),
     resign: (resignation, options) => call(options, ({ registry }) => registry.resign(resignation)),
     list: (query, options) => call(options, ({ registry }) => registry.list(query)),
     catalog: (query, options) => call(options, ({ registry }) => registry.catalog(query)),

@@ -11,7 +11,10 @@ export function queryOf(request: RestRequest): Readonly<Record<string, unknown>>
 }
 
 /** Returns a parameter of the route's path. The value is decoded, but not validated. */
-export function pathParameter(request: RestRequest, name: 'name' | 'id' | 'member' | 'token' | 'invitation'): string {
+export function pathParameter(
+  request: RestRequest,
+  name: 'name' | 'id' | 'node' | 'member' | 'token' | 'invitation',
+): string {
   return (request.params as Record<string, string | undefined>)[name] ?? '';
 }
 

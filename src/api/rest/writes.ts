@@ -1,6 +1,12 @@
 import { RegistryError } from '../../model/errors.ts';
 import { checkBatchLength, type HeartbeatBatch } from '../heartbeats.ts';
-import { refuseConditions, refuseOtherParameters, targetOf, wantsRepresentation } from '../http/requests.ts';
+import {
+  pathParameter,
+  refuseConditions,
+  refuseOtherParameters,
+  targetOf,
+  wantsRepresentation,
+} from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import type { Services } from '../operation-context.ts';
 import { operations } from '../operations.ts';
@@ -56,7 +62,7 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
       reply.header('x-manifest-index', result.revision).send(result);
     }),
     row(setNodeMaintenance, async (request, reply) => {
-      const update = withBody({ node: request.params.node ?? '' }, request);
+      const update = withBody({ node: pathParameter(request, 'node') }, request);
       const result = await request.call.run(operations.setNodeMaintenance, update);
       reply.header('x-manifest-index', result.revision).send(result);
     }),
