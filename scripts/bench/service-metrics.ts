@@ -6,7 +6,7 @@ import { call, registration } from '../../test/process/rest.ts';
 import { latencyOf, median } from './percentiles.ts';
 
 const services = 10_000;
-const rounds = 8;
+const rounds = 6;
 const roundMs = 1_500;
 
 /** This is 30 times as often as the documented job scrapes. */
