@@ -76,6 +76,22 @@ describe("Consul's maintenance at an agent", () => {
     expect(await request).toBe(200);
   });
 
+  test('keeps a service drained while the response for its node is missing, and undoes the drain if none comes', async () => {
+    const [host] = [await hostWith({ shop: '1' }), await hostWith({ shop: '1' })];
+    host.hangs = ({ path, body }) => {
+      const isDrain = path === hostedPath && Object(body).maintenance === 'lost';
+      if (isDrain) void member.ask(adminToken, 'PUT', path, body);
+      return isDrain;
+    };
+    const request = host.send('PUT', 'maintenance?enable=true&reason=lost');
+    await expect.poll(() => statesOf(host)).toEqual({ node: 'up,draining', shop: 'up,draining' });
+    await host.put('check/warn/service:shop');
+    expect(await statesOf(host)).toMatchObject({ shop: 'up,draining' });
+    await host.pass(7);
+    expect(await request).toMatchObject(refusal('no member can count'));
+    expect(await statesOf(host)).toEqual({ node: 'up', shop: 'up' });
+  });
+
   test('needs the right to write all services of a node only if one of them has a minimum', async () => {
     const agent = await member.create('only-node', { write: ['manifest-agent'] });
     const host = await new TestHost(member, { tokens: { agent } }).start();

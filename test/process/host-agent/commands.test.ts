@@ -77,6 +77,18 @@ async function maintains(machine: Machine, reader: Machine) {
   expect(await machine.consul('maint')).toBe('');
 }
 
+/** Consul has no minimum, so only Manifest runs this, with the given agent or member. */
+async function guards(machine: Machine, address: string) {
+  const consul = (...args: string[]) =>
+    machine.host.run('env', `CONSUL_HTTP_ADDR=${address}:8500`, consulProgram, ...args);
+  const ids = ['db-1', 'db-2'];
+  for (const id of ids) await consul('services', 'register', '-name=db', `-id=${id}`, '-port=5432', '-meta=min_up=1');
+  await consul('maint', '-enable', '-service=db-1');
+  await expect(consul('maint', '-enable', '-service=db-2')).rejects.toThrow('db needs 1 instance that is up');
+  expect((await consul('maint')).match(/db-\d/g)).toEqual(['db-1']);
+  for (const id of ids) await consul('services', 'deregister', `-id=${id}`);
+}
+
 async function locks(machine: Machine, other: Machine) {
   // The directory can be created only while the other command is not running.
   const busy = `${machine.host.directory}/busy`;
@@ -115,6 +127,7 @@ test.skipIf(cannotRun('prometheus')).for(registries)(
     await listsMembers(reader);
     await reloads(machine, reader);
     await maintains(machine, reader);
+    if (registry.name === 'Manifest') for (const address of ['10.0.0.1', '127.0.0.1']) await guards(machine, address);
     await Promise.all([locks(machine, reader), relabels(reader)]);
 
     await machine.consul('leave');
