@@ -41,7 +41,7 @@ async function register(name: string, metadata = parse(blocks('yaml')[0] ?? '').
 /** Registers a node and its one service, as its agent does after the boot with this number. */
 async function boot(name: string, service: string, number: number): Promise<void> {
   const node = { name, address: `10.0.0.${name.at(-1)}`, meta: {}, version: '0.3.0' };
-  const claim = { id: `${name}-boot-${number}`, previous: `${name}-boot-${number - 1}` };
+  const claim = { id: `boot${name.at(-1)}${number}`, previous: `boot${name.at(-1)}${number - 1}` };
   for (const each of [null, { Name: service, Port: 80, Meta: { min_up: '1' } }]) {
     const { status } = await call(registry.url, 'PUT', '/v1/agent/hosted', { node, claim, service: each, checks: [] });
     expect(status).toBe(200);
