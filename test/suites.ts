@@ -165,6 +165,11 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['process/released-data', 'process/first-release', 'node/membership/feature-levels'],
     knownBug: 'The feature level rises while a member is stopped that may be older',
   },
+  {
+    file: 'process/released-packages/guarded-drain',
+    coveredBy: ['client/grpc/later-fields', 'process/python-client'],
+    knownBug: null,
+  },
   ...['clients', 'data', 'surface'].map((name) => ({
     file: `process/released-packages/${name}`,
     coveredBy: ['process/released-data', 'process/first-release', 'process/migration', 'proto/proto'],

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from operator import itemgetter
 from typing import Any, Callable, Dict, List, Mapping, Optional, Sequence
 
 Record = Dict[str, Any]
@@ -35,7 +36,7 @@ def shortfall_of(
     if _why_not_counted(drained) in ("draining", "unhealthy"):
         return None
     environment = _environment_of(drained)
-    peers = sorted((each for each in records if _environment_of(each) == environment), key=lambda each: each["id"])
+    peers = sorted((each for each in records if _environment_of(each) == environment), key=itemgetter("id"))
     minimum = max(requested, *(min_up_of(each["metadata"]) or 0 for each in peers))
     others = [(each, _why_not_counted(each)) for each in peers if each["id"] != drained["id"]]
     counting = [each["id"] for each, why in others if why is None]
