@@ -5,7 +5,8 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { ServiceState, ServiceStates } from '../../model/overview.ts';
-import { bytesPerSlice } from '../encoding.ts';
+
+const charactersPerPiece = 64 * 1024;
 
 export interface ServiceReport extends ServiceStates {
   /** The time since this member last knew that it had all changes of the cluster. */
@@ -84,7 +85,7 @@ export function* renderingServices(report: ServiceReport | null): Sliced<readonl
     text += `# HELP ${name} ${help}\n# TYPE ${name} gauge\n`;
     for (const rest of report ? series(report) : []) {
       if (rest !== null) text += `${name}${rest}\n`;
-      if (text.length >= bytesPerSlice) {
+      if (text.length >= charactersPerPiece) {
         pieces.push(Buffer.from(text));
         text = '';
       }
