@@ -1,6 +1,7 @@
 import { objectOf } from '../base/sparse-objects.ts';
 import { nearestName } from '../base/text/nearest-name.ts';
-import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../model/records.ts';
+import { minUpProblem } from '../model/drains/minimum-texts.ts';
+import type { InstanceUpdate, Metadata, RegistrationBody, RegistrationWarning } from '../model/records.ts';
 import { addressProblems } from '../model/validation/address-problems.ts';
 import { hasSecret } from '../model/validation/secret-in-address.ts';
 import { callPolicyKeys, callPolicyProblem } from '../model/xds/call-policy.ts';
@@ -23,6 +24,8 @@ const aliases = new Map<string, string>([
   ['requires', 'dependencies'],
   ['desc', 'description'],
   ['env', 'environment'],
+  ['minup', 'min_up'],
+  ['min-up', 'min_up'],
   ['grpc_retry', 'grpc_retries'],
   ['grpc_timeout', 'grpc_timeout_ms'],
 ]);
@@ -59,7 +62,12 @@ export function warningsFor(
     if (meant === null || Object.hasOwn(metadata, meant)) continue;
     warnings.push({ field: `metadata.${key}`, message: `The registry ignores "${key}". Did you mean "${meant}"?` });
   }
-  return [...warnings, ...callPolicyWarnings(metadata)];
+  return [...warnings, ...callPolicyWarnings(metadata), ...minimumWarnings(metadata)];
+}
+
+function minimumWarnings(metadata: Metadata): RegistrationWarning[] {
+  const message = minUpProblem(metadata);
+  return message === null ? [] : [{ field: 'metadata.min_up', message }];
 }
 
 function callPolicyWarnings(metadata: Readonly<Record<string, unknown>>): RegistrationWarning[] {
@@ -69,13 +77,15 @@ function callPolicyWarnings(metadata: Readonly<Record<string, unknown>>): Regist
   });
 }
 
-/** Returns warnings about likely mistakes in the interfaces, the retries and the timeout that a valid update sets. */
+/** Returns warnings about likely mistakes in the interfaces, the retries, the timeout and the minimum that a valid update sets. */
 export function warningsForUpdate(
   { interfaces, metadata }: InstanceUpdate,
   client: string,
 ): readonly RegistrationWarning[] {
   const changed = Object.entries(interfaces ?? {}).filter((entry): entry is [string, string] => entry[1] !== null);
-  return [...warningsFor({ interfaces: objectOf(changed) }, client), ...callPolicyWarnings(metadata ?? {})];
+  // In an update, `null` removes the minimum.
+  const minimum = minimumWarnings({ min_up: metadata?.min_up ?? undefined });
+  return [...warningsFor({ interfaces: objectOf(changed) }, client), ...callPolicyWarnings(metadata ?? {}), ...minimum];
 }
 
 function interfaceProblems(type: string, address: string, isRemote: boolean): string[] {

@@ -2,6 +2,7 @@ import { memoize } from '../base/memoize.ts';
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import type { PastChange } from '../model/history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
+import { isNodeInstance, nodeNameOf } from '../model/nodes/nodes.ts';
 import type { InstanceRecord, Metadata, Registration } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
 import { type FieldName, fields } from '../model/stored/fields.ts';
@@ -12,7 +13,7 @@ import { toChangeEvent } from './watching.ts';
 /** Equal changes are combined into a group if they follow each other within this time. */
 const maxGapMs = 60_000;
 
-/** Equal changes of one service in one region. */
+/** Equal changes of one service in one region, or the changes of one drain of a node. */
 export interface ChangeGroup {
   readonly latest: RegistryEvent;
   readonly earliest: RegistryEvent;
@@ -21,6 +22,8 @@ export interface ChangeGroup {
   readonly ids: ReadonlySet<string>;
   /** Who made the changes; `undefined` unless all changes have the same actor. */
   readonly actor: string | undefined;
+  /** The change of the node's own instance, if the group is the drain of a node or its end. */
+  readonly ofNode?: RegistryEvent | undefined;
 }
 
 /**
@@ -37,24 +40,52 @@ export function* groupingChanges(
   const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { ids: Set<string> })[] = [];
   const byKind = new Map<string, (typeof groups)[number]>();
   const rollouts = new Rollouts();
+  const nodeDrains = combines ? yield* findingNodeDrains(events) : undefined;
   for (const event of events) {
     if (combines && slice.isOver(longStep)) yield;
-    const kind = combines ? kindOf(event) + rollouts.numberOf(event) : '';
+    const ofNode = nodeDrains?.size ? nodeDrains.get(drainKeyOf(event)) : undefined;
+    const kind = ofNode ? String(ofNode.revision) : combines ? kindOf(event) + rollouts.numberOf(event) : '';
+    const { name, id } = event.instance.registration;
+    const key = ofNode ? `${name}/${id}` : id;
     const group = byKind.get(kind);
     if (group && Math.abs(group.earliest.atMs - event.atMs) <= maxGapMs) {
       group.earliest = event;
       group.count++;
       if (group.actor !== event.actor) group.actor = undefined;
-      group.ids.add(event.instance.registration.id);
+      group.ids.add(key);
       continue;
     }
     if (groups.length === maxGroups) break;
-    const ids = new Set([event.instance.registration.id]);
-    const begun = { latest: event, earliest: event, count: 1, ids, actor: event.actor };
+    const ids = new Set([key]);
+    const begun = { latest: event, earliest: event, count: 1, ids, actor: event.actor, ofNode };
     groups.push(begun);
     if (combines) byKind.set(kind, begun);
   }
   return groups;
+}
+
+/** Finds the events that drain or undrain the own instance of a node, by their `drainKeyOf`. */
+function* findingNodeDrains(events: readonly RegistryEvent[]): Sliced<ReadonlyMap<string, RegistryEvent>> {
+  const found = new Map<string, RegistryEvent>();
+  for (const event of events) {
+    if (slice.isOver()) yield;
+    const key = isNodeInstance(event.instance.registration) ? drainKeyOf(event) : '';
+    if (key !== '') found.set(key, event);
+  }
+  return found;
+}
+
+/**
+ * Returns a key that the changes of one drain of a node share, because they come from one log entry. It is empty for other
+ * changes. A forced drain has a reason of its own, so it stays visible beside the node, and so does a change of the leader.
+ */
+function drainKeyOf(event: RegistryEvent): string {
+  const { type, instance, previous, atMs, actor } = event;
+  const draining = instance.maintenance?.draining === true;
+  if (type !== 'updated' || !previous || draining === (previous.maintenance?.draining === true)) return '';
+  const node = nodeNameOf(instance.registration);
+  if (node === undefined || previous.leaderToken !== instance.leaderToken) return '';
+  return JSON.stringify([node, instance.registration.datacenter, atMs, draining, actor, reasonOf(event)]);
 }
 
 /** A service in another region has rollouts and groups of its own. */
@@ -121,7 +152,9 @@ const kindOf = memoize(new WeakMap<RegistryEvent, string>(), (event: RegistryEve
   if (isRemoval || previous.status !== status) kind.push(previous.status, status);
   // Each change of the leader stays a group of its own, so that the history shows who led when.
   if (previous.leaderToken !== instance.leaderToken) kind.push(event.revision);
-  kind.push(...differences({ ...previous.maintenance }, { ...instance.maintenance }));
+  // Each drain has its own time, which must not separate the drains of one service.
+  const [settings, newSettings] = [previous, instance].map((each) => ({ ...each.maintenance, drainedAtMs: undefined }));
+  kind.push(...differences({ ...settings }, { ...newSettings }));
   // Only the statuses of the checks are compared, because their outputs can contain the instance's address.
   if (previous.checks !== instance.checks) kind.push(instance.checks?.map((check) => check.status));
   const before = previous.registration;
@@ -145,22 +178,24 @@ function differences(before: Metadata, after: Metadata): unknown[] {
 }
 
 /** @param filter the filter that the changes match */
-export function toPastChange({ latest, earliest, count, ids, actor }: ChangeGroup, filter: InstanceFilter): PastChange {
-  const { type, revision, record } = toChangeEvent(latest, filter);
+export function toPastChange(group: ChangeGroup, filter: InstanceFilter): PastChange {
+  const { latest, earliest, count, ids, actor, ofNode } = group;
+  const shown = ofNode ?? latest;
+  const { type, record } = toChangeEvent(shown, filter);
   const { changed = [] } = record;
   // The changes of a group have the same reason, except for the output of a check, which is that of the latest change.
   const reason = reasonOf(latest);
   return {
     type,
-    revision,
+    revision: latest.revision,
     at: formatTimestamp(latest.atMs),
     actor: actor ?? null,
     ...(reason !== undefined && { reason }),
     record,
-    before: latest.previous && earlierValues(latest.previous, changed),
+    before: shown.previous && earlierValues(shown.previous, changed),
     count,
     instances: ids.size,
-    service_instances: latest.serviceSize ?? null,
+    service_instances: ofNode ? null : (latest.serviceSize ?? null),
     first_revision: earliest.revision,
     first_at: formatTimestamp(earliest.atMs),
   };

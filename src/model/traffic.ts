@@ -107,6 +107,12 @@ export function isTakenAsUp({ status, presumed }: { status: string; presumed?: P
   return status === 'up' || (status === 'unknown' && (presumed === 'up' || presumed === 'warning'));
 }
 
+/** Returns whether an instance is taken as up and does not drain. */
+export function isServing(instance: Instance | InstanceRecord | null | undefined): boolean {
+  if (!instance || !isTakenAsUp(instance)) return false;
+  return !('registration' in instance ? instance.maintenance?.draining : instance.draining);
+}
+
 function runningState(presumed: Presumption | undefined, hasWarning: boolean | undefined): HealthState {
   if (hasWarning || presumed === 'warning') return 'warning';
   return presumed ? 'presumed' : 'up';

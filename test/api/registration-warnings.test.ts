@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { clientOf } from '../../src/api/admission/client-address.ts';
-import { warningsFor } from '../../src/api/registration-warnings.ts';
+import { warningsFor, warningsForUpdate } from '../../src/api/registration-warnings.ts';
 import type { Metadata } from '../../src/model/records.ts';
 import { mistakenAddresses, usableAddresses } from './address-cases.ts';
 
@@ -104,4 +104,15 @@ test('a secret in the target of a check gets a warning that does not repeat it',
   const warnings = warningsFor({ interfaces: {}, checks }, clientOf(remote));
   expect(warnings.map(({ field }) => field)).toEqual(['checks.1.target', 'checks.2.target']);
   expect(JSON.stringify(warnings)).not.toContain('hush');
+});
+
+test('a min_up that is no whole number causes a warning, also in an update', () => {
+  const inUpdate = (min_up: unknown) => warningsForUpdate({ name: 'billing', id: 'a', metadata: { min_up } }, remote);
+  for (const min_up of ['two', '50%', 1.5, -1, true, [2]]) {
+    expect(warned({}, { min_up })).toEqual([expect.stringContaining('metadata.min_up: This min_up guards no drain')]);
+    expect(inUpdate(min_up)).toMatchObject([{ field: 'metadata.min_up' }]);
+  }
+  for (const min_up of [0, 2, '2']) expect([...warned({}, { min_up }), ...inUpdate(min_up)]).toEqual([]);
+  expect(inUpdate(null)).toEqual([]);
+  expect(warned({}, { minUp: 2 })).toEqual([expect.stringContaining('Did you mean "min_up"?')]);
 });

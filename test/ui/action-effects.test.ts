@@ -68,3 +68,12 @@ it('names the interfaces that only this instance offers', () => {
     'MCP will find no healthy instance.',
   ]);
 });
+
+it('predicts the decision of the guard from the greatest minimum of the environment', () => {
+  const [a, b] = [instanceWith('a'), instanceWith('b', { metadata: { min_up: '2' } })];
+  expect(warningsOf('drain', a, b, instanceWith('c'))).toEqual([]);
+  expect(warningsOf('drain', a, b, instanceWith('c', { status: 'unknown', presumed: 'up' }))).toEqual([
+    'billing needs 2 instances that are up, and only b would remain. c is unknown. The registry will refuse this drain unless you force it.',
+  ]);
+  expect(warningsOf('deregister', a, b)).toEqual([expect.stringContaining('does not prevent a deregistration')]);
+});

@@ -19,7 +19,7 @@ const button = (page: Page, name: string) => page.getByRole('button', { name, ex
 const focusedText = (page: Page) => page.evaluate('document.activeElement.textContent');
 
 describeInBrowser('the actions on an instance', () => {
-  it('drain with a reason, undrain and weigh, by keyboard alone', async () => {
+  it('drain with a reason, undrain, weigh and force a drain, by keyboard alone', async () => {
     await using registry = await startWith(fleet);
     const stored = async () => (await registry.getInstances('billing')).find(({ id }) => id === 'billing-1');
     await using page = await openUi(registry.url, { path });
@@ -55,6 +55,22 @@ describeInBrowser('the actions on an instance', () => {
     await dialog.getByText('20% of their requests. It gets 50% now.').waitFor();
     await page.keyboard.press('Enter');
     await expect.poll(async () => (await stored())?.weight, patience).toBe(25);
+
+    await registry.update({ name: 'billing', id: 'billing-1', metadata: { min_up: 'two' } });
+    await page.getByText('billing-1: This min_up guards no drain').waitFor();
+    await registry.update({ name: 'billing', id: 'billing-1', metadata: { min_up: 2 } });
+    await page.getByText('Minimum 2 up.').waitFor();
+    await button(page, 'Drain billing-1').press('Enter');
+    await dialog.getByText('only billing-2 would remain. The registry will refuse this drain').waitFor();
+    await button(page, 'Drain').press('Enter');
+    await dialog.getByText('Counted: billing-2').waitFor();
+    expect((await stored())?.draining).toBeUndefined();
+    await dialog.getByLabel('Drain it below the minimum of 2').press('Space');
+    await expectAccessible(page);
+    await page.screenshot({ path: '/tmp/show-shot.png' });
+    await button(page, 'Force the drain').press('Enter');
+    await page.locator('.change', { hasText: '(forced below min_up 2) by 127.0.0.1' }).waitFor();
+    await headline(page, 'billing is below its minimum.').waitFor();
     expect(page.errors).toEqual([]);
   });
 

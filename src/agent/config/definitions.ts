@@ -16,6 +16,7 @@ import {
   without,
 } from '../../model/consul/file-definitions.ts';
 import { standaloneCheckFields } from '../../model/consul/known-fields.ts';
+import { minUpProblem } from '../../model/drains/minimum-texts.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { maxHostedChecks } from '../../model/nodes/hosted.ts';
 import type { ConfiguredCheck, ConfiguredService, Place, Remark } from './agent-config.ts';
@@ -83,7 +84,9 @@ export class Definitions {
     const { id, name, body } = serviceBodyOf(written, file.mistake);
     const place = file.placeOf(written);
     const plainBody = without(body, ['kind', 'connect', 'checks']);
-    located(file, written, () => parseService(plainBody, '', '127.0.0.1'));
+    const { meta } = located(file, written, () => parseService(plainBody, '', '127.0.0.1'));
+    const ofMinimum = minUpProblem(meta);
+    if (ofMinimum) this.warnings.push({ ...place, text: `The service "${id}" has a mistake in meta. ${ofMinimum}` });
     const checks = checksOfService(written, file.mistake).map((check, at) =>
       this.#checkOf(file, check, body.Checks[at] ?? {}),
     );

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Explanation } from '../../model/causes/explanation.ts';
+import { drainedNodeOf } from '../../model/drains/drained-node.ts';
 import type { PastChange } from '../../model/history.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { cut, cutName, failingCheckOf, listOf, type Result } from './results.ts';
@@ -17,6 +18,7 @@ export function changeOf(change: PastChange): Result {
     at,
     type,
     service: record.name,
+    node: cutName(drainedNodeOf(record)),
     ...(instances > 1 ? { instances } : { id: record.id, region: cutName(record.metadata.region) }),
     status: record.status,
     version: cutName(record.version),

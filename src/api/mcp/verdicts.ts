@@ -1,8 +1,12 @@
 import { type Verdict, verdictText } from '../../model/verdict.ts';
 import type { Result } from './results.ts';
 
-/** Returns the field `verdict` of a result. It is omitted if `status` has the same word, because agents pay for each token. */
+/**
+ * Returns the fields `verdict` and `min_up` of a result. `verdict` is omitted if `status` has the same word, because agents
+ * pay for each token.
+ */
 export function verdictBeside(status: string, verdict: Verdict | undefined): Result {
   const text = verdict && verdictText(verdict);
-  return text === undefined || text === status ? {} : { verdict: text };
+  const minimum = verdict?.min_up ? { min_up: verdict.min_up } : {};
+  return text === undefined || text === status ? minimum : { verdict: text, ...minimum };
 }

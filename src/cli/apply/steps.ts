@@ -1,5 +1,6 @@
 import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
+import { minUpProblem } from '../../model/drains/minimum-texts.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { bodyToSend, changedFields, type Difference, differencesOf, hasHiddenParts } from './changed-fields.ts';
@@ -20,12 +21,18 @@ export interface Step {
   readonly id: string;
   /** Whether a dry run can miss a change, because a check has parts that no read returns. */
   readonly hasHiddenParts: boolean;
+  /** A mistake in the entry that the response to `write` does not report. */
+  readonly warning?: string | null;
   predict(): Outcome;
   write(): Promise<Outcome>;
 }
 
 /** Reads the instances that the entries would replace. */
-export async function nativeSteps(entries: readonly FileEntry[], client: ManifestClient): Promise<readonly Step[]> {
+export async function nativeSteps(
+  entries: readonly FileEntry[],
+  client: ManifestClient,
+  isDryRun = false,
+): Promise<readonly Step[]> {
   const listed = await listedInstances(client, entries);
   return entries.map((entry) => {
     const { name, id } = entry.complete;
@@ -34,6 +41,7 @@ export async function nativeSteps(entries: readonly FileEntry[], client: Manifes
       name,
       id,
       hasHiddenParts: hasHiddenParts(entry),
+      warning: isDryRun ? minUpProblem(entry.complete.metadata) : null,
       predict() {
         if (!before) return { result: 'created' };
         if (before.source !== undefined) throw ownedBySource(before, before.source);

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import type { ManifestClient } from '../../client/index.ts';
 import { parseService, type ServiceDefinition } from '../../model/consul/definitions.ts';
 import { nativeName, toRegistration } from '../../model/consul/mapping.ts';
+import { minUpProblem } from '../../model/drains/minimum-texts.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
@@ -65,7 +66,8 @@ export async function consulSteps(
       return before && after?.lease_id === before.lease_id ? { result: 'unchanged' } : { result: 'changed', changed };
     };
     const predict = (): Outcome => (isNew ? { result: 'created' } : predicted(changed, differences));
-    return { name, id, hasHiddenParts: hasHiddenParts(service.entry), predict, write };
+    const warning = minUpProblem(service.definition.meta);
+    return { name, id, hasHiddenParts: hasHiddenParts(service.entry), warning, predict, write };
   });
 }
 

@@ -1,6 +1,7 @@
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import { readReason } from '../../model/causes/recorded-reasons.ts';
 import { commonDifferences } from '../../model/differences.ts';
+import { drainedNodeOf } from '../../model/drains/drained-node.ts';
 import type { PastChange } from '../../model/history.ts';
 import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
 import { localDatacenter } from '../../model/regions/datacenters.ts';
@@ -75,6 +76,8 @@ export function eventsBehind(changes: readonly PastChange[], events: readonly Cl
 }
 
 function whatChanged({ count, instances, record }: PastChange): string {
+  const node = drainedNodeOf(record);
+  if (node !== undefined && instances > 1) return `node ${node}, ${instances} instances`;
   if (instances > 1) return `${instances} instances`;
   return count > 1 ? `${record.id}, ${count} times` : record.id;
 }

@@ -1,4 +1,5 @@
 import { needsHeartbeats } from '../../model/checks/checks.ts';
+import { minUpOf } from '../../model/drains/guard.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -83,6 +84,13 @@ const nodeColumn: Column<InstanceRecord> = { title: 'NODE', value: (record) => n
 /** A read with `fields` can omit the metadata. */
 const nodeOf = ({ metadata = {} }: InstanceRecord): string | undefined => nodeNameOf({ metadata });
 
+const hasMinimum = ({ metadata }: InstanceRecord): boolean => metadata?.min_up !== undefined;
+
+const minimumColumn: Column<InstanceRecord> = {
+  title: 'MIN UP',
+  value: (record) => (hasMinimum(record) ? String(minUpOf(record.metadata) ?? 'invalid') : ''),
+};
+
 const sourceColumn: Column<InstanceRecord> = { title: 'SOURCE', value: ({ source }) => source ?? '' };
 
 /** The column `REGION` shows `metadata.region`, so the column for the cluster of an instance has the name of its filter. */
@@ -92,8 +100,8 @@ const datacenterColumn: Column<InstanceRecord> = {
 };
 
 /**
- * The columns for `permanent`, copies, sources, nodes, candidates and checks appear only if an instance has a value for them.
- * The source of a copy does not count, because it equals the region.
+ * The columns for `permanent`, copies, sources, nodes, minimums, candidates and checks appear only if an instance has a value
+ * for them. The source of a copy does not count, because it equals the region.
  */
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
   return [
@@ -102,6 +110,7 @@ function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readon
     ...(records.some(({ datacenter }) => datacenter) ? [datacenterColumn] : []),
     ...(records.some(({ source, datacenter }) => source && !datacenter) ? [sourceColumn] : []),
     ...(records.some((record) => nodeOf(record) !== undefined) ? [nodeColumn] : []),
+    ...(records.some(hasMinimum) ? [minimumColumn] : []),
     ...(records.some(({ candidate }) => candidate) ? [electionColumn] : []),
     ...(records.some(({ checks }) => checks) ? [checksColumn] : []),
   ];

@@ -1,6 +1,7 @@
 /** Shows verdicts in the terminal, with the words of `model/verdict.ts`. */
 
 import { unservedText } from '../../model/advice/unserved.ts';
+import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import type { Overview, Problem } from '../../model/overview.ts';
 import { failureText, isTelling, serves, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
@@ -29,6 +30,7 @@ export function problemText({ kind, verdict, unserved }: Problem): string {
     verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
     failure && isTelling(failure) && failureText(failure),
     unserved && unservedText(unserved),
+    verdict && belowMinimumText(verdict),
   ];
   return parts.filter(Boolean).join('; ');
 }

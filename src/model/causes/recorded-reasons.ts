@@ -3,6 +3,7 @@
  * reason as text, so a change of a text needs a new feature level. Other code uses the kinds, and never the texts.
  */
 
+import { forcedPrefix } from '../drains/forced.ts';
 import { silenceText } from '../nodes/node-problems.ts';
 
 /** The ways in which the leader of a service loses its place, each with the words that follow its id. */
@@ -116,8 +117,8 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   ),
   'source-maintenance': fixed('The source reports maintenance.'),
   'forced-drain': worded<Fields['forced-drain']>(
-    ({ minimum, note }) => `forced below min_up ${minimum}${note ? `: ${note}` : ''}`,
-    /^forced below min_up (?<minimum>\d+)(?:: (?<note>.+))?$/s,
+    ({ minimum, note }) => `${forcedPrefix}${minimum}${note ? `: ${note}` : ''}`,
+    new RegExp(`^${forcedPrefix}(?<minimum>\\d+)(?:: (?<note>.+))?$`, 's'),
   ),
   resigned: fixed('resigned'),
   elected: worded(({ cause }) => `elected because ${cause}`, /^elected because (?<cause>.+)$/s),

@@ -69,9 +69,9 @@ function interfacesOf({ address, port, meta, checks, others }: ServiceDefinition
 function metadataOf({ meta, tags }: ServiceDefinition): Metadata {
   const entries = Object.entries(meta).filter(([key, value]) => metadataSchema.safeParse({ [key]: value }).success);
   const valid = fitting([...new Set(tags.filter(isTag))]).slice(0, maxIndexedValues);
-  // The environment decides who may change the instance, so it is kept however large the rest of `Meta` is.
-  const environment = entries.filter(([key]) => key === 'environment');
-  return { ...Object.fromEntries([...fitting(entries), ...environment]), ...(valid.length > 0 && { tags: valid }) };
+  // These keys decide who may change the instance and when, so they are kept however large the rest of `Meta` is.
+  const guards = entries.filter(([key]) => key === 'environment' || key === 'min_up');
+  return { ...Object.fromEntries([...fitting(entries), ...guards]), ...(valid.length > 0 && { tags: valid }) };
 }
 
 function fitting<T>(values: readonly T[]): T[] {

@@ -1,4 +1,5 @@
 import { unservedText } from '../../model/advice/unserved.ts';
+import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import type { Problem } from '../../model/overview.ts';
 import { verdictText } from '../../model/verdict.ts';
 import { breaksCallers, isDownInProduction, verdictOfProblem } from '../parts/shown-verdict.ts';
@@ -14,7 +15,8 @@ export function summaryOf(problem: Problem): string {
 /** Returns which instances of a service have the problem, and which interfaces have no instance to return. */
 export function detailsOf(problem: Problem): string {
   const { kind, unserved } = problem;
-  if (!unserved) return failureOf(problem);
+  const below = problem.verdict && belowMinimumText(problem.verdict);
+  if (!unserved) return kind === 'below_minimum' && below ? below : failureOf(problem);
   return kind === 'unserved' ? `it has ${unservedText(unserved)}` : `${failureOf(problem)}; ${unservedText(unserved)}`;
 }
 

@@ -2,6 +2,7 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
+import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 
@@ -13,9 +14,15 @@ export function isTerminating({ registration: { reported } }: Instance): boolean
   return reported?.draining === true && !reported.maintenance;
 }
 
+/** Returns whether an instance drains under a minimum. The guard has made room for it, so it may stop for `startingMs`. */
+export function mayRestart(instance: Instance | null | undefined): boolean {
+  return instance?.maintenance?.draining === true && !!minUpOf(instance.registration.metadata);
+}
+
 /**
- * Finds the ids of the instances that registered a short time ago, and have never been up. A failed check of Manifest's
- * own is a recorded failure, so it is excused only in a rollout, while the service has several versions.
+ * Finds the ids of the instances that a safe restart has stopped a short time ago, and of the instances that registered a
+ * short time ago and have never been up. For a new instance, a failed check of Manifest's own is a recorded failure,
+ * so it is excused only in a rollout, while the service has several versions.
  */
 export function* findingStarting(
   service: ListedService,
@@ -29,6 +36,8 @@ export function* findingStarting(
     if (slice.isOver()) yield;
     if (atMs <= nowMs - startingMs) break;
     const { id, source } = instance.registration;
+    const stops = instance.status === 'unhealthy' && previous?.status !== 'unhealthy' && mayRestart(previous);
+    if (stops && service.counts.up > 0 && mayRestart(service.find(id)?.instance)) starting.add(id);
     if (instance.status === 'up' || previous?.status === 'up') wereUp.add(id);
     else if (previous === null && !wereUp.has(id) && (source !== undefined || isRollout)) starting.add(id);
   }

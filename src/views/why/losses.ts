@@ -38,7 +38,7 @@ export interface Loss {
   readonly event: RegistryEvent | undefined;
   /** The release of the instance's version, if the instance failed soon after it. */
   readonly release: Release | undefined;
-  /** True if the instance was new, and had not been ready yet. */
+  /** True if the instance was new and had not been ready yet, or if a safe restart had stopped it. */
   readonly isStart?: boolean;
   /** The removal of the instance, if it came later than `event`. */
   removal?: RegistryEvent;
@@ -54,9 +54,7 @@ export function isRemoval({ type }: RegistryEvent): boolean {
   return type === 'deregistered' || type === 'expired';
 }
 
-export function isServing(instance: Instance | null | undefined): boolean {
-  return !!instance && isTakenAsUp(instance) && !instance.maintenance?.draining;
-}
+export { isServing } from '../../model/traffic.ts';
 
 /** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
 export function isFailureKind(kind: LossKind | null): boolean {

@@ -10,7 +10,7 @@ import { failedNodeOf, nodeInstanceOf } from '../nodes.ts';
 import type { Budget } from './event-reader.ts';
 import type { Sources } from './investigation.ts';
 import { failingCheckOf, isServing, kindOfChange, type Loss } from './losses.ts';
-import { quoted, sentence, timeOf } from './sentences.ts';
+import { forcedIn, quoted, sentence, timeOf } from './sentences.ts';
 
 /** An agent writes each instance separately, so the changes of one node can be this far apart. */
 const togetherMs = 30_000;
@@ -37,21 +37,27 @@ export function nodeClauseOf({ kind, instance }: Loss): string | undefined {
 
 /** Returns a clause on the node if a draining instance is on a node that is in maintenance now. */
 export function maintenanceClauseOf(catalog: ReadonlyCatalog, instance: Instance): string | undefined {
-  const own = instance.maintenance?.reason === undefined ? undefined : nodeInstanceOf(catalog, instance);
-  return own?.maintenance?.reason === undefined ? undefined : maintenanceOf(own);
+  const own = nodeInstanceOf(catalog, instance);
+  return own && drainsWith(instance, own) ? maintenanceOf(own) : undefined;
+}
+
+/** Returns whether an instance drains because its node does. The drain of a node gives all its instances one time. */
+function drainsWith({ maintenance }: Instance, { maintenance: ofNode }: Instance): boolean {
+  if (maintenance?.reason !== undefined) return ofNode?.reason !== undefined;
+  return maintenance?.drainedAtMs !== undefined && maintenance.drainedAtMs === ofNode?.drainedAtMs;
 }
 
 function maintenanceOf({ registration, maintenance }: Instance): string {
-  const reason = maintenance?.reason ? ` with the reason ${quoted(maintenance.reason)}` : '';
-  return `the node ${nodeNameOf(registration)} went into maintenance${reason}`;
+  const text = maintenance?.reason ?? maintenance?.note;
+  const what = maintenance?.reason === undefined ? 'was drained' : 'went into maintenance';
+  return `the node ${nodeNameOf(registration)} ${what}${text ? ` with the reason ${quoted(text)}` : ''}`;
 }
 
 export async function findNodeCause(sources: Sources, loss: Loss, budget: Budget): Promise<NodeCause | undefined> {
   const { kind, instance, event } = loss;
   const node = nodeNameOf(instance.registration);
   const failure = nodeClauseOf(loss);
-  const isMaintenance = kind === 'drain' && instance.maintenance?.reason !== undefined;
-  if (node === undefined || (failure === undefined && !isMaintenance)) return undefined;
+  if (node === undefined || (failure === undefined && kind !== 'drain')) return undefined;
   const isAlike = (other: RegistryEvent) =>
     nodeNameOf(other.instance.registration) === node &&
     isServing(other.previous) &&
@@ -59,7 +65,7 @@ export async function findNodeCause(sources: Sources, loss: Loss, budget: Budget
     failingCheckOf(other.instance)?.id === failingCheckOf(instance)?.id;
   const alike = event ? await readAround(sources, event, isAlike, budget) : [];
   const own = alike.find(({ registration }) => isNodeInstance(registration));
-  const clause = failure ?? (own && maintenanceOf(own));
+  const clause = failure ?? (own && drainsWith(instance, own) ? `${maintenanceOf(own)}${forcedIn(event)}` : undefined);
   const services = new Set(alike.flatMap(({ registration: each }) => (isNodeInstance(each) ? [] : each.name)));
   services.delete(instance.registration.name);
   return clause === undefined ? undefined : { node, clause, others: services.size };

@@ -9,6 +9,7 @@ import { interfaceNames, isTakenAsUp, type TrafficInterface } from '../../model/
 import { failureText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { describingMinimum } from '../minimums.ts';
 import { environmentOf, tallying } from '../verdict/tally.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { isRemoval } from './losses.ts';
@@ -49,11 +50,13 @@ export function* describingPresent(
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
   const drain = timeline.losses[yield* findingLast(timeline.losses, ({ kind, end }) => kind === 'drain' && !end)];
-  if (drain && !drain.removal && verdict.serving > 0 && !isExplained) {
+  const isBelow = verdict.serving < (verdict.min_up ?? 0);
+  if (drain && !drain.removal && verdict.serving > 0 && !isExplained && !isBelow) {
     const ofNode = maintenanceClauseOf(catalog, drain.instance);
     const { id } = drain.instance.registration;
     sentences.push(sentence(ofNode ? `instance ${id} was drained, because ${ofNode}` : clauseOf(drain)));
   }
+  sentences.push(...(yield* describingMinimum(catalog.service(service), verdict, past.events.toReversed())));
   for (const other of verdictsOf(verdict).slice(1)) {
     if (other.needs_attention) sentences.push(`In ${other.environment}, it is ${verdictText(other)}.`);
   }

@@ -41,6 +41,12 @@ function withReason(reason: string | undefined): string {
   return reason ? ` with the reason ${quoted(reason)}` : '';
 }
 
+/** A caller can type the words of a forced drain as a reason, but the instance then has them as its note. */
+export function forcedIn(event: RegistryEvent | undefined): string {
+  const reason = event?.reason === event?.instance.maintenance?.note ? undefined : readReason(event?.reason);
+  return reason?.kind === 'forced-drain' ? `, and that drain was forced below the minimum of ${reason.minimum}` : '';
+}
+
 /** Describes why an instance stopped serving, as a clause that begins in lower case. */
 export function clauseOf({ kind, instance, event }: Loss): string {
   const subject = `instance ${instance.registration.id}`;
@@ -63,7 +69,7 @@ export function clauseOf({ kind, instance, event }: Loss): string {
     case 'heartbeats':
       return `${subject} sent no heartbeat after ${timeOf(instance.lastHeartbeatMs)}`;
     case 'drain':
-      return `${subject} was drained${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}`;
+      return `${subject} was drained${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
     case 'stop':
       return event ? removalClauseOf(event) : `${subject} was removed`;
     case 'restart':

@@ -1,6 +1,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import { mayRestart } from '../verdict/rollouts.ts';
 import {
   isFailureKind,
   isOnlyStarting,
@@ -161,10 +162,9 @@ export class Timeline {
     const suspect = this.#suspects.get(instance.registration.version);
     const isSuspect = event && suspect && isFailureKind(kind) && event.atMs <= suspect.untilMs;
     if (isSuspect) suspect.untilMs = event.atMs + shortlyMs;
-    const isStart =
-      (kind === 'check' || kind === 'reported') &&
-      this.#starting.has(instance.registration.id) &&
-      !(event && isRemoval(event));
+    const isNew = (kind === 'check' || kind === 'reported') && this.#starting.has(instance.registration.id);
+    const restarts = isFailureKind(kind) && this.#serving > 0 && mayRestart(event?.previous) && mayRestart(instance);
+    const isStart = (isNew || restarts) && !(event && isRemoval(event));
     const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart };
     this.losses.push(loss);
     this.#open.set(instance.registration.id, loss);

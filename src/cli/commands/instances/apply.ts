@@ -75,7 +75,7 @@ async function apply(paths: readonly string[], flags: ApplyFlags, io: CommandIo)
     throw new CommandError("Consul's files define no service, so nothing was applied", exitCodes.usage);
   }
   const steps = await atFirstMember(urls, flags, async (client, url) => [
-    ...(await nativeSteps(entries, client)),
+    ...(await nativeSteps(entries, client, flags.dryRun)),
     ...(await consulSteps(services, client, await consulApiOfMembers([url], flags))),
   ]);
   await carryOut(steps, flags, io);
@@ -108,6 +108,7 @@ async function carryOut(steps: readonly Step[], flags: ApplyFlags, io: CommandIo
     for (const step of steps) {
       const { name, id } = step;
       const key = printable(`${name}/${id}`);
+      if (step.warning) io.writeError(`warning: ${key}: ${step.warning}\n`);
       let outcome: Outcome;
       try {
         outcome = flags.dryRun ? step.predict() : await step.write();

@@ -29,6 +29,11 @@ const columns: readonly Column<ServiceSummary>[] = [
   { title: 'VERSIONS', value: ({ versions }) => versions.join(',') },
 ];
 
+const minimumColumn: Column<ServiceSummary> = {
+  title: 'MIN UP',
+  value: ({ verdict }) => String(verdict?.min_up ?? '-'),
+};
+
 export function addServicesCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('services')
@@ -98,7 +103,8 @@ function renderAbsent(absent: readonly string[]): string {
 
 export function renderServices(found: readonly ServiceSummary[], onlyNames: boolean, colour: boolean): string {
   if (found.length === 0) return '';
+  const shown = found.some(({ verdict }) => verdict?.min_up) ? columns.toSpliced(3, 0, minimumColumn) : columns;
   return onlyNames
     ? found.map(({ name }) => `${printable(name)}\n`).join('')
-    : `${renderTable(columns, found, colour)}\n`;
+    : `${renderTable(shown, found, colour)}\n`;
 }

@@ -1,4 +1,8 @@
 import type { Command } from 'commander';
+import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { drainedNodeOf } from '../../../model/drains/drained-node.ts';
+import { isForcedDrain } from '../../../model/drains/forced.ts';
+import { minUpOf } from '../../../model/drains/guard.ts';
 import type { AnyWatchEvent, WatchedRecord } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addChangeFilterOptions, changeFilterFrom, type FilterFlags } from '../../options/filter-options.ts';
@@ -86,11 +90,27 @@ async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo)
     if (event.type === 'compacted' && from !== undefined && from > event.revision) {
       hint(io, `The registry is at revision ${event.revision}, before ${from}. All existing instances follow.\n`);
     }
-    io.write(render(event, flags, io));
+    const note = flags.output !== 'json' && 'record' in event ? await drainNoteOf(client, event.record) : '';
+    io.write(render(event, flags, io, note));
   }
 }
 
-function render(event: AnyWatchEvent, { output }: WatchFlags, io: CommandIo): string {
+/**
+ * Describes the drain of a node, or a forced drain with its caller. Only the history has reasons and callers, so it is read
+ * for each drain of an instance that declares a minimum. The watch goes on without the note if that read fails.
+ */
+async function drainNoteOf(client: ManifestClient, record: WatchedRecord): Promise<string> {
+  const { name, revision, draining, changed, datacenter } = record;
+  const node = drainedNodeOf(record);
+  if (node !== undefined) return `the node ${node} ${draining ? 'drains' : 'no longer drains'}`;
+  if (!draining || datacenter || !changed?.includes('draining') || !minUpOf(record.metadata)) return '';
+  const query = { services: [name], before: revision + 1, limit: 1 };
+  const page = await client.calls.history(query, { timeoutMs: 1_000 }).catch(() => null);
+  const change = page?.value.changes.find((each) => each.revision === revision);
+  return change && isForcedDrain(change.reason) ? `${change.reason}${change.actor ? `, by ${change.actor}` : ''}` : '';
+}
+
+function render(event: AnyWatchEvent, { output }: WatchFlags, io: CommandIo, note: string): string {
   if (output === 'json') {
     if (event.type === 'cluster') {
       return `${toJson({ event: event.type, revision: event.revision, cluster_event: event.event })}\n`;
@@ -98,20 +118,22 @@ function render(event: AnyWatchEvent, { output }: WatchFlags, io: CommandIo): st
     const { type, ...rest } = event;
     return `${toJson({ event: type, ...rest })}\n`;
   }
-  return io.isTerminal ? terminalLine(event, new Date().toTimeString().slice(0, 8), io.colour) : plainLine(event);
+  return io.isTerminal
+    ? terminalLine(event, new Date().toTimeString().slice(0, 8), io.colour, note)
+    : plainLine(event, note);
 }
 
 /**
  * Formats an event for scripts as `REVISION EVENT NAME/ID STATUS VERSION CHANGED-FIELDS`, with `-` for a missing value.
  */
-function plainLine(event: AnyWatchEvent): string {
+function plainLine(event: AnyWatchEvent, note: string): string {
   const revision = 'revision' in event ? event.revision : '-';
   if (event.type === 'cluster') return `${revision} cluster - - - - # ${printable(event.event.text)}\n`;
   if (!('record' in event)) return `${revision} ${event.type} - - - -\n`;
   const { name, id, status, version, changed, matches }: WatchedRecord = event.record;
   const parts = [revision, event.type, `${name}/${id}`, status, version, changed?.join(',') || '-'];
   if (matches === false) parts.push('no-longer-matches');
-  const reason = reasonIn(event);
+  const reason = note || reasonIn(event);
   if (reason) parts.push('#', reason);
   return `${printable(parts.join(' '))}\n`;
 }
@@ -136,12 +158,12 @@ const eventColours: Readonly<Record<AnyWatchEvent['type'], Colour | null>> = {
 
 const longestType = Math.max(...Object.keys(eventColours).map((type) => type.length));
 
-function terminalLine(event: AnyWatchEvent, time: string, colour: boolean): string {
+function terminalLine(event: AnyWatchEvent, time: string, colour: boolean, note: string): string {
   const type = paint(event.type.padEnd(longestType), eventColours[event.type], colour);
-  return `${paint(time, 'dim', colour)}  ${type}  ${describe(event, colour)}\n`;
+  return `${paint(time, 'dim', colour)}  ${type}  ${describe(event, colour, note)}\n`;
 }
 
-function describe(event: AnyWatchEvent, colour: boolean): string {
+function describe(event: AnyWatchEvent, colour: boolean, note: string): string {
   if (event.type === 'cluster') return printable(event.event.text);
   if (event.type === 'compacted' && event.new_cluster) return 'this is a new cluster; all existing instances follow';
   if (event.type === 'compacted') return 'old changes are no longer stored; all existing instances follow';
@@ -159,7 +181,7 @@ function describe(event: AnyWatchEvent, colour: boolean): string {
   if (record.datacenter) parts.push(printable(`(in ${record.datacenter})`));
   if (record.leader) parts.push('(leader)');
   if (matches === false) parts.push('(no longer matches)');
-  const reason = reasonIn(event);
+  const reason = note || reasonIn(event);
   if (reason) parts.push(printable(reason));
   return parts.join('  ');
 }

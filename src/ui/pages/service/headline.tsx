@@ -46,6 +46,7 @@ export function Headline({ summary, problem, problems, graph }: HeadlineProps) {
     >
       <Counts summary={summary} problem={problem} />
       {draining > 0 && !problem?.unserved && `, ${count(draining)} draining`}.{' '}
+      {verdict.min_up && `Minimum ${count(verdict.min_up)} up. `}
       {versions.length === 1 ? 'Version' : 'Versions'}{' '}
       {versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')}.{' '}
       {dependents > 0 ? `Needed by ${counted(dependents, 'service')}.` : 'Not needed by other services.'}

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../model/dependencies.ts';
+import { minUpProblem } from '../../../model/drains/minimum-texts.ts';
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
@@ -113,6 +114,7 @@ function Service({ name, query }: ServiceProps) {
     <>
       <Headline summary={summary} problem={problem} problems={overview.problems} graph={graph} />
       <Facts instances={instances} />
+      <InvalidMinimum instances={instances} />
       {instances.some(({ candidate }) => candidate) && <Leaders name={name} isHeld={isPointed} />}
       {gone}
       {why}
@@ -162,6 +164,12 @@ function noChanges({ changes, searched_back_to }: HistoryPage) {
 }
 
 type Described = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
+
+/** Consul's API has no warnings, so its users learn of this mistake only here and from `get`. */
+function InvalidMinimum({ instances }: { readonly instances: readonly InstanceRecord[] }) {
+  const found = instances.find(({ metadata }) => minUpProblem(metadata));
+  return found ? <p class="warn">{`${found.id}: ${minUpProblem(found.metadata)}`}</p> : null;
+}
 
 /** Summarises the description, owners, interfaces, tags, regions and environments of all instances. */
 function Facts({ instances }: { readonly instances: readonly Described[] }) {

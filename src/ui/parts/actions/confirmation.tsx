@@ -12,13 +12,15 @@ interface ConfirmationProps {
   /** Turns an error of `send` into the text that the dialog shows. */
   readonly explain: (error: unknown) => string;
   readonly onClose: () => void;
+  /** What the user can do about a failure. It appears below the text of the failure. */
+  readonly remedy?: ComponentChildren;
   /** The input fields of the action. */
   readonly children?: ComponentChildren;
 }
 
 /** Shows what an action will do, and sends it when the user confirms. The browser keeps the focus inside the dialog. */
 export function Confirmation(props: ConfirmationProps) {
-  const { title, effects, label, isDestructive, send, explain, onClose, children } = props;
+  const { title, effects, label, isDestructive, send, explain, onClose, remedy, children } = props;
   const id = useId();
   const dialog = useRef<HTMLDialogElement>(null);
   const [isSending, setSending] = useState(false);
@@ -69,6 +71,7 @@ export function Confirmation(props: ConfirmationProps) {
             {failure}
           </p>
         )}
+        {remedy}
         <div class="buttons">
           <button type="button" class="button" disabled={isSending} onClick={() => dialog.current?.close()}>
             Cancel

@@ -1,5 +1,7 @@
 import { useState } from 'preact/hooks';
 import { commonDifferences, type Difference, differences } from '../../../model/differences.ts';
+import { drainedNodeOf } from '../../../model/drains/drained-node.ts';
+import { isForcedDrain } from '../../../model/drains/forced.ts';
 import type { PastChange } from '../../../model/history.ts';
 import { linkTo } from '../../route.ts';
 import { CheckText, worstCheck } from '../checks.tsx';
@@ -63,6 +65,14 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
 function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>) {
   const { name, id } = change.record;
   const instances = change.instances > 1 && instancesOf(change);
+  const node = drainedNodeOf(change.record);
+  if (node)
+    return (
+      <>
+        <b>Node {node}</b>
+        {instances && `, ${instances}:`}
+      </>
+    );
   if (name === service) return <b>{instances || <InstanceId id={id} />}</b>;
   // Most ids begin with the name of their service, which then needs no repeating.
   const title = instances ? name : id.startsWith(name) ? id : `${name} ${id}`;
@@ -143,13 +153,13 @@ function showsCheck({ checks, changed }: PastChange['record']): boolean {
 }
 
 /** Shows why a change happened, unless `What` has already shown the missing heartbeats or the failing check. */
-function Reason({ change: { type, reason, record } }: { readonly change: PastChange }) {
+function Reason({ change: { type, reason, record, actor } }: { readonly change: PastChange }) {
   const isOfCheck = type === 'status' ? record.status !== 'unknown' : record.changed?.length === 1;
   if (!reason || type === 'expired' || (isOfCheck && showsCheck(record))) return null;
   return (
     <>
       {' ('}
-      <bdi>{reason}</bdi>)
+      <bdi>{reason}</bdi>){actor && record.draining && isForcedDrain(reason) && <bdi> by {actor}</bdi>}
     </>
   );
 }

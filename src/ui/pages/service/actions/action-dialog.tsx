@@ -1,5 +1,7 @@
 import { useState } from 'preact/hooks';
 import { type DependencyGraph, related } from '../../../../model/dependencies.ts';
+import type { Shortfall } from '../../../../model/drains/guard.ts';
+import { shortfallIn } from '../../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../../model/errors.ts';
 import { defaultWeight, maxWeight } from '../../../../model/maintenance.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
@@ -9,6 +11,7 @@ import { failureText } from '../../../parts/actions/failure-text.ts';
 import { count, counted } from '../../../parts/time.tsx';
 import { type Action, labels, requestFor } from './actions.ts';
 import { effectsOf } from './effects.ts';
+import { Refusal } from './refusal.tsx';
 
 const maxReasonCharacters = 200;
 const shownDependents = 10;
@@ -26,15 +29,23 @@ export function ActionDialog({ action, instances, graph, onClose }: ActionDialog
   const { kind, instance } = action;
   const [reason, setReason] = useState('');
   const [weight, setWeight] = useState(instance.weight ?? defaultWeight);
+  const [refusal, setRefusal] = useState<Shortfall | null>(null);
+  const [force, setForce] = useState(false);
+  const explain = (error: unknown) => {
+    const shortfall = shortfallIn(error);
+    if (shortfall) setRefusal(shortfall);
+    return explained(error, instance);
+  };
   const dependents = graph ? [{ text: dependentsText(graph, instance.name) }] : [];
   return (
     <Confirmation
       title={`${kind === 'weigh' ? 'Set the weight of' : labels[kind]} ${instance.id}?`}
       effects={[...effectsOf(action, instances, weight), ...dependents]}
-      label={labels[kind]}
-      isDestructive={kind === 'deregister'}
-      send={() => askMember(requestFor(action, { reason: reason.trim(), weight }))}
-      explain={(error) => explained(error, instance)}
+      label={force ? 'Force the drain' : labels[kind]}
+      isDestructive={kind === 'deregister' || force}
+      send={() => askMember(requestFor(action, { reason: reason.trim(), weight, force }))}
+      explain={explain}
+      remedy={refusal && <Refusal shortfall={refusal} onForce={setForce} />}
       onClose={onClose}
     >
       {kind === 'weigh' && (
@@ -75,6 +86,11 @@ function dependentsText(graph: DependencyGraph, name: string): string {
 }
 
 function explained(error: unknown, { id }: InstanceRecord): string {
+  const shortfall = shortfallIn(error);
+  if (shortfall) {
+    const fix = shortfall.impossible ? 'Add an instance or lower min_up' : 'Try again when more instances are up';
+    return `The registry refused the drain, and nothing was changed. ${fix}.`;
+  }
   const isGone = error instanceof RegistryError && ['service_not_found', 'service_gone'].includes(error.code);
   return isGone ? `Nothing was changed, because ${id} is no longer registered.` : failureText(error, 'instance');
 }

@@ -14,6 +14,8 @@ export interface Action {
 export interface ActionInput {
   readonly reason: string;
   readonly weight: number;
+  /** If true, a drain succeeds even if it leaves the service below its minimum. */
+  readonly force?: boolean;
 }
 
 /** The label of the button that opens the confirmation, and of the button that confirms. */
@@ -24,10 +26,17 @@ export const labels: Readonly<Record<ActionKind, string>> = {
   deregister: 'Deregister',
 };
 
-export function requestFor({ kind, instance: { name, id } }: Action, { reason, weight }: ActionInput): RestRequest {
+export function requestFor(
+  { kind, instance: { name, id } }: Action,
+  { reason, weight, force }: ActionInput,
+): RestRequest {
   const path = `/v1/services/${name}/${id}`;
   const why = reason === '' ? {} : { reason };
   if (kind === 'deregister') return { method: 'DELETE', path, query: new URLSearchParams(why) };
-  const body = { drain: { draining: true, ...why }, undrain: { draining: false }, weigh: { weight } }[kind];
+  const body = {
+    drain: { draining: true, ...why, ...(force && { force }) },
+    undrain: { draining: false },
+    weigh: { weight },
+  }[kind];
   return { method: 'PATCH', path: `${path}/maintenance`, body, returns: ['draining', 'weight'] };
 }

@@ -1,12 +1,20 @@
 import { needsHeartbeats } from '../../../../model/checks/checks.ts';
+import { environmentOf, minimumOf, shortfallOf } from '../../../../model/drains/guard.ts';
+import { shortfallText } from '../../../../model/drains/refusal.ts';
 import { endpointsOf } from '../../../../model/endpoints.ts';
 import { electionOf } from '../../../../model/locks/election-groups.ts';
 import { defaultWeight } from '../../../../model/maintenance.ts';
 import { ownerAdviceOf } from '../../../../model/nodes/owner-advice.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
-import { chosenRecords, interfaceNames, isTakenAsUp, type TrafficInterface } from '../../../../model/traffic.ts';
+import {
+  chosenRecords,
+  interfaceNames,
+  isServing,
+  isTakenAsUp,
+  type TrafficInterface,
+} from '../../../../model/traffic.ts';
 import { verdictStates } from '../../../../model/verdict.ts';
-import type { Action } from './actions.ts';
+import type { Action, ActionKind } from './actions.ts';
 
 /** One sentence about what an action will do. */
 export interface Effect {
@@ -27,12 +35,8 @@ const canList: Readonly<Partial<Record<TrafficInterface, (instance: InstanceReco
   mcp: ({ interfaces }) => interfaces.MCP !== undefined,
 };
 
-const isServing = (instance: InstanceRecord): boolean => isTakenAsUp(instance) && !instance.draining;
-
-const environmentOf = ({ metadata }: InstanceRecord): string => metadata.environment ?? 'production';
-
 /**
- * Predicts what an action leaves of a service, by the rules in `model/traffic.ts`.
+ * Predicts what an action leaves of a service, by the rules in `model/traffic.ts` and `model/drains/guard.ts`.
  * @param instances the current instances of the service
  * @param weight the new weight, for the action `weigh`
  */
@@ -50,6 +54,7 @@ export function effectsOf(
   }
   const after = kind === 'drain' ? [...others, { ...instance, draining: true }] : others;
   return [
+    ...minimumAfter(kind, instance, others),
     ...remainderOf(instance, others),
     ...(kind === 'drain' ? verdictAfterDrain(instance, others) : []),
     ...handoverOf(instance, others),
@@ -62,6 +67,27 @@ export function effectsOf(
 function whereOf(instance: InstanceRecord, all: readonly InstanceRecord[]): string {
   const environment = environmentOf(instance);
   return all.some((other) => environmentOf(other) !== environment) ? ` in ${environment}` : '';
+}
+
+/** Says whether the service keeps its minimum. The registry refuses only a drain, because a deregistration reports a fact. */
+function minimumAfter(
+  kind: ActionKind,
+  instance: InstanceRecord,
+  others: readonly InstanceRecord[],
+): readonly Effect[] {
+  const all = [instance, ...others];
+  const shortfall = shortfallOf(all, [instance.id]);
+  if (shortfall) {
+    const outcome =
+      kind === 'drain'
+        ? 'The registry will refuse this drain unless you force it.'
+        : 'The minimum does not prevent a deregistration.';
+    return [{ text: `${shortfallText(shortfall)} ${outcome}`, isWarning: true }];
+  }
+  const minimum = minimumOf(all, environmentOf(instance));
+  return minimum > 0 && kind === 'drain'
+    ? [{ text: `The minimum of ${minimum} up${whereOf(instance, others)} allows this drain.` }]
+    : [];
 }
 
 /** Announces the verdict that the reports will show after the last serving instance of an environment is drained. */

@@ -1,0 +1,16 @@
+/** The words in which the reports and the warnings describe a minimum. */
+
+import type { Metadata } from '../records.ts';
+import type { EnvironmentVerdict } from '../verdict.ts';
+import { minUpOf } from './guard.ts';
+
+/** Returns a warning if metadata has a `min_up` that is no minimum. */
+export function minUpProblem(metadata: Metadata): string | null {
+  if (metadata.min_up === undefined || minUpOf(metadata) !== undefined) return null;
+  return 'This min_up guards no drain, because it is not a whole number. Use a value such as 2.';
+}
+
+/** Returns a phrase such as "1 serving, min_up is 2" if fewer instances serve than the minimum asks for. */
+export function belowMinimumText({ serving, min_up = 0 }: EnvironmentVerdict): string | null {
+  return serving < min_up ? `${serving} serving, min_up is ${min_up}` : null;
+}

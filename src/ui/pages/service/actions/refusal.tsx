@@ -1,0 +1,33 @@
+import type { Shortfall } from '../../../../model/drains/guard.ts';
+import { clockTime, count } from '../../../parts/time.tsx';
+
+interface RefusalProps {
+  readonly shortfall: Shortfall;
+  readonly onForce: (isForced: boolean) => void;
+}
+
+/** Shows whom the registry has counted. Forcing needs a box of its own, so that a double click cannot force a drain. */
+export function Refusal({ shortfall, onForce }: RefusalProps) {
+  const { counting, counting_total, not_counting, not_counting_total, min_up } = shortfall;
+  const uncounted = not_counting.map(
+    ({ id, why, since }) => `${id} (${why}${since ? ` since ${clockTime(since)}` : ''})`,
+  );
+  return (
+    <>
+      <ul aria-label="Instances at the refusal">
+        <li>Counted: {listOf(counting, counting_total)}</li>
+        <li>Not counted: {listOf(uncounted, not_counting_total)}</li>
+      </ul>
+      <label>
+        <input type="checkbox" onChange={({ currentTarget }) => onForce(currentTarget.checked)} /> Drain it below the
+        minimum of {count(min_up)}. The history records who forced it.
+      </label>
+    </>
+  );
+}
+
+function listOf(named: readonly string[], total: number): string {
+  return total > named.length
+    ? `${named.join(', ')} and ${count(total - named.length)} more`
+    : named.join(', ') || 'none';
+}

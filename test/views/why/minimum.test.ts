@@ -1,0 +1,110 @@
+import { beforeEach, expect, test } from 'vitest';
+import { inOneGo } from '../../../src/base/slices.ts';
+import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import type { CommandIo } from '../../../src/cli/terminal/command-io.ts';
+import { renderHistory } from '../../../src/cli/terminal/history-table.ts';
+import { describingChanges } from '../../../src/history/past-changes.ts';
+import type { RegistryEvent } from '../../../src/model/machine.ts';
+import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { agentService } from '../../../src/model/nodes/nodes.ts';
+import { makingOverview } from '../../../src/views/overview-maker.ts';
+import { registration } from '../../registry/machine-driver.ts';
+import { Incidents } from './incidents.ts';
+
+const actor = 'ops (10.0.0.8)';
+
+let stage: Incidents;
+beforeEach(() => {
+  stage = new Incidents();
+  for (const id of 'abc') stage.start(`api/${id}`, { min_up: 2, hasCheck: true });
+  for (const id of 'abc') stage.report(`api/${id}`, 'passing');
+  stage.wait(900);
+});
+
+const summaryOf = async (service = 'api') => (await stage.why(service)).summary;
+
+function status(): string {
+  const { catalog, position } = stage.state;
+  return renderOverview(inOneGo(makingOverview(catalog, position, stage.history.recent)).value, false);
+}
+
+const groupsOf = (events: readonly RegistryEvent[]) =>
+  inOneGo(describingChanges(events.toReversed(), {}, true, 10)).changes;
+
+test('names a forced drain and its caller', async () => {
+  stage.drain('api/a');
+  stage.apply({ type: 'set-maintenance', name: 'api', id: 'b', draining: true, force: true, actor });
+  const cause = `api needs 2 instances up, and 1 serves. Instance b was drained by ${actor}, and that drain was forced below the minimum of 2. Instance a was drained by ${actor}.`;
+  expect(await summaryOf()).toBe(`api is below its minimum. ${cause}`);
+  expect(status()).toContain('below its minimum; 1 serving, min_up is 2');
+  expect(status()).toContain(cause);
+});
+
+test('names a crash during a drain', async () => {
+  stage.drain('api/a', true, 'forced below min_up 2');
+  stage.crash('api/b');
+  expect(await summaryOf()).toMatch(/instance b crashed.* and 1 serves\. Instance a was drained by ops/);
+  expect(await summaryOf()).not.toContain('that drain was forced');
+  expect(status()).toMatch(/b crashed \(exit code 7\); 1 serving, min_up is 2/);
+});
+
+test('reports a minimum that blocks every drain, without calling it a problem', async () => {
+  expect(status()).not.toContain('blocks');
+  stage.stop('api/c');
+  expect(await summaryOf()).toMatch(/^api is up.* blocks every drain, because it has only 2 instances/);
+  expect(status()).toMatch(/no service needs attention\n.*api needs 2 instances up\. Its minimum blocks every drain/s);
+  stage.stop('api/b');
+  expect(await summaryOf()).toMatch(/^api is below its minimum\..* Instance b was deregistered by ops/);
+});
+
+test('sees no problem and no outage in a safe restart', async () => {
+  stage.drain('api/a');
+  stage.report('api/a', 'critical');
+  stage.wait(60);
+  expect(status()).toContain('no service needs attention');
+  expect(await summaryOf()).toMatch(/^api is up, and the history shows no outage/);
+  stage.report('api/a', 'passing');
+  stage.drain('api/a', false);
+  expect(await summaryOf()).toMatch(/^api is up, and the history shows no outage/);
+});
+
+test('reports a restart that has not ended after 10 minutes', async () => {
+  stage.drain('api/a');
+  stage.report('api/a', 'critical');
+  stage.wait(601);
+  expect(await summaryOf()).toMatch(/^api has been partly down/);
+});
+
+test('groups drains of one service that began at different times', () => {
+  for (const id of 'ab') stage.start(`web/${id}`);
+  const events = [...'ab'].flatMap((id) => {
+    stage.wait(1);
+    return stage.apply({ type: 'set-maintenance', name: 'web', id, draining: true }).events;
+  });
+  expect(groupsOf(events)).toMatchObject([{ instances: 2 }]);
+});
+
+test('shows the drain of a node as one action, and a forced service beside it', async () => {
+  const node = { name: 'db-1', address: '10.0.0.1', meta: {}, version: '0.3.0' };
+  for (const Name of [null, 'db', 'mail', 'queue']) {
+    const service = Name === null ? null : { Name, Port: 80 };
+    const { body, own } = toHostedRegistration({ node, service, checks: [], maintenance: null });
+    const metadata = { ...body.metadata, ...(Name === 'queue' && { min_up: '1' }) };
+    const hosted = { ...registration(body.name, 'one', metadata), ...own };
+    stage.apply({ type: 'register', registration: hosted, validateDependencies: false });
+  }
+  const services = [agentService, 'db', 'mail', 'queue'].map((name) => ({ name }));
+  const drain = { node: 'db-1', draining: true, note: 'kernel', force: true, services, actor };
+  const changes = groupsOf(stage.apply({ type: 'set-node-maintenance', ...drain }).events);
+  const rows = renderHistory(changes, [], true, { colour: false } as CommandIo)
+    .trim()
+    .split('\n')
+    .slice(1);
+  expect(rows).toEqual([
+    expect.stringMatching(/queue +one +ops .*forced below min_up 1: kernel$/),
+    expect.stringMatching(/node db-1, 3 instances +ops .*kernel$/),
+  ]);
+  expect(await summaryOf('db')).toContain(
+    'because the node db-1 was drained with the reason "kernel". 2 other services',
+  );
+});
