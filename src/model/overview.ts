@@ -97,6 +97,14 @@ export interface FailedRegion {
   readonly since: string | null;
 }
 
+/** Says why a service is below its `min_up` in an environment, or that its minimum blocks every drain. */
+export interface MinimumNote {
+  readonly service: string;
+  /** The field is absent if the service names no environment. */
+  readonly environment?: Environment | undefined;
+  readonly text: string;
+}
+
 /** What is registered, and what needs attention. */
 export interface Overview {
   /** Time of this overview, by the clock of the leader. */
@@ -116,6 +124,9 @@ export interface Overview {
    */
   readonly node_problems?: readonly NodeProblem[] | undefined;
   readonly node_problems_total?: number | undefined;
+  /** At most 10 notes, with the services below their minimum first. This field and the total are absent without notes. */
+  readonly minimum_notes?: readonly MinimumNote[] | undefined;
+  readonly minimum_notes_total?: number | undefined;
   /**
    * At most 10,000 problems. The 100 worst come first, sorted by severity. The others have only their kind and their
    * counts.

@@ -1,17 +1,62 @@
 /** Explains why a service is below its `min_up`, or why its minimum blocks every drain. `why` and the overview share it. */
 
 import { type Sliced, slice } from '../base/slices.ts';
+import { TopN } from '../base/top-n.ts';
+import type { LocalEvents } from '../history/local-events.ts';
 import { environmentOf, whyNotCounted } from '../model/drains/guard.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
-import type { EnvironmentVerdict } from '../model/verdict.ts';
+import type { MinimumNote, Overview } from '../model/overview.ts';
+import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { isCrash } from './why/losses.ts';
 import { clauseOf, counted, removalClauseOf, sentence } from './why/sentences.ts';
 
 const maxNamedDrains = 3;
+const maxNotes = 10;
 
 /** The search for the causes reads at most this many events of the service. */
 const maxEvents = 1_000;
+
+interface Noted {
+  readonly service: ListedService;
+  readonly verdict: EnvironmentVerdict;
+}
+
+/** Collects the overview's notes on minimums. Only the notes that the overview shows are put into words. */
+export class MinimumNotes {
+  readonly #first = new TopN<Noted>(maxNotes, comesFirst);
+
+  *adding(service: ListedService | undefined, whole: Verdict): Sliced<void> {
+    if (!service?.declaresMinimum) return;
+    for (const verdict of verdictsOf(whole)) {
+      const { min_up: minimum, serving } = verdict;
+      if (!minimum || serving > minimum) continue;
+      if (serving < minimum || (yield* counting(service, filterFor(verdict))) <= minimum)
+        this.#first.take({ service, verdict });
+    }
+  }
+
+  *describing(history: LocalEvents): Sliced<Pick<Overview, 'minimum_notes' | 'minimum_notes_total'>> {
+    const notes: MinimumNote[] = [];
+    for (const { service, verdict } of this.#first.items) {
+      const text = (yield* describingMinimum(service, verdict, history.ofService(service.name))).join(' ');
+      const { environment } = verdict;
+      // The service can have got another instance between two slices.
+      if (text !== '') notes.push({ service: service.name, ...(environment && { environment }), text });
+    }
+    return notes.length > 0 ? { minimum_notes: notes, minimum_notes_total: this.#first.total } : {};
+  }
+}
+
+function comesFirst(one: Noted, other: Noted): boolean {
+  const keyOf = ({ service, verdict: { serving, min_up = 0, environment } }: Noted) =>
+    `${serving < min_up ? 0 : 1} ${service.name} ${environment}`;
+  return keyOf(one) < keyOf(other);
+}
+
+function filterFor({ environment = 'production' }: EnvironmentVerdict): (instance: Instance) => boolean {
+  return (instance) => environmentOf(instance) === environment;
+}
 
 /**
  * Returns no sentence if the service has no minimum, or has a spare instance. The causes are the drains and the latest
@@ -20,11 +65,12 @@ const maxEvents = 1_000;
  */
 export function* describingMinimum(
   service: ListedService | undefined,
-  { min_up: minimum, serving, environment }: EnvironmentVerdict,
+  verdict: EnvironmentVerdict,
   events: Iterable<RegistryEvent>,
 ): Sliced<readonly string[]> {
+  const { min_up: minimum, serving, environment } = verdict;
   if (!service || !minimum) return [];
-  const isThere = (instance: Instance) => environmentOf(instance) === (environment ?? 'production');
+  const isThere = filterFor(verdict);
   const size = yield* counting(service, isThere);
   const needs = `${service.name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}`;
   const blocks = `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}. Add an instance or lower min_up.`;

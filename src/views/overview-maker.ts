@@ -13,6 +13,7 @@ import { countsOfEnvironments } from './environments.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
+import { MinimumNotes } from './minimums.ts';
 import { findingNodeProblems } from './nodes.ts';
 import {
   expiredMs as failuresCountMs,
@@ -103,6 +104,7 @@ export function* makingOverview(
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
   const regions = new FailedRegions(history);
+  const minimums = new MinimumNotes();
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
   for (const service of servicesToCheck(catalog, failing, lost, doubtful)) {
@@ -113,6 +115,7 @@ export function* makingOverview(
     if (slice.isOver(hasFailed ? longStep : 1)) yield;
     const failures = yield* verdicts.findingFailuresOf(service);
     const verdict = yield* verdicts.judging(service, failures);
+    if (verdict.min_up || verdict.others) yield* minimums.adding(catalog.service(service), verdict);
     if (!verdict.needs_attention) continue;
     const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
     const candidate = candidateOf(catalog, service, verdict, failures, lost, hasCause, history);
@@ -123,6 +126,7 @@ export function* makingOverview(
   }
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
+  const notes = yield* minimums.describing(history);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];
@@ -211,6 +215,7 @@ export function* makingOverview(
     instances_unknown: unknown,
     failed_regions,
     ...nodes,
+    ...notes,
     problems,
     problems_total: worst.total + others,
     failures_known_since: hasGap ? timestampOf(history.startMs, wallMs) : null,

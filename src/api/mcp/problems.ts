@@ -3,8 +3,10 @@ import type { Consistency } from '../../model/service.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { Reader } from './reader.ts';
-import { cutName, maxItems, type Result } from './results.ts';
+import { cut, cutName, maxItems, type Result } from './results.ts';
 import { verdictBeside } from './verdicts.ts';
+
+const maxNoteCharacters = 600;
 
 /**
  * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
@@ -28,6 +30,7 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
     ...(omitted > 0 && { problems_omitted: omitted }),
     ...(regions.length > 0 && { failed_regions: regions }),
     ...(value.node_problems && { node_problems: value.node_problems }),
+    ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),
   };
 }

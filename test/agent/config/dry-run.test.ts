@@ -93,3 +93,10 @@ it('prints no control character from a file or its name', async () => {
   expect(report.trimEnd().split('\n')).toHaveLength(4);
   expect(report).not.toContain('\x1b');
 });
+
+it('warns of a min_up that guards nothing', async () => {
+  const textWith = async (min_up: string) =>
+    dryRunText(await configOf({ 'web.json': { service: { name: 'web', meta: { min_up } } } }));
+  expect(await textWith('two')).toMatch(/Warning: .*web\.json.*The service "web" .* This min_up guards no drain/);
+  expect(await textWith('2')).not.toContain('Warning');
+});

@@ -165,7 +165,8 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
   const { instances, instances_up, failed_regions, problems, problems_total } = overview;
   const up = `${instances_up} of ${instances} instances up`;
   const nodes = renderNodeProblems(whole, colour);
-  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n${nodes}`;
+  const notes = renderMinimumNotes(whole, environment);
+  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n${nodes}${notes}`;
   const shown = problems.slice(0, maxProblems);
   const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
   const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
@@ -173,7 +174,7 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
     const state = left === 0 ? 'no instance up' : `${instances} of ${instances + left} instances failed`;
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
-  return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
+  return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${notes}`;
 }
 
 function renderNodeProblems(
@@ -186,6 +187,15 @@ function renderNodeProblems(
   });
   const more = total > shown.length ? `and ${total - shown.length} more; run "chora-manifest nodes"\n` : '';
   return lines.join('') + more;
+}
+
+function renderMinimumNotes(overview: Overview, environment: string | undefined): string {
+  const { minimum_notes: notes = [], minimum_notes_total: total = 0 } = overview;
+  const lines = notes
+    .filter((note) => environment === undefined || environment === (note.environment ?? environment))
+    .map(({ text }) => `${printable(text)}\n`);
+  if (total > notes.length) lines.push(`and ${total - notes.length} more minimums; run "chora-manifest services"\n`);
+  return lines.length > 0 ? `\n${lines.join('')}` : '';
 }
 
 /** Explains why services are up although their instances are not, as after a restart of the registry. */

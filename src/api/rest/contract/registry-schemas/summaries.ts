@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { type NodeProblem, nodeProblemKinds } from '../../../../model/nodes/node-problems.ts';
-import type { FailedRegion, Overview, Problem, SearchHit } from '../../../../model/overview.ts';
+import type { FailedRegion, MinimumNote, Overview, Problem, SearchHit } from '../../../../model/overview.ts';
 import type { ServiceSummary } from '../../../../model/service.ts';
 import { environments, instanceId, serviceName } from '../../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
@@ -135,6 +135,19 @@ export const overview = fieldsOf<Overview>()({
     .optional()
     .describe('Nodes that need attention, at most 10, the worst first. Absent if there is none.'),
   node_problems_total: count.optional().describe('Number of all nodes that need attention. Absent if there is none.'),
+  minimum_notes: z
+    .array(
+      fieldsOf<MinimumNote>()({
+        service: z.string().describe('Name of the service.'),
+        environment: z.enum(environments).optional().describe('Absent if the service names no environment.'),
+        text: z.string().describe('Sentences for people. They can change between releases.'),
+      }),
+    )
+    .optional()
+    .describe(
+      'Why a service is below its `min_up`, or that its minimum blocks every drain. At most 10. Absent if there is none.',
+    ),
+  minimum_notes_total: count.optional().describe('Number of all such notes. Absent if there is none.'),
   problems: z
     .array(problem)
     .describe(
