@@ -121,6 +121,11 @@ export const onRequest: readonly OnRequest[] = [
   },
   ...withPrograms,
   ...kubernetes,
+  {
+    file: 'process/drain/rollout',
+    coveredBy: ['cli/drain/restart', 'cli/drain/command-line', 'process/dns-clients'],
+    knownBug: 'A restart takes a dead instance for up while its old lease is alive',
+  },
   { file: 'process/dev-regions', coveredBy: ['cli/dev/dev-regions', 'process/start-stop'], knownBug: null },
   {
     file: 'process/docker',

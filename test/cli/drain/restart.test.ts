@@ -229,6 +229,36 @@ describe('after the command', () => {
   });
 });
 
+describe('five machines with min_up 3 that restart at once', () => {
+  const ids = ['b-1', 'b-2', 'b-3', 'b-4', 'b-5'];
+  const fields = { metadata: { min_up: 3 } };
+
+  it.each([
+    ['all restart', true, 5, Array(5).fill('done')],
+    ['keep three running if the release dies', false, 2, [failed(11), failed(11), failed(6), failed(6), failed(6)]],
+  ])('%s', async (_title, starts, commands, ends) => {
+    const dead = new Set<string>();
+    for (const id of ids) registry.register(id, fields);
+    const runs = ids.map((id) =>
+      registry.start({
+        id,
+        waitMs: 300_000,
+        command: doing(() => (starts ? registry.register(id, fields) : dead.add(id))),
+      }),
+    );
+    for (let round = 0; round < 12; round++) {
+      for (const id of ids.filter((each) => !dead.has(each))) {
+        await registry.heartbeat(id);
+        expect(registry.draining.length).toBeLessThanOrEqual(2);
+      }
+    }
+    expect([runs.filter((run) => run.commands === 1).length, runs.map(({ end }) => end)]).toMatchObject([
+      commands,
+      ends,
+    ]);
+  });
+});
+
 describe('a second run after a failed release', () => {
   beforeEach(() => registry.change('b-2', { draining: true }));
 

@@ -42,4 +42,12 @@ export const verdictMutations: readonly Mutation[] = [
     replacement: '',
     caughtBy: [{ test: 'test/views/why/sources.test.ts' }],
   },
+  {
+    problem: null,
+    title: 'A restart takes a dead instance for up while its old lease is alive',
+    file: 'src/cli/drain/recovery.ts',
+    search: 'needsHeartbeats(record) && stretch.heartbeats < needed',
+    replacement: 'needed < 0',
+    caughtBy: [{ test: 'test/cli/drain/restart.test.ts' }],
+  },
 ];
