@@ -19,7 +19,7 @@ const contents: Readonly<Record<number, string>> = {
   8: `set-check report-checks .permanent .checks .origin .compat check.id check.type check.target check.interval check.timeout
       check.method check.headers check.body check.tls check.tls_skip_verify check.tls_server_name check.remove_after`,
   9: 'note-cluster record-audit transact-keys claim-lock release-claim revoke-lock create-session destroy-session resign open-source change-source delete-source .source .datacenter .distance .reported .maintenance .warning .candidate .confirms_handover .leader .leader_token check.disable_redirects check.failures_before_critical check.failures_before_warning check.success_before_passing',
-  10: '.presumed',
+  10: 'set-node-maintenance .presumed',
 };
 
 test('every command and field has the feature level that introduced it (src/registry/levels.ts)', () => {

@@ -3,6 +3,7 @@ import { completeChecks } from '../../src/model/checks/check-schemas.ts';
 import { type CheckBody, checkStatuses, isProbed } from '../../src/model/checks/checks.ts';
 import type { KeyOperation } from '../../src/model/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../src/model/machine.ts';
+import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
 import type { Metadata, Registration } from '../../src/model/records.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
 import { withoutBoundary } from '../../src/registry/environment-boundary.ts';
@@ -31,6 +32,14 @@ const checkChoices: readonly CheckBody[] = [
   { type: 'tcp', target: 'h:1', remove_after: 1 },
   { type: 'http', target: 'http://h:1/health', failures_before_critical: 2 },
 ];
+
+function hostedRegistration(): Registration {
+  const node = { name: 'db-1', address: '10.0.0.7', meta: {}, version: '1.0.0' };
+  const service = { Name: 'orders', Port: 80 };
+  const { body, own } = toHostedRegistration({ node, service, checks: [], maintenance: null });
+  const { name, id, version, interfaces, metadata } = body;
+  return { name, id, version, interfaces, metadata, ...own };
+}
 
 /** For each type of command: how often it comes, relative to the others, and how to make one. */
 type Generators = {
@@ -161,7 +170,17 @@ export class RandomLog {
           { draining: true, reason: this.random.oneOf(['repair', 'a\tnew "disk"']) },
           { draining: this.random.boolean(), note: this.random.oneOf(['kernel', 'a\tnew "rack"']) },
           { weight: this.random.oneOf([1, 100, 65_535]) },
+          { draining: true, min_up: 1, force: this.random.boolean() },
         ]),
+      }),
+    ],
+    'set-node-maintenance': [
+      2,
+      () => ({
+        node: 'db-1',
+        draining: this.random.boolean(),
+        services: names.map((name) => ({ name })),
+        ...this.random.oneOf<object>([{}, { min_up: 1 }, { until_boot: true }, { reason: 'repair', force: true }]),
       }),
     ],
     resign: [
@@ -333,6 +352,7 @@ export class RandomLog {
 
   #register(state: RegistryState) {
     const { random } = this;
+    if (random.integer(15) === 0) return { registration: hostedRegistration(), validateDependencies: false };
     const fresh = this.registration();
     const listed = state.catalog.find(fresh.name, fresh.id);
     const fence = random.boolean() ? {} : { leaseId: random.oneOf(this.#leases.slice(-40) as [number, ...number[]]) };

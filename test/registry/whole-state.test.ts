@@ -28,6 +28,8 @@ const skipped = new Set([
   // These fields are other names for the executor and the catalog.
   'LocalInstances.#host',
   'LocalInstances.#catalog',
+  'Drains.#position',
+  'Drains.#catalog',
   'SourceTable.#host',
   'SourceInstances.#host',
   'SourceInstances.#catalog',

@@ -6,6 +6,7 @@ import { CatchUp } from './catch-up.ts';
 import { ChecksRun } from './checks-run.ts';
 import { Clients, probeName } from './clients.ts';
 import { type Machine, SimulatedCluster } from './cluster.ts';
+import { DrainsRun } from './drains-run.ts';
 import { Faults } from './faults.ts';
 import { FoundingRun } from './founding-run.ts';
 import { HangingDiskRun } from './hanging-disk-run.ts';
@@ -61,6 +62,7 @@ const operatorRuns = {
   sources: SourcesRun,
   regions: RegionsRun,
   agents: AgentsRun,
+  drains: DrainsRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

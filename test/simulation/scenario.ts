@@ -133,6 +133,7 @@ export const worldKinds = [
   'sources',
   'regions',
   'agents',
+  'drains',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
@@ -143,6 +144,7 @@ const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
   'old-copy': ['agents'],
   'hanging-disk': ['locks'],
   'slow-link': ['sources'],
+  healing: ['drains'],
 };
 
 /** Worlds with faults have the most checks, so they get more turns. */

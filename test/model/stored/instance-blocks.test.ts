@@ -30,7 +30,14 @@ function decoded(text: string): Instance[] {
 
 test('blocks and lines store every field of an instance', () => {
   // A new field fails to compile until it has a value here.
-  const maintenance: Required<StoredMaintenance> = { draining: true, weight: 7, reason: 'a\tb', note: 'c\nd' };
+  const maintenance: Required<StoredMaintenance> = {
+    draining: true,
+    weight: 7,
+    reason: 'a\tb',
+    note: 'c\nd',
+    drainedAtMs: 18,
+    untilBoot: true,
+  };
   const checks = [{ id: 'alive', type: 'ttl', ttl: 5 }] as unknown as Registration['checks'];
   const full: Required<Instance> = {
     registration: { ...registration('web', 'full'), checks },

@@ -2,6 +2,25 @@ import type { Mutation } from '../mutation.ts';
 
 export const registryMutations: readonly Mutation[] = [
   {
+    problem: null,
+    title: 'An instance that drains counts towards min_up, so two drains use the same spare instance',
+    file: 'src/model/drains/guard.ts',
+    search: "  if (drain) return 'draining';\n",
+    replacement: '',
+    caughtBy: [
+      { test: 'test/node/service/guarded-drains.test.ts', named: 'of fifty drains' },
+      { simulatorSeeds: 10, world: 'drains' },
+    ],
+  },
+  {
+    problem: null,
+    title: 'After a restart of the registry, all presumed instances can be drained at once',
+    file: 'src/model/drains/guard.ts',
+    search: "health !== 'unhealthy' && health !== 'unchecked'",
+    replacement: "health === 'up'",
+    caughtBy: [{ simulatorSeeds: 10, world: 'drains' }],
+  },
+  {
     problem: 37,
     title: 'Every cluster counts its revisions from 1',
     file: 'src/registry/founding-numbers.ts',

@@ -1,0 +1,189 @@
+import { expect, onTestFinished, test } from 'vitest';
+import type { NodeMaintenanceOptions } from '../../../src/model/drains/node-drains.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
+import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { HandClock } from '../hand-clock.ts';
+import { ids, MemoryCluster } from '../memory-cluster.ts';
+
+const tooFew = { code: 'too_few_instances' };
+
+/** @param older the member that runs a release without the guard */
+async function started(older?: string) {
+  const clock = new HandClock();
+  const cluster = new MemoryCluster({}, clock);
+  if (older) cluster.settingsOf.set(older, { featureLevel: 9 });
+  const done = <T>(call: Promise<T>) => clock.during(call, 'a call');
+  await done(cluster.start());
+  onTestFinished(() => done(cluster.stop()));
+  await clock.until(() => cluster.leading !== undefined, 'a leader');
+  const at = (id = 'a') => cluster.member(id).registry;
+  const register = (id: string, metadata = {}, name = 'billing') =>
+    done(at().register({ name, id, version: '1.0.0', interfaces: { CLI: 'x' }, metadata }));
+  const drain = (id: string, more = {}, options = {}) =>
+    done(at().setMaintenance({ name: 'billing', id, draining: true, ...more }, options));
+  const drained = async (member = 'a') => {
+    const { instances } = (await done(at(member).list({ limit: 100, offset: 0 }))).value;
+    return instances.filter(({ draining }) => draining);
+  };
+  /** @param service `null` for the node's own instance */
+  const host = async (node: string, service: Record<string, unknown> | null, maintenance: string | null = null) => {
+    const machine = { name: node, address: '10.0.0.7', meta: {}, version: '1.0.0' };
+    const hosted = toHostedRegistration({ node: machine, service, checks: [], maintenance });
+    await done(at().compat.registerHosted(hosted, {}));
+    return { name: hosted.body.name, id: hosted.body.id };
+  };
+  const drainNode = (node: string, more = {}, options: NodeMaintenanceOptions = {}) =>
+    done(at().setNodeMaintenance({ node, draining: true, ...more }, options));
+  return { clock, cluster, done, at, register, drain, drained, host, drainNode };
+}
+
+// The leader is lost so many steps after the drains were sent, when none, some or all of them are committed.
+test.each([null, 1, 3, 6])(
+  'of fifty drains at three members, exactly three of ten instances with min_up 7 succeed (leader lost after step %s)',
+  async (steps) => {
+    const { clock, cluster, done, at, register, drained } = await started();
+    for (let each = 0; each < 10; each++) await register(`i${each}`, { min_up: 7 });
+    const send = async (request: number): Promise<string | null> => {
+      const update = { name: 'billing', id: `i${request % 10}`, draining: true };
+      for (let attempt = request; ; attempt++) {
+        const member = [...cluster.members.keys()][attempt % cluster.members.size];
+        try {
+          const { id, revision } = await at(member).setMaintenance(update, { idempotencyKey: `key-${request}` });
+          return `${id} ${revision}`;
+        } catch (error) {
+          if (!(error instanceof RegistryError && (error.retryable || error.code === tooFew.code))) throw error;
+          if (!error.retryable) return null;
+          await new Promise<void>((resolve) => clock.after(50, resolve));
+        }
+      }
+    };
+    const sendAll = () => Promise.all(Array.from({ length: 50 }, (_, request) => send(request)));
+    const leader = cluster.leading ?? '';
+    const sent = sendAll();
+    if (steps !== null) {
+      for (let step = 0; step < steps; step++) await new Promise((resolve) => setImmediate(resolve));
+      // The leader is cut off first, so that it cannot hand over.
+      for (const id of ids) cluster.network.cut(leader, id);
+      await done(cluster.stop(leader));
+    }
+    const results = await done(sent);
+    const records = await drained(ids.find((id) => id !== leader));
+    expect(records).toHaveLength(3);
+    // Five requests name each instance, and a repeated drain succeeds.
+    const expected = records.flatMap(({ id, revision }) => Array(5).fill(`${id} ${revision}`));
+    expect(results.filter(Boolean).sort()).toEqual(expected);
+    expect(await done(sendAll())).toEqual(results);
+  },
+);
+
+test('a refusal takes no revision, and its idempotency key succeeds once there is room', async () => {
+  const { clock, at, register, drain } = await started();
+  for (const id of ['a', 'b']) await register(id, { min_up: '1' });
+  const first = await drain('a', {}, { idempotencyKey: 'first' });
+  const since = expect.toSatisfy((time: string) => Math.abs(clock.wallMs() - Date.parse(time)) < 1_000);
+  const details = { not_counting: [{ id: 'a', why: 'draining', since }] };
+  await expect(drain('b', {}, { idempotencyKey: 'second' })).rejects.toMatchObject({ ...tooFew, details });
+  expect(at().position().revision).toBe(first.revision);
+  await drain('a', { draining: false });
+  expect(await drain('b', {}, { idempotencyKey: 'second' })).toMatchObject({ draining: true });
+  expect(await drain('a', {}, { idempotencyKey: 'first' })).toEqual(first);
+});
+
+test('the history names the caller of a drain that needed its force', async () => {
+  const { done, at, register, drain } = await started();
+  for (const id of ['a', 'b']) await register(id, { min_up: 1 });
+  for (const id of ['a', 'b']) await drain(id, { force: true, reason: 'a new disk' }, { actor: 'ops' });
+  expect((await done(at().history({ types: ['updated'] }))).value.changes).toMatchObject([
+    { actor: 'ops', reason: 'forced below min_up 1: a new disk' },
+    { actor: 'ops', reason: 'a new disk' },
+  ]);
+});
+
+test('after a restart of the registry, drains wait until enough instances have reported', async () => {
+  const { cluster, done, at, register, drain } = await started();
+  for (const id of ['a', 'b']) await register(id, { min_up: 1 });
+  await done(cluster.stop());
+  await done(cluster.start());
+  await expect(drain('a')).rejects.toMatchObject({ ...tooFew, details: { not_counting: [{ why: 'unknown' }] } });
+  await done(at().heartbeat({ name: 'billing', id: 'b' }));
+  expect(await drain('a')).toMatchObject({ draining: true });
+});
+
+test('until all members are upgraded, a drain that needs the guard fails', async () => {
+  const { clock, cluster, done, at, register, drain, drainNode, drained } = await started('c');
+  for (const id of ['a', 'b', 'c']) await register(id, { min_up: 1 });
+  await register('free', { environment: 'staging' });
+  const upgrade = { code: 'service_unavailable', message: expect.stringContaining('Upgrade and start c') };
+  await clock.pass(2_100);
+  await expect(drain('a')).rejects.toMatchObject(upgrade);
+  await expect(drain('free', { min_up: 1 })).rejects.toMatchObject(upgrade);
+  await expect(done(at().compat.drain({ name: 'billing', id: 'a' }, 'repair', {}))).rejects.toMatchObject(upgrade);
+  await expect(drainNode('db-1')).rejects.toMatchObject(upgrade);
+  expect(await drained()).toEqual([]);
+
+  await drain('free');
+  await drain('a', { force: true, min_up: 9 });
+  await drain('a', { min_up: 9 });
+  await drain('b', { draining: false, min_up: 9 });
+  expect(await drained('c')).toMatchObject([{ id: 'a' }, { id: 'free' }]);
+
+  await done(cluster.stop('c'));
+  cluster.settingsOf.clear();
+  await done(cluster.start('c'));
+  await clock.until(() => cluster.member('a').featureLevel >= 10, 'the new level');
+  await drain('b');
+  await expect(drain('c')).rejects.toMatchObject(tooFew);
+});
+
+const service = (Name: string, Meta = {}) => ({ Name, Port: 80, Meta });
+
+test('a node drains all its instances or none', async () => {
+  const { host, drainNode, drained } = await started();
+  const keys = [await host('db-1', service('cache')), await host('db-1', null)];
+  keys.push(await host('db-1', service('postgres', { min_up: '1' })));
+  await expect(drainNode('db-1')).rejects.toMatchObject({ ...tooFew, details: { service: 'postgres' } });
+  await host('db-2', service('postgres'));
+  await expect(drainNode('db-1', { min_up: 1 })).rejects.toMatchObject({ ...tooFew, details: { service: 'cache' } });
+  expect(await drained()).toEqual([]);
+  await host('db-2', service('cache'));
+  expect(await drainNode('DB-1', { min_up: 1 })).toMatchObject({ draining: true, instances: keys });
+  await expect(drainNode('db-2')).rejects.toMatchObject(tooFew);
+  expect(await drained()).toMatchObject(keys);
+  await drainNode('db-2', { force: true });
+  expect(await drained()).toHaveLength(5);
+  await expect(drainNode('db-3')).rejects.toMatchObject({ code: 'service_not_found', field: 'node' });
+});
+
+test('a caller who must not change one instance of a node changes none', async () => {
+  const { host, drainNode, drained } = await started();
+  await host('db-1', service('cache', { environment: 'staging' }));
+  await host('db-1', service('postgres'));
+  await expect(drainNode('db-1', {}, { limitsFor: () => ['staging'] })).rejects.toMatchObject({ code: 'forbidden' });
+  expect(await drained()).toEqual([]);
+  await drainNode('db-1', {}, { limitsFor: ({ name }) => (name === 'cache' ? ['staging'] : undefined) });
+  expect(await drained()).toHaveLength(2);
+});
+
+test.each([true, false])(
+  "an operator's drain of a node and the agent's maintenance do not end each other (the agent ends first: %s)",
+  async (isOfAgent) => {
+    const { host, drainNode, drained } = await started();
+    await host('db-1', service('cache'));
+    for (const agentBegins of [true, false]) {
+      await drainNode('db-1', {}, { isOfAgent: agentBegins });
+      await drainNode('db-1', {}, { isOfAgent: !agentBegins });
+      await drainNode('db-1', { draining: false }, { isOfAgent });
+      expect((await drained()).map(({ maintenance = false }) => maintenance)).toEqual([!isOfAgent]);
+      await drainNode('db-1', { draining: false }, { isOfAgent: !isOfAgent });
+      expect(await drained()).toEqual([]);
+    }
+  },
+);
+
+test("Consul's maintenance is guarded, except for a new instance that begins in it", async () => {
+  const { done, at, host } = await started();
+  const postgres = service('postgres', { min_up: '2' });
+  const [serving, fresh] = [await host('db-1', postgres), await host('db-2', postgres, 'repair')];
+  await expect(done(at().compat.drain(serving, 'repair', {}))).rejects.toMatchObject(tooFew);
+  await done(at().compat.drain(fresh, 'repair', {}));
+});

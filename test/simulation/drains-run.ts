@@ -1,0 +1,180 @@
+/**
+ * Operators drain instances and nodes at all members at once, and repeat their requests, while members crash and the network
+ * loses messages. No drain without `force` takes a service below its minimum, no drain is refused while there is room, and the
+ * drain of a node covers all its instances or none.
+ */
+
+import type { Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
+import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
+import type { Member } from '../../src/node/member.ts';
+import { decodeCommand } from '../../src/registry/commands.ts';
+import { RegistryState } from '../../src/registry/registry-state.ts';
+import { type Host, Hosts } from './hosts.ts';
+import type { SimulatedRandom } from './random.ts';
+import type { Scenario } from './scenario.ts';
+import { CommittedLog } from './sources/committed-log.ts';
+import type { SimulatedWorld } from './world.ts';
+
+const founders = ['a', 'b', 'c'];
+const actions = 20;
+const nodes = ['n1', 'n2', 'n3'];
+
+/** Each node runs one instance of `db` and one of `web`. The other instances have no node. */
+const minimums: Readonly<Record<string, number>> = { db: 2, web: 3 };
+const natives = [
+  { id: 'w1', environment: undefined },
+  { id: 'w2', environment: 'production' },
+  { id: 's1', environment: 'staging' },
+  { id: 's2', environment: 'staging' },
+];
+
+type Drain = Extract<Command, { type: 'set-maintenance' | 'set-node-maintenance' }>;
+
+// The model does not use the product's rule, so that a mistake in that rule shows.
+const groupOf = ({ registration: { name, metadata } }: Instance) =>
+  metadata.environment === 'staging' ? `${name} in staging` : name;
+const serves = ({ status, maintenance }: Instance) => status === 'up' && !maintenance?.draining;
+const isNamedBy = (drain: Drain, { registration: { name, id, metadata } }: Instance) =>
+  drain.type === 'set-maintenance' ? drain.name === name && drain.id === id : metadata.manifest_node === drain.node;
+
+export class DrainsRun {
+  readonly counts = { drains: 0, refusedDrains: 0 };
+  readonly #world: SimulatedWorld;
+  readonly #random: SimulatedRandom;
+  readonly #operated: Hosts;
+  readonly #hosts: Host[];
+  readonly #log: CommittedLog;
+  /** The state after the entries that have been checked. */
+  readonly #state = new RegistryState();
+  #keys = 0;
+
+  constructor(world: SimulatedWorld, random: SimulatedRandom, scenario: Scenario) {
+    this.#world = world;
+    this.#random = random;
+    this.#operated = new Hosts(world, random, scenario);
+    this.#hosts = founders.map((id) => this.#operated.add(id));
+    this.#log = new CommittedLog(this.#hosts);
+    this.#operated.afterEvent = () => this.#checkNewEntries();
+  }
+
+  async run(): Promise<void> {
+    for (const host of this.#hosts) this.#operated.start(host, founders);
+    await this.#operated.expectToServe(this.#hosts, 'before the drains');
+    for (let action = 0; action < actions && !this.#world.violation; action++) {
+      this.#report();
+      for (let operator = 0; operator < 3; operator++) this.#operate();
+      await this.#operated.pass(this.#random.pick([0.02, 0.5, 2]));
+      this.#disturb(this.#random.pick(this.#hosts));
+      await this.#operated.pass(this.#random.pick([0.5, 2]));
+    }
+    this.#operated.calm();
+    for (const host of this.#hosts) this.#operated.start(host, founders);
+    await this.#operated.expectToServe(this.#hosts, 'after the drains');
+    for (const host of this.#hosts) this.#operated.kill(host);
+  }
+
+  #call(operation: (registry: Member['registry']) => Promise<unknown>): void {
+    const host = this.#random.pick(this.#hosts);
+    this.#operated.call(
+      host,
+      ({ registry }) => operation(registry),
+      () => {},
+    );
+  }
+
+  #disturb(host: Host): void {
+    const fault = this.#random.pick(['crash', 'crash-all', 'lose', 'calm', 'calm', 'calm', 'calm'] as const);
+    if (fault === 'crash-all') for (const each of this.#hosts) this.#operated.kill(each);
+    for (const each of this.#hosts) this.#operated.start(each, founders);
+    if (fault === 'crash') this.#operated.kill(host);
+    else if (fault !== 'lose') this.#operated.calm();
+    else for (const id of founders) if (id !== host.id) this.#operated.network.link(host.id, id).loss = 0.5;
+  }
+
+  /** Registers the missing instances, and sends heartbeats for most of those that are not up. */
+  #report(): void {
+    const listed = this.#listed();
+    for (const { id, environment } of natives.filter(({ id }) => !this.#state.catalog.entry('web', id))) {
+      const metadata = environment === 'staging' ? { environment, min_up: 1 } : { environment, min_up: minimums.web };
+      const body = { name: 'web', id, version: '1.0.0', interfaces: { CLI: 'x' }, metadata };
+      this.#call((registry) => registry.register(JSON.parse(JSON.stringify(body))));
+    }
+    for (const [at, name] of nodes.entries()) {
+      for (const [Name, minimum] of Object.entries(minimums)) {
+        const node = { name, address: `10.0.0.${at + 1}`, meta: {}, version: '1.0.0' };
+        const service = { Name, Port: 80, Meta: { min_up: String(minimum) } };
+        const hosted = toHostedRegistration({ node, service, checks: [], maintenance: null });
+        if (!this.#state.catalog.entry(Name, hosted.body.id))
+          this.#call(({ compat }) => compat.registerHosted(hosted, {}));
+      }
+    }
+    for (const { status, registration } of listed) {
+      const { name, id } = registration;
+      if (status !== 'up' && this.#random.chance(0.7)) this.#call((registry) => registry.heartbeat({ name, id }));
+    }
+  }
+
+  /** Sends one request twice, with the same idempotency key. */
+  #operate(): void {
+    const listed = this.#listed();
+    if (listed.length === 0) return;
+    const drained = listed.filter(({ maintenance }) => maintenance?.draining);
+    const draining = drained.length === 0 || this.#random.chance(0.5);
+    const { name, id, metadata } = this.#random.pick(draining ? listed : drained).registration;
+    const update = { draining, ...this.#random.pick([{}, {}, {}, {}, { min_up: 4 }, { force: true }]) };
+    const node = this.#random.chance(0.5) ? metadata.manifest_node : undefined;
+    const options = { idempotencyKey: `drain-${this.#keys++}` };
+    const send = () =>
+      this.#call((registry) =>
+        node
+          ? registry.setNodeMaintenance({ node, ...update }, options)
+          : registry.setMaintenance({ name, id, ...update }, options),
+      );
+    send();
+    this.#world.after(this.#random.between(1, 500), send);
+  }
+
+  #listed(): Instance[] {
+    return [...this.#state.catalog.byService(Object.keys(minimums))];
+  }
+
+  #checkNewEntries(): void {
+    for (const { index, kind, data } of this.#log.newEntries()) {
+      if (kind === 'membership') {
+        this.#state.skip(index);
+        continue;
+      }
+      const decoded = decodeCommand(data);
+      const { result, events } = this.#state.apply(index, decoded);
+      const { command } = decoded;
+      if (command.type !== 'set-maintenance' && command.type !== 'set-node-maintenance') continue;
+      if (result.type === 'refused' && result.code === 'too_few_instances') this.#checkRefusal(command, events, index);
+      else if (command.draining && events.length > 0) this.#checkDrain(command, events, index);
+    }
+  }
+
+  #checkDrain(drain: Drain, events: readonly RegistryEvent[], index: number): void {
+    this.counts.drains++;
+    const left = this.#listed().find((each) => isNamedBy(drain, each) && !each.maintenance?.draining);
+    if (left) this.#world.violate('partial-drain', `entry ${index} leaves ${left.registration.id} in service`);
+    for (const { previous } of drain.force ? [] : events) {
+      const hadTraffic = previous && !previous.maintenance?.draining && (previous.presumed ?? previous.status) === 'up';
+      if (hadTraffic && this.#isShortWithout(drain, previous))
+        this.#world.violate('below-minimum', `entry ${index} takes ${groupOf(previous)} below its minimum`);
+    }
+  }
+
+  #checkRefusal(drain: Drain, events: readonly RegistryEvent[], index: number): void {
+    this.counts.refusedDrains++;
+    const named = this.#listed().filter((each) => isNamedBy(drain, each) && !each.maintenance?.draining);
+    if (events.length > 0 || drain.force || !named.some((each) => this.#isShortWithout(drain, each)))
+      this.#world.violate('needless-refusal', `entry ${index} refuses ${JSON.stringify(drain)}`);
+  }
+
+  /** Whether too few instances serve beside `instance`, apart from those that the drain names. */
+  #isShortWithout(drain: Drain, instance: Instance): boolean {
+    const group = this.#listed().filter((each) => groupOf(each) === groupOf(instance));
+    const minimum = Math.max(drain.min_up ?? 0, Number(instance.registration.metadata.min_up));
+    return group.filter((each) => serves(each) && !isNamedBy(drain, each)).length < minimum;
+  }
+}
