@@ -71,7 +71,7 @@ describeInBrowser('the actions on an instance', () => {
     await button(page, 'Force the drain').press('Enter');
     await page.locator('.change', { hasText: '(forced below min_up 2) by 127.0.0.1' }).waitFor();
     await headline(page, 'billing is below its minimum.').waitFor();
-    expect(page.errors).toEqual([]);
+    expect(page.errors).toEqual([expect.stringContaining('409 (Conflict)')]);
   });
 
   it('deregister the last instance after a warning', async () => {

@@ -4,13 +4,13 @@
  */
 
 import type { Instance } from '../machine.ts';
-import type { Environment, InstanceRecord, Metadata } from '../records.ts';
+import type { Environment, InstanceRecord } from '../records.ts';
 import { type Condition, conditionOf, conditionOfRecord } from '../traffic.ts';
+import { minUpOf } from './min-up.ts';
 
 export type AnyInstance = Instance | InstanceRecord;
 
-/** A greater declared minimum has the same effect as this one, because no service has so many instances. */
-export const maxMinUp = 1_000_000_000;
+export { maxMinUp, minUpOf } from './min-up.ts';
 
 /** Each list of a `Shortfall` names at most this many instances. */
 export const maxNamedInstances = 10;
@@ -39,13 +39,6 @@ export interface Shortfall {
   readonly not_counting_total: number;
   /** True if the drain would be refused even if all other instances were up. */
   readonly impossible: boolean;
-}
-
-/** Returns the minimum that metadata declares: a whole number, also as a string. Any other value guards nothing. */
-export function minUpOf({ min_up: declared }: Metadata): number | undefined {
-  if (typeof declared === 'string') return /^\d+$/.test(declared) ? Math.min(Number(declared), maxMinUp) : undefined;
-  const isWhole = typeof declared === 'number' && Number.isInteger(declared) && declared >= 0;
-  return isWhole ? Math.min(declared, maxMinUp) : undefined;
 }
 
 /** As in the verdict, an instance without an environment counts as production. */

@@ -2,7 +2,7 @@
 
 import type { Metadata } from '../records.ts';
 import type { EnvironmentVerdict } from '../verdict.ts';
-import { minUpOf } from './guard.ts';
+import { minUpOf } from './min-up.ts';
 
 /** Returns a warning if metadata has a `min_up` that is no minimum. */
 export function minUpProblem(metadata: Metadata): string | null {

@@ -21,11 +21,17 @@ import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
 import { linkTo, replaceRoute } from '../../route.ts';
-import { ActionButtons } from './actions/action-buttons.tsx';
 import type { Action } from './actions/actions.ts';
 import { Role } from './leaders.tsx';
 import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
+import { onDemand } from './on-demand.tsx';
 import { useStacking } from './stacking.ts';
+import './actions/actions.css';
+
+const ActionButtons = onDemand(
+  async () => (await import('./actions/action-buttons.tsx')).ActionButtons,
+  <p class="instance-actions" />,
+);
 
 const shownFirst = 12;
 const shownMore = 200;

@@ -7,6 +7,7 @@ import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { descriptionIn } from '../../../model/tasks/description.ts';
+import { toolCountIn } from '../../../model/tasks/listed-tools.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
@@ -30,15 +31,17 @@ import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
 import { Copies } from './copies.tsx';
 import { DnsName } from './dns-name.tsx';
-import { GoneInstance } from './gone-instance.tsx';
 import { Headline } from './headline.tsx';
 import { Leaders } from './leaders.tsx';
-import { McpTools } from './mcp-tools.tsx';
+import { onDemand } from './on-demand.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
-import { Why } from './why.tsx';
 import { XdsAddress } from './xds-address.tsx';
 import './service.css';
+
+const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
+const McpTools = onDemand(async () => (await import('./mcp-tools.tsx')).McpTools);
+const Why = onDemand(async () => (await import('./why.tsx')).Why);
 
 /** Heartbeats do not change the revision, so the page reads the instances again at this interval. */
 const heartbeatsEveryMs = 2_000;
@@ -88,7 +91,9 @@ function Service({ name, query }: ServiceProps) {
     </ChangeList>
   );
   const problem = overview.problems.find(({ service }) => service === name);
-  const why = <Why name={name} problem={problem} history={history.value} isHeld={isPointed} />;
+  // The feed repeats the query after each change in the registry, so skip it for a service that has only registered.
+  const mayHaveFailed = problem || history.value?.changes.some(({ type }) => type !== 'registered');
+  const why = mayHaveFailed && <Why name={name} problem={problem} isHeld={isPointed} />;
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
   const dialog = action?.instance.name === name && (
     <LoadedDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
@@ -131,7 +136,7 @@ function Service({ name, query }: ServiceProps) {
             onAction={setAction}
           />
           <Copies name={name} />
-          <McpTools instances={instances} />
+          {instances.some(({ metadata }) => toolCountIn(metadata) > 0) && <McpTools instances={instances} />}
           {changes}
         </div>
         <div>

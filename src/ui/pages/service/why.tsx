@@ -1,5 +1,4 @@
 import { useRef } from 'preact/hooks';
-import type { HistoryPage } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
 import { useView } from '../../live/use-view.ts';
 import { isOutage } from '../../parts/shown-verdict.ts';
@@ -15,24 +14,20 @@ const shownAffected = 12;
 interface WhyProps {
   readonly name: string;
   readonly problem: Problem | undefined;
-  /** The latest changes of the service. */
-  readonly history: HistoryPage | null;
   /** If true, the explanation does not change, because that would move the rows below it away from the pointer. */
   readonly isHeld: boolean;
 }
 
 /** Shows the registry's explanation of a current or recent outage, which is the same as that of `chora-manifest why`. */
-export function Why({ name, problem, history, isHeld }: WhyProps) {
-  // The feed repeats the query after each change in the registry, so skip it for a service that has only registered.
-  const mayHaveFailed = problem || history?.changes.some(({ type }) => type !== 'registered');
-  const { value: latest } = useView('why', mayHaveFailed ? [{ service: name }] : null);
+export function Why({ name, problem, isHeld }: WhyProps) {
+  const { value: latest } = useView('why', [{ service: name }]);
   const shown = useRef(latest);
   if (!isHeld) shown.current = latest;
   const value = shown.current;
   if (value?.service !== name) return null;
   const { summary, began_at, ended_at, facts, affected } = value;
   // An outage has no start if it began before the history.
-  const isDown = began_at || value.cause || (problem && isOutage(problem));
+  const isDown = began_at || value.cause || (problem && (isOutage(problem) || problem.kind === 'below_minimum'));
   const isShown = ended_at ? secondsSince(ended_at) < recentSeconds : isDown;
   if (!isShown) return null;
   return (

@@ -3,7 +3,6 @@ import type { InstanceRecord } from '../../../../model/records.ts';
 import { session } from '../../../access/session.ts';
 import { callerText, obstacleFor, useIdentity } from '../../../parts/actions/rights.ts';
 import { type Action, type ActionKind, labels } from './actions.ts';
-import './actions.css';
 
 interface ActionButtonsProps {
   readonly instance: InstanceRecord;

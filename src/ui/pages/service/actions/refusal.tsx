@@ -18,7 +18,7 @@ export function Refusal({ shortfall, onForce }: RefusalProps) {
         <li>Counted: {listOf(counting, counting_total)}</li>
         <li>Not counted: {listOf(uncounted, not_counting_total)}</li>
       </ul>
-      <label>
+      <label class="force">
         <input type="checkbox" onChange={({ currentTarget }) => onForce(currentTarget.checked)} /> Drain it below the
         minimum of {count(min_up)}. The history records who forced it.
       </label>
