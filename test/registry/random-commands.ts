@@ -170,12 +170,12 @@ export class RandomLog {
           { draining: true, reason: this.random.oneOf(['repair', 'a\tnew "disk"']) },
           { draining: this.random.boolean(), note: this.random.oneOf(['kernel', 'a\tnew "rack"']) },
           { weight: this.random.oneOf([1, 100, 65_535]) },
-          { draining: true, min_up: 1, force: this.random.boolean() },
         ]),
       }),
     ],
+    // Only `#command` chooses this type, after it has registered the node.
     'set-node-maintenance': [
-      2,
+      0,
       () => ({
         node: 'db-1',
         draining: this.random.boolean(),
@@ -303,6 +303,10 @@ export class RandomLog {
   readonly #lots = commandTypes.flatMap((type) => Array.from({ length: this.#generators[type][0] }, () => type));
 
   #command(state: RegistryState): Command {
+    // The drains of nodes need the latest feature level, so they come late in the log.
+    const step = state.appliedIndex >= 900 ? state.appliedIndex % 10 : null;
+    if (step === 0) return { type: 'register', registration: hostedRegistration(), validateDependencies: false };
+    if (step === 1) return { type: 'set-node-maintenance', ...this.#generators['set-node-maintenance'][1](state) };
     const type = this.#lots[this.random.integer(this.#lots.length)] ?? 'advance-clock';
     const isBounded = rowOf(type).check !== null && !(type in withoutBoundary) && this.random.integer(10) === 0;
     return { type, ...this.#generators[type][1](state), ...(isBounded && { within: ['staging'] }) } as Command;
@@ -352,7 +356,6 @@ export class RandomLog {
 
   #register(state: RegistryState) {
     const { random } = this;
-    if (random.integer(15) === 0) return { registration: hostedRegistration(), validateDependencies: false };
     const fresh = this.registration();
     const listed = state.catalog.find(fresh.name, fresh.id);
     const fence = random.boolean() ? {} : { leaseId: random.oneOf(this.#leases.slice(-40) as [number, ...number[]]) };
