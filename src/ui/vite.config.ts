@@ -3,6 +3,10 @@ import { defineConfig } from 'vite';
 const sharedModules =
   /\/src\/ui\/(main|parts\/(copy|field-name|instance-id|sources|frame\/page-title|lists\/natural-order)|access\/use-response)\.tsx?$/;
 
+/** The page of a service needs all of these small modules, and they compress better together. */
+const instanceModules =
+  /\/src\/(model\/(endpoints|traffic|drains\/min-up|drains\/minimum-texts)|ui\/pages\/problem-summary)\.ts$/;
+
 export default defineConfig({
   root: import.meta.dirname,
   // The paths are relative, so that a reverse proxy can serve the UI under any path.
@@ -20,7 +24,12 @@ export default defineConfig({
       output: {
         // One file of everything that the first page needs anyway, and of the small parts that most pages share,
         // compresses better than a file for each part.
-        codeSplitting: { groups: [{ name: 'index', test: sharedModules }] },
+        codeSplitting: {
+          groups: [
+            { name: 'index', test: sharedModules, priority: 1 },
+            { name: 'instances', test: instanceModules },
+          ],
+        },
         // docs.css gets no hash in its name, because the page of the API reference links to it by that name.
         assetFileNames: ({ names }) => (names.includes('docs.css') ? 'docs.css' : 'assets/[name]-[hash][extname]'),
       },

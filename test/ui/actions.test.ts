@@ -67,7 +67,6 @@ describeInBrowser('the actions on an instance', () => {
     expect((await stored())?.draining).toBeUndefined();
     await dialog.getByLabel('Drain it below the minimum of 2').press('Space');
     await expectAccessible(page);
-    await page.screenshot({ path: '/tmp/show-shot.png' });
     await button(page, 'Force the drain').press('Enter');
     await page.locator('.change', { hasText: '(forced below min_up 2) by 127.0.0.1' }).waitFor();
     await headline(page, 'billing is below its minimum.').waitFor();

@@ -6,7 +6,7 @@ import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
-import { byDistance, stateClasses, useSources } from '../../parts/sources.ts';
+import { stateClasses } from '../../parts/sources.ts';
 import { count, duration } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import './sections.css';
@@ -15,13 +15,7 @@ import './sections.css';
 const shownCopies = 10;
 
 /** Lists the copies of a service from each peer region. They have no actions, because only their region can change them. */
-export function Copies({ name }: { readonly name: string }) {
-  const regions = useSources().filter(({ remote }) => remote);
-  // A cluster without peer regions does not read the instances a second time.
-  return regions.length > 0 ? <CopiesIn name={name} regions={regions.sort(byDistance)} /> : null;
-}
-
-function CopiesIn({ name, regions }: { readonly name: string; readonly regions: readonly SourceRecord[] }) {
+export function CopiesIn({ name, regions }: { readonly name: string; readonly regions: readonly SourceRecord[] }) {
   const { value: instances } = useView('getInstances', [name, { datacenter: allDatacenters }]);
   if (!instances?.some(({ datacenter }) => datacenter !== undefined)) return null;
   return (

@@ -8,6 +8,7 @@ import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { descriptionIn } from '../../../model/tasks/description.ts';
 import { toolCountIn } from '../../../model/tasks/listed-tools.ts';
+import { xdsObstacleOf } from '../../../model/xds/endpoint.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
@@ -22,25 +23,25 @@ import { addressOf } from '../../parts/lists/change-row.tsx';
 import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { shownVerdict, verdictOfProblem, verdictOfService, verdictWith } from '../../parts/shown-verdict.ts';
-import { useSources } from '../../parts/sources.ts';
+import { byDistance, useSources } from '../../parts/sources.ts';
 import { count, counted, Since } from '../../parts/time.tsx';
 import { linkTo, type Route } from '../../route.ts';
 import type { Page } from '../page.ts';
 import type { Action } from './actions/actions.ts';
 import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
-import { Copies } from './copies.tsx';
 import { DnsName } from './dns-name.tsx';
 import { Headline } from './headline.tsx';
 import { Leaders } from './leaders.tsx';
 import { onDemand } from './on-demand.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
-import { XdsAddress } from './xds-address.tsx';
 import './service.css';
 
+const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
 const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
 const McpTools = onDemand(async () => (await import('./mcp-tools.tsx')).McpTools);
+const XdsAddress = onDemand(async () => (await import('./xds-address.tsx')).XdsAddress);
 const Why = onDemand(async () => (await import('./why.tsx')).Why);
 
 /** Heartbeats do not change the revision, so the page reads the instances again at this interval. */
@@ -148,7 +149,9 @@ function Service({ name, query }: ServiceProps) {
               </p>
             )}
             <DnsName name={name} instances={instances} consul={consul} />
-            <XdsAddress name={name} instances={instances} consul={consul} />
+            {instances.some(({ interfaces }) => xdsObstacleOf(interfaces) !== 'no_interface') && (
+              <XdsAddress name={name} instances={instances} consul={consul} />
+            )}
           </Commands>
           <ConsulFacts entries={consul} isSynced={instances.every(({ source }) => source)} />
           <Dependencies name={name} isKnown graph={graph} />
@@ -169,6 +172,12 @@ function noChanges({ changes, searched_back_to }: HistoryPage) {
 }
 
 type Described = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
+
+function Copies({ name }: { readonly name: string }) {
+  const regions = useSources().filter(({ remote }) => remote);
+  // A cluster without peer regions does not read the instances a second time.
+  return regions.length > 0 ? <CopiesIn name={name} regions={regions.sort(byDistance)} /> : null;
+}
 
 /** Consul's API has no warnings, so its users learn of this mistake only here and from `get`. */
 function InvalidMinimum({ instances }: { readonly instances: readonly InstanceRecord[] }) {

@@ -25,7 +25,6 @@ interface XdsAddressProps {
 /** For a service with a gRPC interface, shows the address that gRPC clients dial, and the instances that they miss. */
 export function XdsAddress({ name, instances, consul }: XdsAddressProps) {
   const obstacles = instances.map(({ interfaces }) => xdsObstacleOf(interfaces));
-  if (obstacles.every((obstacle) => obstacle === 'no_interface')) return null;
   // A service from Consul's API keeps its original name in xDS.
   const original = consul[0]?.Service.Service ?? name;
   const address = `xds:///${isXdsLabel(original) ? original : name}`;
