@@ -1,31 +1,35 @@
 /**
- * The reboot of a node. `reboot` returns while the machine still runs, and may end this process, so the command never
- * ends the drain after it has run. The node's agent does that after the next boot (`until_boot`). The agent's checks are
- * critical after a boot, so an instance that is `up` without its drain has really passed them.
+ * The restart of a node. A reboot may end this process, so the node's agent ends the drain after the next boot
+ * (`until_boot`). The agent's checks are critical after a boot, so an instance that is `up` without its drain has really
+ * passed them. If the machine keeps running, this process ends the drain.
  */
 
+import type { Environment } from '../../client/calls/environment.ts';
 import { environmentOf, minimumOf } from '../../model/drains/guard.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
-import { downText } from './recovery.ts';
+import { downText, proofMsOf, Recovery } from './recovery.ts';
 import { type DrainClient, type DrainRequest, hasCode, type RestartTarget } from './target.ts';
 
 export interface NodeRestart {
   readonly client: DrainClient;
   readonly request: DrainRequest;
+  readonly environment: Environment;
   /** The command line that ends the drain. */
   readonly undoLine: string;
   readonly stopped?: AbortSignal | undefined;
 }
+
+/** `reboot` returns while the machine still runs. A node that stays up for this long is taken not to reboot. */
+const shutdownMs = 120_000;
 
 const labelOf = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
 export class NodeTarget implements RestartTarget {
   readonly label: string;
   readonly isUnobserved = false;
-  readonly leastReturnMs = 0;
   unguarded: readonly string[] = [];
   readonly #node: string;
   readonly #restart: NodeRestart;
@@ -37,11 +41,19 @@ export class NodeTarget implements RestartTarget {
   #hasWritten = false;
   #result: NodeMaintenanceResult | undefined;
   #revision = 0;
+  /** The evidence that each instance works, while the machine has not booted again. */
+  readonly #recoveries = new Map<string, Recovery>();
+  /** Since when all awaited instances have been `up` with their drain, or `null` if they are not. */
+  #upSinceMs: number | null = null;
 
   constructor(node: string, restart: NodeRestart) {
     this.label = `node ${node}`;
     this.#node = node;
     this.#restart = restart;
+  }
+
+  get leastReturnMs(): number {
+    return Math.max(shutdownMs, ...this.#before.map(proofMsOf));
   }
 
   async drain(): Promise<'draining'> {
@@ -81,46 +93,77 @@ export class NodeTarget implements RestartTarget {
   }
 
   async takeBack(): Promise<boolean> {
-    const { client } = this.#restart;
     const own = this.#before.filter(({ draining }) => !draining);
     if (!this.#hasWritten || own.length === 0) return false;
-    if (own.length === this.#before.length) await client.setNodeMaintenance({ node: this.#node, draining: false });
-    else for (const { name, id } of own) await client.setMaintenance({ name, id, draining: false });
+    await this.#undrain(own);
     return true;
+  }
+
+  async #undrain(instances: readonly InstanceRecord[]): Promise<void> {
+    const { client } = this.#restart;
+    const isWhole = instances.length === this.#before.length;
+    const writes = isWhole
+      ? [client.setNodeMaintenance({ node: this.#node, draining: false })]
+      : instances.map(({ name, id }) => client.setMaintenance({ name, id, draining: false }));
+    for (const { revision } of await Promise.all(writes)) this.#revision = Math.max(this.#revision, revision);
+  }
+
+  /** Whether the whole node was out of use before, as after a restart that has failed. */
+  get #isRepair(): boolean {
+    return this.#before.some((each) => isNodeInstance(each) && (each.draining || each.status !== 'up'));
   }
 
   /** The instances that must return. One that was out of use or broken for its own reasons is not awaited. */
   get #awaited(): readonly InstanceRecord[] {
-    const isRepair = this.#before.some((each) => isNodeInstance(each) && (each.draining || each.status !== 'up'));
-    return this.#before.filter((each) => isRepair || (!each.draining && each.status !== 'unhealthy'));
-  }
-
-  /** A record does not show whether an earlier drain ends with the next boot. */
-  get #earlierDrainText(): string {
-    return this.#before.find(isNodeInstance)?.draining ? ', or its earlier drain lasts until you undo it' : '';
+    return this.#before.filter((each) => this.#isRepair || (!each.draining && each.status !== 'unhealthy'));
   }
 
   async obstacle(): Promise<string | null> {
+    // Only a look that finds all instances up continues their time.
+    const upSinceMs = this.#upSinceMs;
+    this.#upSinceMs = null;
     const records = await this.#read();
-    if (records.find(isNodeInstance)?.draining) return `${this.label} has not booted again${this.#earlierDrainText}`;
+    const isDrained = records.find(isNodeInstance)?.draining === true;
     const listed = new Map(records.map((record) => [labelOf(record), record]));
+    const awaited: InstanceRecord[] = [];
     for (const label of this.#awaited.map(labelOf)) {
       const record = listed.get(label);
       if (!record) return `${label} is not registered`;
       if (record.status !== 'up') return `${label} ${downText(record)}`;
-      if (record.draining) return `${label} is still draining`;
+      if (record.draining && !isDrained) return `${label} is still draining`;
+      awaited.push(record);
     }
     this.#revision = Math.max(0, ...records.map(({ revision }) => revision));
-    return null;
+    return isDrained ? this.#obstacleWithoutBoot(awaited, upSinceMs) : null;
+  }
+
+  #obstacleWithoutBoot(awaited: readonly InstanceRecord[], upSinceMs: number | null): string | null {
+    const nowMs = this.#restart.environment.monotonicMs();
+    if (upSinceMs === null) this.#recoveries.clear();
+    this.#upSinceMs = upSinceMs ?? nowMs;
+    const missing = awaited.flatMap((record) => {
+      const label = labelOf(record);
+      const recovery = this.#recoveries.get(label) ?? new Recovery(record.lease_id);
+      this.#recoveries.set(label, recovery);
+      const text = recovery.observe(record, nowMs);
+      return text === null ? [] : `${label} ${text}`;
+    });
+    if (nowMs - this.#upSinceMs < shutdownMs)
+      return `${this.label} must reboot, or stay up for ${shutdownMs / 1_000} s`;
+    return missing[0] ?? null;
   }
 
   async finish(): Promise<object> {
+    if (this.#upSinceMs !== null)
+      await this.#undrain(this.#before.filter(({ draining }) => this.#isRepair || !draining));
     return { ...this.#result, draining: false, revision: this.#revision };
   }
 
   async aftermath(): Promise<{ readonly state: string; readonly hint: string }> {
+    // A record does not show whether an earlier drain ends with the next boot.
+    const earlier = this.#before.find(isNodeInstance)?.draining ? ', or its earlier drain lasts until you undo it' : '';
     return {
-      state: `The drain of ${this.label} ends when the machine has booted again${this.#earlierDrainText}`,
+      state: `The drain of ${this.label} ends when the machine has booted again${earlier}`,
       hint: `if the machine works and stays drained, end the drain with: ${this.#restart.undoLine}`,
     };
   }

@@ -158,7 +158,7 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
 
     let beforeBoot: readonly string[] = [];
     const onError = async (err: string) => {
-      if (!err.endsWith('has not booted again\n')) return;
+      if (!err.endsWith('or stay up for 120 s\n')) return;
       beforeBoot = await draining('pg');
       await boot('db-1', 'pg', 2);
     };

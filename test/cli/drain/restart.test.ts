@@ -282,7 +282,7 @@ describe('a second run after a failed release', () => {
   });
 });
 
-describe('the reboot of a node', () => {
+describe('the restart of a node', () => {
   const ofNode = { manifest_node: 'db-1' };
   const all = ['b-1', 'agent', 'mail-1'];
 
@@ -306,16 +306,33 @@ describe('the reboot of a node', () => {
       'done',
       [
         expect.stringContaining('warning: mail has no minimum'),
-        'waiting: node DB-1 has not booted again',
+        'waiting: node DB-1 must reboot, or stay up for 120 s',
         'waiting: billing/b-1 is unhealthy',
       ],
     ]);
   });
 
-  it('keeps the drain of a machine that does not reboot', async () => {
+  it.each([[[]], [['mail-1']]])('ends its own drain without a reboot, and keeps %j', async (earlier: string[]) => {
+    for (const id of earlier) registry.change(id, { draining: true });
     const run = registry.start({ node: 'db-1' });
-    await pass(605_000);
-    expect([run.end, registry.draining]).toMatchObject([failed(11, 'has not booted again'), all]);
+    await pass(5_000);
+    for (const id of [...all, ...all, ...all]) await registry.heartbeat(id);
+    registry.change('b-1', { status: 'unhealthy' });
+    await pass(1_000);
+    registry.change('b-1', { status: 'up' });
+    await pass(1_000);
+    for (const id of [...all, ...all, ...all]) await registry.heartbeat(id);
+    expect([run.end, registry.draining]).toEqual([null, all]);
+    await pass(31_000);
+    expect([run.end, registry.draining]).toEqual(['done', earlier]);
+  });
+
+  it('keeps the drain of a machine whose service does not start again', async () => {
+    const run = registry.start({ node: 'db-1' });
+    await pass(60_000);
+    registry.change('b-1', { status: 'unhealthy' });
+    await pass(545_000);
+    expect([run.end, registry.draining]).toMatchObject([failed(11, 'billing/b-1 is unhealthy'), all]);
   });
 
   it.each([[[]], [['mail-1']]])('keeps only the earlier drains %j after a signal', async (earlier: string[]) => {

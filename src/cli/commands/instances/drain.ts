@@ -71,7 +71,7 @@ With a command:
   - The command runs ${noticeMs / 1_000} s after the drain. Signals are forwarded to it.
   - The drain ends when new heartbeats or checks show that the instance is up. It needs the same id as before.
   - The instance has the time of --wait again to be up, or ${defaultReturnMs / 60_000} minutes without --wait. Otherwise it stays drained.
-  - With --node, the command must reboot the machine. The drain ends after the boot.
+  - With --node, the drain ends after a reboot, or when the node has stayed up for two minutes.
 
 The exit code is ${exitCodes.tooFewInstances} if the drain is refused, ${exitCodes.timedOut} if your turn did not come in time, ${exitCodes.commandFailed} if the command failed, and ${exitCodes.notUpAgain} if the instance is not up again in time.
 ${exitCodesHelp}`,
