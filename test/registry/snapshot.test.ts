@@ -249,6 +249,11 @@ describe('a snapshot that contradicts itself is refused:', () => {
     ],
     ['an instance that is no list', [announced(1), '{"leaseId":1,{}]'], 'is damaged'],
     ['a registration that is none', [announced(1), instance('one', 1, 'up', { registration: {} })], 'is incomplete'],
+    [
+      'a registration without the details for Consul that it announces',
+      [announced(1), instance('one', 1, 'up', { registration: { ...registration('billing', 'one'), compat: {} } })],
+      'is incomplete',
+    ],
     ['a tombstone without cause', [announced(0, 1), { ...tombstone, cause: undefined }], "with the cause 'undefined'"],
     ['a tombstone without id', [announced(0, 1), { ...tombstone, id: undefined }], "a tombstone of 'a/undefined'"],
     ['a request without id', [announced(0, 0, 1), { ...request, requestId: undefined }], 'no id or no result'],

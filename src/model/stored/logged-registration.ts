@@ -139,10 +139,11 @@ export function registrationFromParts(start: string, end: End): Registration {
 }
 
 function checkWhole(registration: Registration): void {
-  const { name, id, version, interfaces, metadata, ttl } = registration;
+  const { name, id, version, interfaces, metadata, ttl, compat, source } = registration;
+  const ofConsul = compat && !source ? [compat.consul?.others, compat.consul?.checks] : [];
   const isWhole =
     [name, id, version].every((text) => typeof text === 'string') &&
-    [interfaces, metadata, ttl].every((part) => typeof part === 'object' && part !== null);
+    [interfaces, metadata, ttl, ...ofConsul].every((part) => typeof part === 'object' && part !== null);
   if (!isWhole) throw new Error('A committed registration is incomplete.');
 }
 
