@@ -20,7 +20,9 @@ const guarantees = [...read('docs/internals/guarantees.md').matchAll(/^\| (.+) \
 
 test('each guarantee of the consistency page names tests that the gate runs', () => {
   expect(guarantees.length).toBeGreaterThan(10);
+  // The two pages are in different folders, so the same link cannot work on both.
   const promised = read('docs/consistency.md')
+    .replaceAll(/\[([^\]]+)\]\([^)]+\)/g, '$1')
     .split('\n## ')[1]
     ?.match(/(?<=^- \*\*).+?(?=[.,]?\*\*)/gm);
   expect(guarantees.map(({ guarantee }) => guarantee)).toEqual(promised);
