@@ -1,7 +1,11 @@
+import { z } from 'zod';
 import { ConsulApi, exampleConsulUrl } from '../../sync/consul/consul-api.ts';
 import { type ConnectionFlags, caOf, tokenOf } from '../options/connection-options.ts';
 import { durationMsOf } from '../options/flag-values.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+
+/** The part of `agent/self` that tells a caller whose ids it uses, and which address its services get by default. */
+export const agentSelf = z.object({ Manifest: z.object({ Agent: z.string(), Address: z.string() }) });
 
 /** @param argument the name of the argument that has the URL, for the error message */
 export function consulAt(url: string, timeoutMs: number, argument = 'URL'): ConsulApi {

@@ -11,6 +11,7 @@ import type { FileEntry } from '../apply/services-file.ts';
 import { listedInstances, type Outcome, predicted, type Step } from '../apply/steps.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { agentSelf } from './connect.ts';
 import type { FileService } from './service-files.ts';
 
 /**
@@ -18,7 +19,6 @@ import type { FileService } from './service-files.ts';
  * them by their own ids. They are compared through both APIs, because only the native one shows the definitions of checks.
  */
 
-const agentSelf = z.object({ Manifest: z.object({ Agent: z.string(), Address: z.string() }) });
 const agentServices = z.record(z.string(), z.record(z.string(), z.unknown()));
 const agentChecks = z.record(z.string(), z.object({ Name: z.string(), Notes: z.string() }));
 

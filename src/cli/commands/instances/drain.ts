@@ -11,6 +11,7 @@ import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
 import type { InstanceKey } from '../../../model/service.ts';
 import { chosenRecords } from '../../../model/traffic.ts';
 import { type Verdict, verdictIn, verdictsOf } from '../../../model/verdict.ts';
+import { meantInstance } from '../../drain/consul-ids.ts';
 import { drainInstance, InstanceTarget } from '../../drain/instance-target.ts';
 import { NodeTarget } from '../../drain/node-target.ts';
 import { type DrainFlags, type DrainPlan, planOf } from '../../drain/plan.ts';
@@ -83,8 +84,8 @@ ${exitCodesHelp}`,
 }
 
 /** @param at the user's `--url` option, which is appended to the commands that hints suggest */
-async function drain(plan: DrainPlan, flags: DrainFlags, at: string, io: CommandIo): Promise<void> {
-  const { subject, command, wait } = plan;
+async function drain(typed: DrainPlan, flags: DrainFlags, at: string, io: CommandIo): Promise<void> {
+  const { subject: named, command, wait } = typed;
   using client = await (command.length > 0 || wait ? lastingClientFor(flags) : clientFor(flags));
   const patience = wait && { ...wait, follow: (name: string) => client.follow({ services: [name] }, { keepMs: 0 }) };
   const surroundings = {
@@ -93,7 +94,9 @@ async function drain(plan: DrainPlan, flags: DrainFlags, at: string, io: Command
   };
   const print = async (result: object, line: string) =>
     io.write((await renderData(result, flags.output)) ?? `${printable(line)}\n`);
-  const call = { client, plan, patience, surroundings, print };
+  const subject =
+    'node' in named ? named : await takeTurn(() => meantInstance(client, named, flags), patience, surroundings);
+  const call = { client, plan: { ...typed, subject }, patience, surroundings, print };
   try {
     if (command.length > 0) await restartWithCommand(call, at, io);
     else if ('node' in subject) await changeNode(call, subject.node);
