@@ -415,7 +415,11 @@ tests:
         values: "2x40"
       - series: 'manifest_service_min_up{job="manifest-services", instance="b", service="search", environment="production"}'
         values: "2x40"
-      # The service shop restarts safely.
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="search", environment="production", state="degraded"}'
+        values: "1x40"
+      # The service shop restarts safely, but its instance has not returned after 10 minutes.
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="shop", environment="production", state="degraded"}'
+        values: "_x10 1x30"
       - series: 'manifest_service_instances{job="manifest-services", instance="a", service="shop", environment="production", state="serving"}'
         values: "2x40"
       - series: 'manifest_service_instances{job="manifest-services", instance="a", service="shop", environment="production", state="draining"}'
@@ -462,6 +466,8 @@ tests:
           - labels: '{alertname="ManifestServiceBelowMinimum", service="search"}'
             value: 1
           - labels: '{alertname="ManifestNodeDown", node="db-1"}'
+            value: 1
+          - labels: '{alertname="ManifestServiceDegraded", service="shop"}'
             value: 1
           - labels: '{alertname="ManifestDrainedNodeDown", node="db-2"}'
             value: 1

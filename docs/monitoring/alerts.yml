@@ -259,6 +259,22 @@ groups:
           summary: "{{ $labels.service }} is below its minimum in {{ $labels.environment }}, with {{ $value }} left"
           description: Drains of its other instances are refused. Start an instance, or undo a drain. "chora-manifest get {{ $labels.service }}" shows the instances.
 
+      # A restart that has not ended after 10 minutes makes its service "degraded", although the minimum still serves.
+      - alert: ManifestServiceDegraded
+        expr: >
+          max by (job, cluster, service, environment) (
+            manifest_service_verdict{state="degraded"}
+            and ignoring (state) (
+              sum without (state) (manifest_service_instances{state=~"serving|unknown"}) >= manifest_service_min_up
+            )
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.service }} has a failed instance in {{ $labels.environment }}"
+          description: Its minimum still serves, but a restart may be stuck. "chora-manifest why {{ $labels.service }}" names the instance and its failure.
+
       - alert: ManifestNodeDown
         expr: >
           max by (job, cluster, node) (

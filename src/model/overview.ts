@@ -13,6 +13,7 @@ import type { Verdict, VerdictState } from './verdict.ts';
  *   were not replaced.
  * - `flapping`: its instances probably crash. In the last 10 minutes, one instance became unhealthy or registered again
  *   with the same version at least 3 times, or 3 successive instances stopped within a minute of their registration.
+ *   A stop during a drain does not count.
  *   The problem ends when there was no further stop for twice the time that the last three stops spanned, and for at
  *   least a minute.
  * - `unserved`: it has none of these problems, but an interface such as DNS returns no instance of it, for example
@@ -105,6 +106,13 @@ export interface MinimumNote {
   readonly text: string;
 }
 
+/** A node that is drained, or that its agent has put into maintenance. */
+export interface DrainedNode {
+  readonly node: string;
+  /** Since when and why the node is drained, in words that follow its name. */
+  readonly text: string;
+}
+
 /** What is registered, and what needs attention. */
 export interface Overview {
   /** Time of this overview, by the clock of the leader. */
@@ -124,6 +132,9 @@ export interface Overview {
    */
   readonly node_problems?: readonly NodeProblem[] | undefined;
   readonly node_problems_total?: number | undefined;
+  /** At most 10 drained nodes, with the oldest drain first. This field and the total are absent while no node is drained. */
+  readonly drained_nodes?: readonly DrainedNode[] | undefined;
+  readonly drained_nodes_total?: number | undefined;
   /** At most 10 notes, with the services below their minimum first. This field and the total are absent without notes. */
   readonly minimum_notes?: readonly MinimumNote[] | undefined;
   readonly minimum_notes_total?: number | undefined;
@@ -182,7 +193,7 @@ export interface ServiceState {
   readonly environment: Environment;
   readonly state: VerdictState;
   readonly minUp: number | undefined;
-  readonly instances: Readonly<Record<'serving' | 'draining' | 'unknown' | 'failed', number>>;
+  readonly instances: Readonly<Record<'serving' | 'draining' | 'starting' | 'unknown' | 'failed', number>>;
 }
 
 export interface NodeState {

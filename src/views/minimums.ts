@@ -8,8 +8,8 @@ import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { MinimumNote, Overview } from '../model/overview.ts';
 import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
-import { isCrash } from './why/losses.ts';
-import { clauseOf, counted, removalClauseOf, sentence } from './why/sentences.ts';
+import { isCrash, isRemoval } from './why/losses.ts';
+import { clauseOf, counted, listOf, removalClauseOf, sentence, timeOf } from './why/sentences.ts';
 
 const maxNamedDrains = 3;
 const maxNotes = 10;
@@ -73,14 +73,57 @@ export function* describingMinimum(
   const isThere = filterFor(verdict);
   const size = yield* counting(service, isThere);
   const needs = `${service.name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}`;
-  const blocks = `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}. Add an instance or lower min_up.`;
-  if (serving >= minimum) return size > minimum ? [] : [`${needs}.`, blocks];
-  const causes = serving > 0 ? yield* findingCauses(service, isThere, events) : [];
+  if (serving >= minimum && size > minimum) return [];
+  const latest = yield* takingLatest(events, isThere);
+  const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(latest));
+  if (serving >= minimum) return [`${needs}.`, ...blocks];
+  const causes = serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
+  return [`${needs}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}.`, ...causes, ...blocks];
+}
+
+/** A lower minimum would let a broken release continue, so it is not advised while a drained instance is absent. */
+function sentencesOnBlock(size: number, absent: readonly RegistryEvent[]): readonly string[] {
+  const last = absent.at(-1);
+  if (!last)
+    return [
+      `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}. Add an instance or lower min_up.`,
+    ];
+  const ids = listOf(absent.map(({ instance }) => instance.registration.id));
   return [
-    `${needs}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}.`,
-    ...causes,
-    ...(size > minimum ? [] : [blocks]),
+    absent.length === 1
+      ? `Instance ${ids} left at ${timeOf(last.atMs)} while it was drained, and has not returned.`
+      : `Instances ${ids} left while they were drained, the last at ${timeOf(last.atMs)}, and have not returned.`,
+    'Further drains wait until an instance returns or is added.',
   ];
+}
+
+function* takingLatest(
+  events: Iterable<RegistryEvent>,
+  isThere: (instance: Instance) => boolean,
+): Sliced<readonly RegistryEvent[]> {
+  const latest: RegistryEvent[] = [];
+  let read = 0;
+  for (const event of events) {
+    if (++read > maxEvents) break;
+    if (slice.isOver()) yield;
+    if (isThere(event.instance)) latest.push(event);
+  }
+  return latest;
+}
+
+/** Returns the removals of draining instances that have not returned, and that no new id has replaced, oldest first. */
+function* findingAbsent(latestFirst: readonly RegistryEvent[]): Sliced<readonly RegistryEvent[]> {
+  const absent = new Map<string, RegistryEvent>();
+  const known = new Set<string>();
+  for (const event of latestFirst.toReversed()) {
+    if (slice.isOver()) yield;
+    const { id } = event.instance.registration;
+    const [oldest = id] = absent.keys();
+    if (event.previous === null) absent.delete(known.has(id) ? id : oldest);
+    else if (isRemoval(event) && event.previous.maintenance?.draining) absent.set(id, event);
+    known.add(id);
+  }
+  return [...absent.values()];
 }
 
 function* counting(service: ListedService, isThere: (instance: Instance) => boolean): Sliced<number> {
@@ -100,15 +143,13 @@ function* findingCauses(
   const drains = new Map<string, RegistryEvent>();
   /** The latest event that has added or removed an instance. */
   let resizing: RegistryEvent | undefined;
-  let read = 0;
   for (const event of events) {
-    if (++read > maxEvents) break;
     if (slice.isOver()) yield;
     const { type, instance, previous } = event;
-    if (!isThere(instance)) continue;
     if (previous === null || type === 'deregistered') resizing ??= event;
     const { id } = instance.registration;
-    if (instance.maintenance?.draining && !previous?.maintenance?.draining && !drains.has(id)) drains.set(id, event);
+    if (instance.maintenance?.draining && previous && !previous.maintenance?.draining && !drains.has(id))
+      drains.set(id, event);
   }
   const draining: { readonly instance: Instance; readonly event: RegistryEvent | undefined }[] = [];
   for (const { instance } of service.entries()) {

@@ -9,11 +9,13 @@ import type { Refusals } from '../model/causes/refused-heartbeats.ts';
 import { keyOfNodeInstance } from '../model/compat.ts';
 import type { Instance } from '../model/machine.ts';
 import { isSilence, type NodeProblem } from '../model/nodes/node-problems.ts';
-import { agentService, nodeNameOf, nodeOfRecord } from '../model/nodes/nodes.ts';
+import { agentService, isNodeInstance, nodeNameOf, nodeOfRecord } from '../model/nodes/nodes.ts';
 import type { Overview } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
+import { isRebooting, startingMs } from './verdict/rollouts.ts';
 import { failingCheckOf } from './why/losses.ts';
+import { quoted, timeOf } from './why/sentences.ts';
 
 const maxNodeProblems = 10;
 
@@ -67,7 +69,7 @@ export function* findingNodeProblems(
   };
   for (const { instance } of losses ? agents.entries() : []) {
     if (slice.isOver()) yield;
-    if (instance.status !== 'unhealthy') continue;
+    if (instance.status !== 'unhealthy' || isInReboot(instance, nowMs)) continue;
     const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];
     if (silentMs !== undefined) add(instance, silentMs, { kind: 'heartbeats' });
     else if (check && failedNodeOf(instance) !== undefined)
@@ -80,6 +82,43 @@ export function* findingNodeProblems(
       add(instance, firstMs, { kind: 'conflict', claimed_from: address });
   }
   return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
+}
+
+/** Returns whether the agent of a drained node fell silent so recently that the machine probably reboots. */
+function isInReboot(instance: Instance, nowMs: number): boolean {
+  const silentMs = isRebooting(instance) ? silentSince(instance) : undefined;
+  return silentMs !== undefined && silentMs >= drainedMsOf(instance) && silentMs > nowMs - startingMs;
+}
+
+function drainedMsOf({ maintenance }: Instance): number {
+  return maintenance?.drainedAtMs ?? 0;
+}
+
+/** Returns the overview's fields on drained nodes. A drain needs no attention, but a forgotten one must be seen. */
+export function* findingDrainedNodes(
+  catalog: ReadonlyCatalog,
+  nowMs: number,
+): Sliced<Pick<Overview, 'drained_nodes' | 'drained_nodes_total'>> {
+  const oldest = new TopN<Instance>(
+    maxNodeProblems,
+    (one, other) => (drainedMsOf(one) - drainedMsOf(other) || one.revision - other.revision) < 0,
+  );
+  for (const { instance } of catalog.service(agentService)?.entries() ?? []) {
+    if (slice.isOver()) yield;
+    if (instance.maintenance?.draining && isNodeInstance(instance.registration)) oldest.take(instance);
+  }
+  const drained_nodes = oldest.items.map((instance) => {
+    const { reason, note, drainedAtMs } = instance.maintenance ?? {};
+    const why = reason || note;
+    const parts = [
+      reason === undefined ? 'drained' : 'in maintenance',
+      drainedAtMs ? ` since ${timeOf(drainedAtMs)}` : '',
+      why ? ` with the reason ${quoted(why)}` : '',
+      isInReboot(instance, nowMs) ? '; its agent is silent, as during a reboot' : '',
+    ];
+    return { node: nodeNameOf(instance.registration) ?? instance.registration.id, text: parts.join('') };
+  });
+  return oldest.total > 0 ? { drained_nodes, drained_nodes_total: oldest.total } : {};
 }
 
 /** Counts, for each node, the services that have an unhealthy instance on it. */

@@ -14,7 +14,7 @@ import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
 import { MinimumNotes } from './minimums.ts';
-import { findingNodeProblems } from './nodes.ts';
+import { findingDrainedNodes, findingNodeProblems } from './nodes.ts';
 import {
   expiredMs as failuresCountMs,
   findingFirstStop,
@@ -126,6 +126,7 @@ export function* makingOverview(
   }
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
+  const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const notes = yield* minimums.describing(history);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
@@ -215,6 +216,7 @@ export function* makingOverview(
     instances_unknown: unknown,
     failed_regions,
     ...nodes,
+    ...drained,
     ...notes,
     problems,
     problems_total: worst.total + others,

@@ -117,11 +117,11 @@ export function* findingFailuresOf(
 /**
  * Returns whether an instance that was up became unhealthy, restarted, or was deregistered right after its start.
  * Starting another version is not a failure: in an incident, somebody may deploy, roll back and deploy again within
- * minutes.
+ * minutes. Neither is a stop during a drain, which is planned work.
  */
 function isStop(event: RegistryEvent): boolean {
   const { type, instance, previous } = event;
-  if (previous?.status !== 'up' || isTerminating(instance)) return false;
+  if (previous?.status !== 'up' || previous.maintenance?.draining || isTerminating(instance)) return false;
   // A short-lived member is no crash, because a member deregisters only when an operator stops or drains it.
   if (type === 'deregistered')
     return instance.registration.name !== membersService && isShortLife(event) && !hasSucceeded(event);

@@ -118,7 +118,7 @@ function fieldConverter(field: protobuf.Field): Converter & { readonly name: str
 
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
 function isOmittedWhenEmpty({ name, parent }: protobuf.Field): boolean {
-  if (parent?.name === 'Verdict' || name === 'node_problems' || name === 'minimum_notes') return true;
+  if (parent?.name === 'Verdict' || ['node_problems', 'drained_nodes', 'minimum_notes'].includes(name)) return true;
   const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;
 }

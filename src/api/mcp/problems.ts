@@ -30,6 +30,7 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
     ...(omitted > 0 && { problems_omitted: omitted }),
     ...(regions.length > 0 && { failed_regions: regions }),
     ...(value.node_problems && { node_problems: value.node_problems }),
+    ...(value.drained_nodes && { drained_nodes: value.drained_nodes }),
     ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),
   };

@@ -25,7 +25,7 @@ export const serviceGauges: readonly Gauge[] = [
   {
     name: 'manifest_service_instances',
     labelNames: ['service', 'environment', 'state'],
-    help: 'Instances that are serving, draining, unknown or failed; only serving is reported while it is 0',
+    help: 'Instances that are serving, draining, starting, unknown or failed; only serving is reported while it is 0',
     *series({ services }) {
       for (const each of services) {
         for (const [state, count] of Object.entries(each.instances)) {

@@ -23,7 +23,7 @@ export function shortfallText(shortfall: Shortfall): string {
 export function tooFewInstances(shortfall: Shortfall): RegistryError {
   const { service, instances, impossible } = shortfall;
   const fix = impossible
-    ? `${service} has only ${instances} ${instances === 1 ? 'instance' : 'instances'}, so this drain cannot succeed until you add an instance or lower min_up.`
+    ? `${service} has only ${instances} ${instances === 1 ? 'instance' : 'instances'}, so this drain cannot succeed until another one registers. If an instance is restarting, wait for it or repair it. Otherwise add an instance or lower min_up.`
     : 'Try again when more instances are up.';
   return new RegistryError('too_few_instances', `${shortfallText(shortfall)} ${fix}`, { details: { ...shortfall } });
 }

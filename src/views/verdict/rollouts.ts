@@ -3,7 +3,8 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
-import type { Instance } from '../../model/machine.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { isSilence } from '../../model/nodes/node-problems.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 
 /** An instance that is still not ready after this time has failed. Kubernetes gives a rollout the same time. */
@@ -14,32 +15,65 @@ export function isTerminating({ registration: { reported } }: Instance): boolean
   return reported?.draining === true && !reported.maintenance;
 }
 
-/** Returns whether an instance drains under a minimum. The guard has made room for it, so it may stop for `startingMs`. */
-export function mayRestart(instance: Instance | null | undefined): boolean {
-  return instance?.maintenance?.draining === true && !!minUpOf(instance.registration.metadata);
+/** Returns whether an instance drains, and the agent of its node is silent, as it is during a planned reboot. */
+export function isRebooting({ maintenance, registration, checks: [ofAgent] = [] }: Instance): boolean {
+  return !!maintenance?.draining && !!registration.compat?.consul.hosted && !!ofAgent && isSilence(ofAgent);
 }
 
-/**
- * Finds the ids of the instances that a safe restart has stopped a short time ago, and of the instances that registered a
- * short time ago and have never been up. For a new instance, a failed check of Manifest's own is a recorded failure,
- * so it is excused only in a rollout, while the service has several versions.
- */
+/** Returns whether an instance may be stopped for `startingMs`, because it drains under a minimum, or its node reboots. */
+export function mayRestart(instance: Instance): boolean {
+  return (
+    (instance.maintenance?.draining === true && !!minUpOf(instance.registration.metadata)) || isRebooting(instance)
+  );
+}
+
+/** Returns whether an instance became unhealthy during its drain, or returned unhealthy to the drain of its restart. */
+export function stopsInDrain({ instance, previous }: RegistryEvent): boolean {
+  const stops = instance.status === 'unhealthy' && previous?.status !== 'unhealthy';
+  return stops && !!instance.maintenance?.draining && (previous === null || !!previous.maintenance?.draining);
+}
+
+/** Finds the ids of the instances that are unhealthy only because a restart or a rollout has begun a short time ago. */
 export function* findingStarting(
   service: ListedService,
   history: LocalEvents,
   nowMs: number,
 ): Sliced<ReadonlySet<string>> {
-  const starting = new Set<string>();
+  const starting = yield* findingRestarting(service, history, nowMs);
   const isRollout = service.summary().versions.length > 1;
   const wereUp = new Set<string>();
   for (const { instance, previous, atMs } of history.ofService(service.name)) {
     if (slice.isOver()) yield;
     if (atMs <= nowMs - startingMs) break;
     const { id, source } = instance.registration;
-    const stops = instance.status === 'unhealthy' && previous?.status !== 'unhealthy' && mayRestart(previous);
-    if (stops && service.counts.up > 0 && mayRestart(service.find(id)?.instance)) starting.add(id);
     if (instance.status === 'up' || previous?.status === 'up') wereUp.add(id);
+    // For a new instance, a failed check of Manifest's own is a recorded failure, so only a rollout excuses it.
     else if (previous === null && !wereUp.has(id) && (source !== undefined || isRollout)) starting.add(id);
   }
   return starting;
+}
+
+/** The time counts from the first stop during the drain, so that a release that keeps crashing gets no further time. */
+function* findingRestarting(service: ListedService, history: LocalEvents, nowMs: number): Sliced<Set<string>> {
+  const restarting = new Set<string>();
+  /** The instances of which the search has yet to reach the start of the drain. */
+  const open = new Set<string>();
+  for (const { instance } of service.entries()) {
+    if (slice.isOver()) yield;
+    const hasRoom = service.counts.up > 0 || isRebooting(instance);
+    if (instance.status === 'unhealthy' && hasRoom && mayRestart(instance)) open.add(instance.registration.id);
+  }
+  for (const event of history.ofService(service.name)) {
+    if (open.size === 0) break;
+    if (slice.isOver()) yield;
+    const { id } = event.instance.registration;
+    if (!open.has(id)) continue;
+    if (!event.instance.maintenance?.draining) open.delete(id);
+    else if (stopsInDrain(event) && event.atMs > nowMs - startingMs) restarting.add(id);
+    else if (stopsInDrain(event)) {
+      restarting.delete(id);
+      open.delete(id);
+    }
+  }
+  return restarting;
 }

@@ -8,11 +8,13 @@ import { verdictsOf } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { type Records, Verdicts } from './index.ts';
 import { maxMissing } from './needs.ts';
-import { tallying } from './tally.ts';
+import { findingStarting } from './rollouts.ts';
+import { emptyTally, tallying } from './tally.ts';
 
 /** If the work takes several slices, the result may reflect some changes that were applied meanwhile. */
 export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
-  const { catalog } = records;
+  const { catalog, history, nowMs } = records;
+  const none = emptyTally();
   const verdicts = yield* Verdicts.preparing(records);
   const lost = yield* verdicts.findingLostDependents();
   const services: ServiceState[] = [];
@@ -26,9 +28,16 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
     const listed = catalog.service(service);
     if (!listed && verdict.state === 'stopped') continue;
     const tallies = listed && (yield* tallying(listed));
+    const excused = listed?.counts.unhealthy ? yield* findingStarting(listed, history, nowMs) : undefined;
     for (const { environment = 'production', state, serving, failed, min_up } of verdictsOf(verdict)) {
-      const { draining = 0, unknown = 0 } = tallies?.get(environment) ?? {};
-      services.push({ service, environment, state, minUp: min_up, instances: { serving, draining, unknown, failed } });
+      const { draining, terminating, unknown, unhealthy } = tallies?.get(environment) ?? none;
+      const instances = { serving, draining: draining + terminating, starting: 0, unknown, failed };
+      // The verdict counts these instances neither as serving nor as failed.
+      for (const id of unhealthy) {
+        if (excused?.has(id)) instances[listed?.find(id)?.instance.maintenance?.draining ? 'draining' : 'starting']++;
+        if (slice.isOver()) yield;
+      }
+      services.push({ service, environment, state, minUp: min_up, instances });
     }
   }
   return { services, nodes: yield* findingNodeStates(catalog) };

@@ -40,6 +40,8 @@ export interface Loss {
   readonly release: Release | undefined;
   /** True if the instance was new and had not been ready yet, or if a safe restart had stopped it. */
   readonly isStart?: boolean;
+  /** When the instance first stopped during its current drain. */
+  readonly stoppedMs?: number | undefined;
   /** The removal of the instance, if it came later than `event`. */
   removal?: RegistryEvent;
   /** The change with which the instance served again or was replaced, or with which another loss took over. */
@@ -109,9 +111,9 @@ export function kindOfChange(event: RegistryEvent): LossKind | null {
 }
 
 /** Returns whether a new instance was only not ready yet, up to a time. Such an instance has not failed. */
-export function isOnlyStarting({ isStart, event, removal, end }: Loss, atMs: number): boolean {
+export function isOnlyStarting({ isStart, stoppedMs, event, removal, end }: Loss, atMs: number): boolean {
   if (!isStart || isCrash(removal) || removal?.type === 'expired') return false;
-  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (event?.atMs ?? 0) < startingMs;
+  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (stoppedMs ?? event?.atMs ?? 0) < startingMs;
 }
 
 type Failure = Pick<Loss, 'kind' | 'instance' | 'event'>;

@@ -2,7 +2,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { expiredMs } from '../service-past.ts';
-import { earliestMsOf, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
+import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
 
 /** Failures belong to one crash loop if the service was up for at most this long between them. */
@@ -175,7 +175,11 @@ function* describingDowntime(timeline: Timeline, position: number, isCurrent: bo
     if (slice.isOver()) yield;
     const isOpen = (loss.event?.revision ?? 0) <= revision && (!loss.end || loss.end.revision > revision);
     const isRecent = !hasLeft(loss) || (begin?.atMs ?? 0) - ((loss.removal ?? loss.event)?.atMs ?? 0) <= shortlyMs;
-    if (isOpen && isRecent) losses.push(loss);
+    // An instance that somebody had removed on purpose has nothing to do with a later drain, unless its release failed.
+    const isWithdrawn =
+      loss.removal?.type === 'deregistered' && !isCrash(loss.removal) && loss.removal.revision < revision;
+    const isUnrelated = first.loss.kind === 'drain' && isWithdrawn && !loss.release;
+    if (isOpen && isRecent && !isUnrelated) losses.push(loss);
   }
   // A deployment can go on to stop the old instances after the new ones have failed.
   const isPlanned = first.loss.kind === 'stop' || first.loss.kind === 'drain';

@@ -11,11 +11,11 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { describingMinimum } from '../minimums.ts';
 import { environmentOf, tallying } from '../verdict/tally.ts';
+import { describingDrains, findingDrained, hasFailed, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { isRemoval } from './losses.ts';
-import { maintenanceClauseOf } from './node-cause.ts';
-import { findingLast, type Outage } from './outages.ts';
-import { clauseOf, counted, listOf, quoted, sentence, timeOf } from './sentences.ts';
+import type { Outage } from './outages.ts';
+import { counted, listOf, quoted, timeOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
@@ -31,8 +31,8 @@ export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage):
  */
 export function* describingPresent(
   { catalog, copies }: Pick<RegistryState, 'catalog' | 'copies'>,
-  { service, nowMs }: Inquiry,
-  { past, timeline }: Investigation,
+  { service, nowMs, environment }: Inquiry,
+  { past }: Investigation,
   verdict: Verdict,
   isExplained: boolean,
 ): Sliced<readonly string[]> {
@@ -49,13 +49,12 @@ export function* describingPresent(
     );
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
-  const drain = timeline.losses[yield* findingLast(timeline.losses, ({ kind, end }) => kind === 'drain' && !end)];
-  const isBelow = verdict.serving < (verdict.min_up ?? 0);
-  if (drain && !drain.removal && verdict.serving > 0 && !isExplained && !isBelow) {
-    const ofNode = maintenanceClauseOf(catalog, drain.instance);
-    const { id } = drain.instance.registration;
-    sentences.push(sentence(ofNode ? `instance ${id} was drained, because ${ofNode}` : clauseOf(drain)));
-  }
+  const drained = yield* findingDrained(catalog.service(service), environment, past.events);
+  // Without a serving instance, the outage names the drain. Below the minimum, the sentences on the minimum do.
+  if (verdict.serving > 0 && verdict.serving >= (verdict.min_up ?? 0))
+    sentences.push(...(yield* describingDrains(catalog, isExplained ? drained.filter(hasFailed) : drained)));
+  // If other instances serve, a lasting outage is about the failure, and has named it.
+  if (!isExplained || verdict.serving === 0) sentences.push(...sentencesOnFailures(drained));
   sentences.push(...(yield* describingMinimum(catalog.service(service), verdict, past.events.toReversed())));
   for (const other of verdictsOf(verdict).slice(1)) {
     if (other.needs_attention) sentences.push(`In ${other.environment}, it is ${verdictText(other)}.`);
@@ -107,6 +106,7 @@ function* describingFlapping(events: readonly RegistryEvent[], verdict: Verdict,
     if (slice.isOver(longStep / 4)) yield;
     const { instance, previous, atMs } = event;
     if (atMs < sinceMs || environmentOf(instance) !== (verdict.environment ?? 'production')) continue;
+    if (previous?.maintenance?.draining) continue;
     if (previous?.status === 'up' && (isRemoval(event) || instance.status === 'unhealthy')) failures++;
     if (instance.leaseId === previous?.leaseId) continue;
     starts++;

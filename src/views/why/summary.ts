@@ -87,9 +87,12 @@ export function summaryOf(
     );
   if (node && node.others > 0)
     sentences.push(`${counted(node.others, 'other service')} lost an instance on ${node.node} too.`);
-  const others = losses.filter(
-    (each) => each.instance.registration.id !== loss.instance.registration.id && !isCounted(each, story),
-  ).length;
+  const isWithNode = ({ kind, instance }: Loss) => kind === 'drain' && nodeNameOf(instance.registration) === node?.node;
+  const drained = node && loss.kind === 'drain' ? losses.filter(isWithNode) : [];
+  const ids = new Set(drained.map(({ instance }) => instance.registration.id));
+  if (ids.size > 1) sentences.push(`The drain took out the instances ${listOf([...ids].sort())}.`);
+  ids.add(loss.instance.registration.id);
+  const others = losses.filter((each) => !ids.has(each.instance.registration.id) && !isCounted(each, story)).length;
   if (others > 0) sentences.push(`${counted(others, 'other instance')} did not serve either.`);
   if (region)
     sentences.push(

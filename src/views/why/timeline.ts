@@ -1,7 +1,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import { mayRestart } from '../verdict/rollouts.ts';
+import { mayRestart, stopsInDrain } from '../verdict/rollouts.ts';
 import {
   isFailureKind,
   isOnlyStarting,
@@ -57,6 +57,8 @@ export class Timeline {
   readonly #additionsMs: number[] = [];
   /** The ids of new instances that have not served yet. */
   readonly #starting = new Set<string>();
+  /** When each draining instance first stopped during its drain. */
+  readonly #stoppedMs = new Map<string, number>();
   readonly #instancesOfVersion = new Map<string, number>();
   /** A release stays suspect while its instances keep failing. */
   readonly #suspects = new Map<string, { readonly release: Release; untilMs: number }>();
@@ -97,6 +99,9 @@ export class Timeline {
     if (before) this.#count(before, -1);
     if (after) this.#count(after, 1);
     if (!before) this.#starting.add(instance.registration.id);
+    const { id } = instance.registration;
+    if (!instance.maintenance?.draining) this.#stoppedMs.delete(id);
+    else if (stopsInDrain(event) && !this.#stoppedMs.has(id)) this.#stoppedMs.set(id, event.atMs);
     // An instance that moves to another environment has left this one.
     const kind = isIncluded ? kindOfChange(event) : 'stop';
     const loss = kind ? this.#lose(kind, event, isServing(before)) : this.#serve(event);
@@ -163,9 +168,10 @@ export class Timeline {
     const isSuspect = event && suspect && isFailureKind(kind) && event.atMs <= suspect.untilMs;
     if (isSuspect) suspect.untilMs = event.atMs + shortlyMs;
     const isNew = (kind === 'check' || kind === 'reported') && this.#starting.has(instance.registration.id);
-    const restarts = isFailureKind(kind) && this.#serving > 0 && mayRestart(event?.previous) && mayRestart(instance);
+    const stoppedMs = this.#stoppedMs.get(instance.registration.id);
+    const restarts = isFailureKind(kind) && this.#serving > 0 && stoppedMs !== undefined && mayRestart(instance);
     const isStart = (isNew || restarts) && !(event && isRemoval(event));
-    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart };
+    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart, stoppedMs };
     this.losses.push(loss);
     this.#open.set(instance.registration.id, loss);
     return loss;

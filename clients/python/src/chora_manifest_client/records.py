@@ -224,6 +224,9 @@ class _OptionalOfOverview(TypedDict, total=False):
     #: At most 10 nodes that need attention, each with its ``node``, ``address``, ``kind``, ``services`` and ``since``.
     node_problems: List[Dict[str, Any]]
     node_problems_total: int
+    #: At most 10 nodes that are drained or in maintenance, each with its ``node`` and ``text``.
+    drained_nodes: List[Dict[str, Any]]
+    drained_nodes_total: int
     #: At most 10 notes on a ``min_up`` that is not met or blocks every drain, each with its ``service`` and ``text``.
     minimum_notes: List[Dict[str, Any]]
     minimum_notes_total: int

@@ -164,7 +164,7 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
   const where = environment === undefined ? '' : ` in ${environment}`;
   const { instances, instances_up, failed_regions, problems, problems_total } = overview;
   const up = `${instances_up} of ${instances} instances up`;
-  const nodes = renderNodeProblems(whole, colour);
+  const nodes = renderNodeProblems(whole, colour) + renderDrainedNodes(whole, colour);
   const notes = renderMinimumNotes(whole, environment);
   if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n${nodes}${notes}`;
   const shown = problems.slice(0, maxProblems);
@@ -187,6 +187,17 @@ function renderNodeProblems(
   });
   const more = total > shown.length ? `and ${total - shown.length} more; run "chora-manifest nodes"\n` : '';
   return lines.join('') + more;
+}
+
+function renderDrainedNodes(
+  { drained_nodes: shown = [], drained_nodes_total: total = 0 }: Overview,
+  colour: boolean,
+): string {
+  const lines = shown.map(
+    ({ node, text }) => `${paint(printable(`node ${node}`), 'yellow', colour)}: ${printable(text)}\n`,
+  );
+  if (total > shown.length) lines.push(`and ${total - shown.length} more drained nodes; run "chora-manifest nodes"\n`);
+  return lines.join('');
 }
 
 function renderMinimumNotes(overview: Overview, environment: string | undefined): string {

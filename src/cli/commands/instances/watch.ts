@@ -49,7 +49,7 @@ Examples:
 
 Output for scripts (not a terminal):
   REVISION EVENT NAME/ID STATUS VERSION CHANGED-FIELDS
-  If a check does not pass, # and the reason follow.
+  If a check does not pass, # and the reason follow. The end of a drain has "# no longer drains".
   With -o json, each line is an object: {"event", "revision", "record"}
 
 Events:
@@ -96,14 +96,17 @@ async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo)
 }
 
 /**
- * Describes the drain of a node, or a forced drain with its caller. Only the history has reasons and callers, so it is read
- * for each drain of an instance that declares a minimum. The watch goes on without the note if that read fails.
+ * Describes the drain of a node, the end of a drain, or a forced drain with its caller. Only the history has reasons and
+ * callers, so it is read for each drain of an instance that declares a minimum. The watch goes on without the note if that
+ * read fails.
  */
 async function drainNoteOf(client: ManifestClient, record: WatchedRecord): Promise<string> {
   const { name, revision, draining, changed, datacenter } = record;
   const node = drainedNodeOf(record);
   if (node !== undefined) return `the node ${node} ${draining ? 'drains' : 'no longer drains'}`;
-  if (!draining || datacenter || !changed?.includes('draining') || !minUpOf(record.metadata)) return '';
+  if (!changed?.includes('draining')) return '';
+  if (!draining) return ['no longer drains', checkReason(record)].filter(Boolean).join('; ');
+  if (datacenter || !minUpOf(record.metadata)) return '';
   const query = { services: [name], before: revision + 1, limit: 1 };
   const page = await client.calls.history(query, { timeoutMs: 1_000 }).catch(() => null);
   const change = page?.value.changes.find((each) => each.revision === revision);

@@ -6,7 +6,7 @@ import { run } from '../../command-line.ts';
 
 const billing = { name: 'billing', version: '1.0.0', interfaces: { SQL: 'db.example:5432' } };
 
-it('shows a minimum, a mistake in it, and a forced drain with its caller', async () => {
+it('shows a minimum, a mistake in it, a forced drain with its caller, and its end', async () => {
   await using registry = await startTestRegistry();
   const client = new ManifestClient(registry.url);
   onTestFinished(() => client.close());
@@ -23,6 +23,9 @@ it('shows a minimum, a mistake in it, and a forced drain with its caller', async
   const onWrite = () => void signals.emit('SIGINT');
   const { out } = await run(['watch', 'billing', '--from', String(revision), ...url], { signals, onWrite });
   expect(out).toContain('draining # forced below min_up 2, by 127.0.0.1\n');
+  await client.calls.setMaintenance({ name: 'billing', id: 'a', draining: false });
+  const undo = await run(['watch', 'billing', '--from', String(revision + 1), ...url], { signals, onWrite });
+  expect(undo.out).toContain('draining # no longer drains\n');
 
   const files = [
     { ...billing, metadata: { min_up: '50%' } },

@@ -2,7 +2,14 @@
 
 import { z } from 'zod';
 import { type NodeProblem, nodeProblemKinds } from '../../../../model/nodes/node-problems.ts';
-import type { FailedRegion, MinimumNote, Overview, Problem, SearchHit } from '../../../../model/overview.ts';
+import type {
+  DrainedNode,
+  FailedRegion,
+  MinimumNote,
+  Overview,
+  Problem,
+  SearchHit,
+} from '../../../../model/overview.ts';
 import type { ServiceSummary } from '../../../../model/service.ts';
 import { environments, instanceId, serviceName } from '../../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
@@ -135,6 +142,18 @@ export const overview = fieldsOf<Overview>()({
     .optional()
     .describe('Nodes that need attention, at most 10, the worst first. Absent if there is none.'),
   node_problems_total: count.optional().describe('Number of all nodes that need attention. Absent if there is none.'),
+  drained_nodes: z
+    .array(
+      fieldsOf<DrainedNode>()({
+        node: z.string().describe('Name of the node.'),
+        text: z
+          .string()
+          .describe('Since when and why it is drained, for people. The words can change between releases.'),
+      }),
+    )
+    .optional()
+    .describe('Nodes that are drained or in maintenance, at most 10, the oldest drain first. Absent if there is none.'),
+  drained_nodes_total: count.optional().describe('Number of all such nodes. Absent if there is none.'),
   minimum_notes: z
     .array(
       fieldsOf<MinimumNote>()({

@@ -88,7 +88,9 @@ function dependentsText(graph: DependencyGraph, name: string): string {
 function explained(error: unknown, { id }: InstanceRecord): string {
   const shortfall = shortfallIn(error);
   if (shortfall) {
-    const fix = shortfall.impossible ? 'Add an instance or lower min_up' : 'Try again when more instances are up';
+    const fix = shortfall.impossible
+      ? 'Unless an instance is restarting, add one or lower min_up'
+      : 'Try again when more instances are up';
     return `The registry refused the drain, and nothing was changed. ${fix}.`;
   }
   const isGone = error instanceof RegistryError && ['service_not_found', 'service_gone'].includes(error.code);

@@ -1,0 +1,78 @@
+/** Describes the instances that drain now. The verdict excuses a restart for a while, but `why` names its failure at once. */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
+import type { Environment } from '../../model/records.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import { environmentOf } from '../verdict/tally.ts';
+import { isFailureKind, kindOfState, type Loss } from './losses.ts';
+import { maintenanceClauseOf, nodeClauseOf } from './node-cause.ts';
+import { clauseOf, counted, listOf, sentence } from './sentences.ts';
+
+const maxSentences = 3;
+
+/**
+ * Returns a loss for each draining instance. Its kind is that of the present, and its event began the drain.
+ * @param events the events of the service, oldest first
+ */
+export function* findingDrained(
+  service: ListedService | undefined,
+  environment: Environment | undefined,
+  events: readonly RegistryEvent[],
+): Sliced<readonly Loss[]> {
+  const beginnings = new Map<string, RegistryEvent>();
+  for (const event of events) {
+    if (slice.isOver()) yield;
+    const { instance, previous } = event;
+    if (!instance.maintenance?.draining) beginnings.delete(instance.registration.id);
+    else if (previous && !previous.maintenance?.draining) beginnings.set(instance.registration.id, event);
+  }
+  const drained: Loss[] = [];
+  for (const instance of service?.sorted() ?? []) {
+    if (slice.isOver()) yield;
+    if (!instance.maintenance?.draining || (environment && environmentOf(instance) !== environment)) continue;
+    const event = beginnings.get(instance.registration.id);
+    drained.push({ kind: kindOfState(instance) ?? 'drain', instance, event, release: undefined });
+  }
+  return drained;
+}
+
+export function hasFailed({ kind }: Loss): boolean {
+  return isFailureKind(kind);
+}
+
+/** Says who drained the instances. The instances that drain with one node share a sentence. */
+export function* describingDrains(catalog: ReadonlyCatalog, drained: readonly Loss[]): Sliced<readonly string[]> {
+  const groups = new Map<string | Loss, string[]>();
+  let more = 0;
+  for (const loss of drained) {
+    if (slice.isOver()) yield;
+    const key = maintenanceClauseOf(catalog, loss.instance) ?? loss;
+    if (!groups.has(key) && groups.size < maxSentences) groups.set(key, []);
+    if (!groups.get(key)?.push(loss.instance.registration.id)) more++;
+  }
+  const sentences = [...groups].map(([key, ids]) =>
+    typeof key === 'string'
+      ? `${subjectOf(ids)} ${ids.length > 1 ? 'were' : 'was'} drained, because ${key}.`
+      : sentence(clauseOf({ ...key, kind: 'drain' })),
+  );
+  if (more > 0) sentences.push(`${counted(more, 'other instance')} ${more === 1 ? 'drains' : 'drain'} too.`);
+  return sentences;
+}
+
+/** Says why drained instances are not up. The instances that have failed with one node share a sentence. */
+export function sentencesOnFailures(drained: readonly Loss[]): readonly string[] {
+  const groups = new Map<string, string[]>();
+  for (const loss of drained.filter(hasFailed).slice(0, 100)) {
+    const clause = nodeClauseOf(loss) ?? clauseOf({ ...loss, event: undefined });
+    groups.set(clause, [...(groups.get(clause) ?? []), loss.instance.registration.id]);
+  }
+  return [...groups]
+    .slice(0, maxSentences)
+    .map(([clause, ids]) => `${subjectOf(ids)} ${ids.length > 1 ? 'are' : 'is'} drained and not up: ${clause}.`);
+}
+
+function subjectOf(ids: readonly string[]): string {
+  return `${ids.length > 1 ? 'Instances' : 'Instance'} ${listOf(ids)}`;
+}

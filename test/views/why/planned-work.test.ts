@@ -1,0 +1,149 @@
+import { beforeEach, describe, expect, test } from 'vitest';
+import { inOneGo } from '../../../src/base/slices.ts';
+import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
+import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { agentService } from '../../../src/model/nodes/nodes.ts';
+import { makingOverview } from '../../../src/views/overview-maker.ts';
+import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
+import { registration } from '../../registry/machine-driver.ts';
+import { World } from '../verdict/world.ts';
+
+let stage: World;
+beforeEach(() => {
+  stage = new World();
+  stage.stop('web');
+  for (const id of 'abc') stage.start(`api/${id}`, { min_up: 2, hasCheck: true });
+  for (const id of 'abc') stage.report(`api/${id}`, 'passing');
+  stage.wait(900);
+});
+
+const summaryOf = async (service = 'api') => (await stage.why(service)).summary;
+
+function status(): string {
+  const { catalog, position } = stage.state;
+  return renderOverview(inOneGo(makingOverview(catalog, position, stage.history.recent)).value, false);
+}
+
+/** Returns the verdict in the metrics, and the counts that are not 0. */
+function metricsOf(name = 'api') {
+  const found = inOneGo(findingServiceStates(stage.records)).services.find(({ service }) => service === name);
+  return { state: found?.state, ...Object.fromEntries(Object.entries(found?.instances ?? {}).filter(([, n]) => n)) };
+}
+
+describe('a release that does not start', () => {
+  test('is named at once, and needs attention after 10 minutes', async () => {
+    stage.drain('api/a');
+    stage.report('api/a', 'critical', 'refused');
+    const named = /Instance a was drained by ops.* Instance a is drained and not up: the http check .* "refused"/;
+    expect.soft(await summaryOf()).toMatch(named);
+    expect.soft(metricsOf()).toEqual({ state: 'up', serving: 2, draining: 1 });
+    stage.wait(601);
+    expect(await summaryOf()).toMatch(/^api has been partly down.*Instance a was drained by ops/);
+    expect(metricsOf()).toEqual({ state: 'degraded', serving: 2, failed: 1 });
+  });
+
+  test('gets no further time by failing again and again', async () => {
+    stage.drain('api/a');
+    for (let times = 0; times < 4; times++) {
+      stage.report('api/a', 'passing');
+      stage.report('api/a', 'critical');
+      stage.wait(160);
+    }
+    expect(metricsOf()).toEqual({ state: 'degraded', serving: 2, failed: 1 });
+    expect(await summaryOf()).toMatch(/^api has been partly down/);
+  });
+
+  test('has a series while its new instance is not ready', () => {
+    stage.start('api/d', { version: '2.0.0', hasCheck: true });
+    stage.report('api/d', 'critical');
+    expect(metricsOf()).toEqual({ state: 'up', serving: 3, starting: 1 });
+  });
+});
+
+describe('an instance that left while it was drained', () => {
+  test('is named in place of the advice to lower the minimum, until another instance replaces it', async () => {
+    stage.drain('api/c');
+    stage.stop('api/c', 'stopped by SIGTERM');
+    for (const text of [await summaryOf(), status()]) {
+      expect(text).toMatch(/Instance c left at \S+ while it was drained, and has not returned/);
+      expect(text).not.toContain('lower min_up');
+    }
+    stage.start('api/d');
+    stage.stop('api/b');
+    expect(status()).toContain('lower min_up');
+  });
+
+  test('is considered in the advice of a refusal', () => {
+    const lists = { counting: ['b'], counting_total: 1, not_counting: [], not_counting_total: 0 };
+    const size = { min_up: 2, instances: 2, impossible: true };
+    const { message } = tooFewInstances({ service: 'api', environment: 'production', ...size, ...lists });
+    expect(message).toMatch(/If an instance is restarting, .* Otherwise add an instance or lower min_up\.$/);
+  });
+});
+
+test('restarts of a drained instance are no flapping', () => {
+  for (let times = 0; times < 3; times++) {
+    stage.drain('api/a');
+    stage.report('api/a', 'critical');
+    stage.wait(20);
+    stage.report('api/a', 'passing');
+    stage.drain('api/a', false);
+  }
+  expect(metricsOf()).toEqual({ state: 'up', serving: 3 });
+});
+
+describe('a drained node', () => {
+  const onNode = [`${agentService}/n1`, 'front/f1', 'front/f2', 'shop/s1', 'shop/s2'];
+  const host = () => {
+    for (const [Name = '', id = '', at = 1] of [...onNode, 'shop/s3/2'].map((each) => each.split('/'))) {
+      const node = { name: `n${at}`, address: `10.0.0.${at}`, meta: {}, version: '0.3.0' };
+      const service = Name === agentService ? null : { Name, Port: 80 };
+      const { body, own } = toHostedRegistration({ node, service, checks: [], maintenance: null });
+      const hosted = { ...registration(Name, id, body.metadata), ...own };
+      stage.apply({ type: 'register', registration: hosted, validateDependencies: false });
+    }
+    stage.wait(60);
+  };
+  const drain = (draining = true) => {
+    const services = [agentService, 'front', 'shop'].map((name) => ({ name }));
+    stage.apply({ type: 'set-node-maintenance', node: 'n1', draining, note: 'kernel', services });
+  };
+
+  test('is explained with all its instances, and without a copy that was removed before', async () => {
+    host();
+    for (const status of ['up', 'unhealthy'] as const)
+      stage.put('k8s', { service: 'front', environment: 'production' }, 'copy', { status });
+    stage.change('k8s', { removals: [{ name: 'front', id: 'copy' }] });
+    stage.wait(180);
+    drain();
+    expect.soft(await summaryOf('shop')).toContain('Instances s1 and s2 were drained, because the node n1 was drained');
+    expect.soft(await summaryOf('front')).toContain('The drain took out the instances f1 and f2.');
+    expect(JSON.stringify(await stage.why('front'))).not.toMatch(/copy|did not serve either/);
+  });
+
+  test('has a line in the status until the drain is undone', () => {
+    host();
+    drain();
+    expect(status()).toMatch(/node n1: drained since \S+ with the reason "kernel"\n/);
+    drain(false);
+    expect(status()).not.toContain('node n1');
+  });
+
+  test('has 10 minutes for its reboot', async () => {
+    host();
+    drain();
+    stage.wait(40, ...onNode);
+    for (const instance of onNode) stage.lapse(instance);
+    expect(status()).not.toMatch(/failed with its node|force-leave/);
+    expect(status()).toContain('its agent is silent, as during a reboot');
+    expect(metricsOf('shop')).toEqual({ state: 'up', serving: 1, draining: 2 });
+    expect(await summaryOf('shop')).toMatch(/^shop is up.*the agent of n1 stopped sending heartbeats/);
+    expect(await stage.why('front')).toMatchObject({ cause: 'drain', verdict: { state: 'down', failed: 0 } });
+    stage.wait(601);
+    expect(status()).toContain('partly down; s1 failed with its node n1');
+    expect(status()).toContain('force-leave');
+    expect(await summaryOf('shop')).toMatch(/shop lost 2 of 3 instances/);
+    expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');
+  });
+});
