@@ -224,6 +224,7 @@ const generators: Generators = {
       name: random.text(),
       id: random.text(),
       lacksRight: random.boolean(),
+      isRival: random.boolean(),
       firstMs: random.integer(100_000),
       lastMs: random.integer(100_000),
     })),
