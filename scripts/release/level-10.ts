@@ -25,5 +25,5 @@ export async function writeDrains(url: string, client: ManifestClient, prefix: s
   };
   for (const service of [null, { Name: `hosted-${prefix}`, Port: 19_499 }])
     await callAsAdmin(url, 'PUT', 'agent/hosted', { node, service, checks: [check], maintenance: null });
-  await client.setNodeMaintenance({ node: node.name, draining: true, reason: 'a new kernel', until_boot: true });
+  await client.setNodeMaintenance({ node: node.name, draining: true, reason: 'a new kernel', restart: true });
 }

@@ -187,10 +187,10 @@ export class ConsulAgent {
   }
 
   /** @param reason `null` ends the maintenance */
-  async drain(id: string, reason: string | null): Promise<void> {
+  async drain(id: string, reason: string | null, force = false): Promise<void> {
     const instance = await this.#find('service', id);
     if (!instance) throw unknown('service', id);
-    await this.#compat.drain(instance.registration, reason, this.#optionsFor(instance.registration.name));
+    await this.#compat.drain(instance.registration, reason, this.#optionsFor(instance.registration.name), force);
   }
 
   /** Reads, changes and writes a service. If another write has changed the service in between, it begins again. */

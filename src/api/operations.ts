@@ -180,8 +180,8 @@ export const operations = {
     (agent, { serviceId, checkId, mustBeDead }) =>
       mustBeDead ? agent.removeDeadNode() : agent.deregisterFromNode(serviceId, checkId),
   ),
-  drainConsulService: ofAgent<{ id: string; reason: string | null }>((agent, { id, reason }) =>
-    agent.drain(id, reason),
+  drainConsulService: ofAgent<{ id: string; reason: string | null; force?: boolean }>((agent, { id, reason, force }) =>
+    agent.drain(id, reason, force),
   ),
   registerConsulCheck: ofAgent<{ serviceId: string; definition: CheckDefinition }>((agent, { serviceId, definition }) =>
     agent.addCheck(serviceId, definition),

@@ -14,11 +14,11 @@ export function isUnknownField(field: string, error: unknown): boolean {
   return error instanceof RegistryError && error.field === field && error.message.includes('is not a known field');
 }
 
-/** An older member would drain the instance however few instances remain. */
-export function cannotGuardError(): RegistryError {
-  const message =
-    'The registry runs an older release, which cannot keep a minimum of instances up, so nothing was drained. Upgrade the members and gateways, or force the drain.';
-  return new RegistryError('validation_error', message, { field: 'min_up' });
+/** An older member would drain the instance however few instances remain, and would forget the drain of a restart. */
+export function cannotGuardError(field: 'min_up' | 'restart'): RegistryError {
+  const task = field === 'min_up' ? 'keep a minimum of instances up' : 'guard a restart';
+  const message = `The registry runs an older release, which cannot ${task}, so nothing was drained. Upgrade the members and gateways, or force the drain.`;
+  return new RegistryError('validation_error', message, { field });
 }
 
 /** Whether a member has rejected a request for a token because the member does not know one of its rights yet. */

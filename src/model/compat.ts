@@ -150,8 +150,9 @@ export interface CompatService {
   /**
    * Starts to drain an instance for the given reason, or ends the drain if `reason` is `null`. An instance of a host
    * agent keeps a drain that an operator has begun through Manifest's own API.
+   * @param force drains the instance even if too few instances remain
    */
-  drain(instance: InstanceKey, reason: string | null, options: ServedOptions): Promise<void>;
+  drain(instance: InstanceKey, reason: string | null, options: ServedOptions, force?: boolean): Promise<void>;
 }
 
 /** What the members store for an instance of a host agent. */

@@ -50,6 +50,8 @@ const problems = [
   /** The client has tried its members, and none of them has served the call. */
   'no_member_responded',
   'token_expired',
+  /** The registry runs a release that does not have the operation. */
+  'older_release',
 ] as const;
 
 /** Tells apart the cases that share an error code. Callers use it in place of the message, whose wording can change. */

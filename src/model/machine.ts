@@ -15,6 +15,7 @@ import type { Maintenance, StoredMaintenance } from './maintenance.ts';
 import type {
   ChangeType,
   MaintenanceUpdate,
+  Metadata,
   Presumption,
   Registration,
   RegistrationResult,
@@ -369,4 +370,6 @@ export interface Tombstone {
   readonly cause: 'deregistered' | 'expired';
   readonly atWallMs: number;
   readonly atLeaseMs: number;
+  /** The drain of a restart, which the next registration of the id gets. The environment decides who may end it. */
+  readonly drain?: { readonly settings: StoredMaintenance; readonly metadata: Pick<Metadata, 'environment'> };
 }

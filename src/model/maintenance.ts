@@ -11,6 +11,14 @@ export interface Maintenance {
   readonly weight: number;
 }
 
+/**
+ * Who can hold a drain: an operator or a restart of the instance, an operator or a restart of its node, and Consul's
+ * maintenance mode. `registry/drains/holders.ts` has their rules.
+ */
+export const drainHolders = ['operator', 'restart', 'node', 'node-restart', 'maintenance'] as const;
+
+export type DrainHolder = (typeof drainHolders)[number];
+
 export interface StoredMaintenance extends Maintenance {
   /** Why the instance is draining. Only Consul's API sets and shows the reason. */
   readonly reason?: string | undefined;
@@ -18,8 +26,11 @@ export interface StoredMaintenance extends Maintenance {
   readonly note?: string | undefined;
   /** The leader's wall clock when the drain began. A drain that a source reports, or from before feature level 10, has none. */
   readonly drainedAtMs?: number | undefined;
-  /** If true, the operator's drain ends when the host agent registers the instance after a new boot of its machine. */
-  readonly untilBoot?: true | undefined;
+  /**
+   * The holders other than the maintenance, in the order of their arrival. The field is absent before feature level 10,
+   * and if an operator or the maintenance holds the drain alone. Read it with `holdersOf`.
+   */
+  readonly holders?: readonly DrainHolder[] | undefined;
 }
 
 export const defaultWeight = 100;
@@ -35,15 +46,21 @@ export function orDefault(maintenance: StoredMaintenance): StoredMaintenance | u
 
 /** Returns the settings as an instance stores them: in a fixed order, and without the fields that are not set. */
 export function storedMaintenance(settings: StoredMaintenance): StoredMaintenance | undefined {
-  const { draining, weight, reason, note, drainedAtMs, untilBoot } = settings;
+  const { draining, weight, reason, note, drainedAtMs, holders = [] } = settings;
+  const isImplied = holders.every((each) => each === 'operator' && !reason);
   return orDefault({
     draining,
     weight,
     ...(reason && { reason }),
     ...(note && { note }),
     ...(drainedAtMs !== undefined && { drainedAtMs }),
-    ...(untilBoot && { untilBoot }),
+    ...(!isImplied && { holders }),
   });
+}
+
+export function holdersOf(stored: StoredMaintenance | undefined): readonly DrainHolder[] {
+  if (!stored?.draining) return [];
+  return stored.reason === undefined ? (stored.holders ?? ['operator']) : [...(stored.holders ?? []), 'maintenance'];
 }
 
 /** Returns the fields `draining` and `weight` for a record. A field with its default value is omitted. */

@@ -229,7 +229,7 @@ export interface InstanceUpdate extends HeartbeatTarget {
   readonly metadata?: Readonly<Record<string, unknown>> | null | undefined;
 }
 
-/** How a drain is guarded. The fields have an effect only together with `draining: true`. */
+/** How a drain is guarded. `min_up` refuses only a request with `draining: true`. */
 export interface DrainGuard {
   /**
    * The drain fails with `too_few_instances` unless so many other instances of the service are up in the same environment.
@@ -238,6 +238,11 @@ export interface DrainGuard {
   readonly min_up?: number | undefined;
   /** If true, the drain succeeds even if it leaves too few instances. The history records that. */
   readonly force?: boolean | undefined;
+  /**
+   * If true, the request begins or ends only the drain of a restart. For an instance, that drain outlasts a deregistration
+   * or an expiry. For a node, it also ends with the next boot. An older cluster refuses the request, unless it has `force`.
+   */
+  readonly restart?: boolean | undefined;
 }
 
 /** The settings that an operator can change for an instance. An absent field keeps its current value. */

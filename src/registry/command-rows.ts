@@ -25,7 +25,9 @@ type LeaderCommand = Extract<
 /** The commands that any member may send to the leader. */
 export type ClientCommand = Exclude<Command, LeaderCommand>;
 
-type WireDrain = Pick<SetMaintenanceCommand, 'reason' | 'note' | 'force'> & { readonly minUp?: number | undefined };
+type WireDrain = Pick<SetMaintenanceCommand, 'reason' | 'note' | 'force' | 'restart'> & {
+  readonly minUp?: number | undefined;
+};
 
 /** The fields of the `oneof body` in `proto/internal/command.proto`, as protobuf decodes them. */
 export interface WireBodies extends WireSourceBodies {
@@ -61,7 +63,6 @@ export interface WireBodies extends WireSourceBodies {
   readonly setNodeMaintenance?: WireDrain & {
     readonly node: string;
     readonly draining: boolean;
-    readonly untilBoot?: boolean | undefined;
     readonly services: readonly {
       readonly name: string;
       readonly within: { readonly environments: readonly string[] } | null;

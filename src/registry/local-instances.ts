@@ -1,4 +1,5 @@
 import type { Sliced } from '../base/slices.ts';
+import { crossingOf } from '../model/access/environments.ts';
 import {
   type CheckResult,
   type CheckState,
@@ -37,11 +38,12 @@ import {
   withResult,
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
+import { drainAfterRemoval, withDrain } from './drains/holders.ts';
 import { isOfOtherBoot, maintenanceAfterRegistration } from './drains/hosted-drains.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
 import { copiedDependenciesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 import type { Locks } from './locks/locks.ts';
-import { type ChangeOfMaintenance, hostedMaintenanceAfter, maintenanceAfter } from './maintenance-changes.ts';
+import { maintenanceAfter } from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
 import { presumptionWith, withPresumption } from './presumptions.ts';
 import type { Copies } from './sources/copies.ts';
@@ -107,6 +109,10 @@ export class LocalInstances {
     // Results from before a reboot say nothing about the programs that run now.
     const checked = before && isOfOtherBoot(before, registration) ? undefined : before;
     const checks = registration.checks && firstStates(registration, checked, this.#nextMoment());
+    // An instance that restarts under the same id is still the one that an operator drains.
+    const maintenance = registration.compat
+      ? maintenanceAfterRegistration(registration, before, this.#catalog)
+      : before?.maintenance;
     const fresh: Instance = {
       registration,
       leaseId: this.#host.nextLeaseId++,
@@ -117,10 +123,7 @@ export class LocalInstances {
       leaseRenewedAtMs: this.#host.leaseMs,
       lastHeartbeatIndex: this.#host.entryIndex,
       revision: ++this.#host.revision,
-      // An instance that restarts under the same id is still the one that an operator drains.
-      maintenance: registration.compat
-        ? maintenanceAfterRegistration(registration, before, this.#catalog)
-        : before?.maintenance,
+      maintenance: before ? maintenance : withDrain(maintenance, this.#tombstones.find(name, id)?.drain?.settings),
       checks,
     };
     const instance = withPresumption(fresh, checks && presumptionWith(checked, checks));
@@ -197,22 +200,35 @@ export class LocalInstances {
     return { type: 'deregistered', deregisteredAtMs: this.#host.wallMs };
   }
 
-  /** The caller has asked the guard. @param ofNode the change for a command that is part of the drain of a node */
-  setMaintenance(command: SetMaintenanceCommand, ofNode?: ChangeOfMaintenance): CommandResult {
+  /** The caller has asked the guard. @param isOfNode true if the command is part of the drain of a node */
+  setMaintenance(command: SetMaintenanceCommand, isOfNode = false): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
-    if (!previous) return notListed;
-    const change = previous.registration.compat?.consul.hosted ? hostedMaintenanceAfter : maintenanceAfter;
-    const { maintenance, stored, isChanged } = (ofNode ?? change)(
-      command,
-      previous.maintenance,
-      this.#host.featureLevel,
-    );
+    if (!previous) return this.#setMaintenanceOfRemoved(command);
+    const scope = isOfNode ? 'node' : previous.registration.compat?.consul.hosted ? 'hosted' : 'instance';
+    const { featureLevel } = this.#host;
+    const { maintenance, stored, isChanged } = maintenanceAfter(command, previous.maintenance, featureLevel, scope);
     if (!isChanged) return { type: 'maintenance', revision: previous.revision, ...maintenance };
     const begins = stored?.draining && !previous.maintenance?.draining && this.#host.featureLevel >= guardLevel;
     const dated = begins ? storedMaintenance({ ...stored, drainedAtMs: this.#host.wallMs }) : stored;
     const instance = { ...previous, revision: ++this.#host.revision, maintenance: dated };
     this.#replace(previous, instance);
     return { type: 'maintenance', revision: instance.revision, ...maintenance };
+  }
+
+  /** Ends or confirms the drain that a restart holds for a removed instance. No read shows it, so it takes no revision. */
+  #setMaintenanceOfRemoved(command: SetMaintenanceCommand): CommandResult {
+    const { name, id, draining, restart, weight, within } = command;
+    const tombstone = this.#tombstones.find(name, id);
+    const isMeant = weight === undefined && (draining === false || restart);
+    if (!tombstone?.drain || !isMeant) return notListed;
+    const { drain, ...plain } = tombstone;
+    const crossing = within && crossingOf(within, drain);
+    if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+    const { featureLevel, leaseMs, revision } = this.#host;
+    const { maintenance, stored } = maintenanceAfter(command, drain.settings, featureLevel);
+    // Without its restart, a drain ends with the removal. Tombstones age in order, so this one counts as new.
+    if (!drainAfterRemoval(stored)) this.#tombstones.add({ ...plain, atLeaseMs: leaseMs });
+    return { type: 'maintenance', revision, ...maintenance, draining: draining === true };
   }
 
   setCheck({ name, id, check, status, output }: SetCheckCommand): CommandResult {
@@ -296,7 +312,9 @@ export class LocalInstances {
   }
 
   #remove(instance: Instance, cause: Tombstone['cause']): void {
-    const { name, id } = instance.registration;
+    const { name, id, metadata } = instance.registration;
+    const { environment } = metadata;
+    const settings = drainAfterRemoval(instance.maintenance);
     this.#catalog.remove(instance);
     this.#tombstones.add({
       name,
@@ -305,6 +323,7 @@ export class LocalInstances {
       cause,
       atWallMs: this.#host.wallMs,
       atLeaseMs: this.#host.leaseMs,
+      ...(settings && { drain: { settings, metadata: environment ? { environment } : {} } }),
     });
     this.#host.revision++;
     this.#announce(cause, instance, instance);

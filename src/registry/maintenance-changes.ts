@@ -3,15 +3,16 @@
 import type { Instance, SetMaintenanceCommand } from '../model/machine.ts';
 import {
   defaultWeight,
+  holdersOf,
   inService,
   type Maintenance,
   maxWeight,
   orDefault,
-  type StoredMaintenance,
   storedMaintenance,
 } from '../model/maintenance.ts';
 import type { Registration } from '../model/records.ts';
-import { causesLevel, extendedChecksLevel } from './levels.ts';
+import { type DrainScope, holderOf, holdersAfter } from './drains/holders.ts';
+import { causesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 
 interface MaintenanceChange {
   /** The settings that the caller is told. */
@@ -21,82 +22,44 @@ interface MaintenanceChange {
   readonly isChanged: boolean;
 }
 
-export type ChangeOfMaintenance = typeof maintenanceAfter;
-
 export function maintenanceAfter(
-  { draining, weight, reason, note }: SetMaintenanceCommand,
+  command: SetMaintenanceCommand,
   previous: Instance['maintenance'],
   featureLevel: number,
+  scope: DrainScope = 'instance',
 ): MaintenanceChange {
+  const { draining, weight, reason } = command;
   const before = previous ?? inService;
-  const maintenance = { draining: draining ?? before.draining, weight: weight ?? before.weight };
-  const isSame = maintenance.draining === before.draining && maintenance.weight === before.weight;
+  const holders = holdersAfter(command, holdersOf(previous), scope);
+  const maintenance = { draining: holders.length > 0, weight: weight ?? before.weight };
   // A drain keeps its first reason. From level 9 on, a drain without a reason can get one, which makes it Consul's maintenance.
   const earlier = previous?.draining ? previous.reason : reason;
-  const why = maintenance.draining && (earlier ?? (featureLevel >= extendedChecksLevel ? reason : undefined));
-  const addsReason = Boolean(why) && previous?.reason === undefined;
+  const why =
+    holders.includes('maintenance') && (earlier ?? (featureLevel >= extendedChecksLevel ? reason : undefined));
+  const others = holders.filter((each) => each !== 'maintenance');
+  const bringsNote = draining && featureLevel >= causesLevel && maySetNote(command, previous, scope);
   // The note of a drain stays until the drain ends, or until another request to drain brings a new note.
-  const kept = maintenance.draining ? (draining && featureLevel >= causesLevel && note) || previous?.note : undefined;
-  const ongoing = maintenance.draining ? previous : undefined;
-  const stored = storedMaintenance({ ...ongoing, ...maintenance, reason: why || undefined, note: kept });
-  return { maintenance, stored, isChanged: !isSame || addsReason || kept !== previous?.note };
+  const keepsNote = draining === false ? others.length > 0 : maintenance.draining;
+  const stored = storedMaintenance({
+    ...maintenance,
+    reason: why || undefined,
+    note: keepsNote ? (bringsNote && command.note) || previous?.note : undefined,
+    drainedAtMs: maintenance.draining ? previous?.drainedAtMs : undefined,
+    holders: featureLevel >= guardLevel ? others : undefined,
+  });
+  const isSame =
+    maintenance.draining === before.draining &&
+    maintenance.weight === before.weight &&
+    stored?.reason === previous?.reason &&
+    stored?.note === previous?.note &&
+    stored?.holders?.join() === previous?.holders?.join();
+  return { maintenance, stored, isChanged: !isSame };
 }
 
-const operatorsNote = 'an operator drains this instance too';
-
-/**
- * The maintenance of a host agent and the drain of an operator can overlap, and the end of the first must not undo the
- * second. The commands of the agent have a `reason`, even the one that ends its maintenance. While both apply, the
- * instance has a note.
- */
-export function hostedMaintenanceAfter(
-  command: SetMaintenanceCommand,
-  previous: Instance['maintenance'],
-  featureLevel: number,
-  untilBoot = false,
-): MaintenanceChange {
-  const change = overlappingAfter(command, previous, featureLevel);
-  if (!command.draining || command.reason !== undefined || !change.stored) return change;
-  // A drain that lasts through a reboot is never shortened by a later one that would end with it.
-  const wasLasting = isOperatorsDrain(previous) && !previous?.untilBoot;
-  const stored = storedMaintenance({ ...change.stored, untilBoot: (untilBoot && !wasLasting) || undefined });
-  return { ...change, stored, isChanged: change.isChanged || stored?.untilBoot !== previous?.untilBoot };
-}
-
-/** Returns the change of each instance of a node. The end of an operator's drain keeps the maintenance of the agent. */
-export function nodeMaintenanceAfter(untilBoot: boolean): ChangeOfMaintenance {
-  return (command, previous, featureLevel) => {
-    if (command.draining || command.reason !== undefined || !previous)
-      return hostedMaintenanceAfter(command, previous, featureLevel, untilBoot);
-    const stored = withoutOperatorsDrain(previous);
-    const maintenance = { draining: stored?.draining ?? false, weight: previous.weight };
-    return { maintenance, stored, isChanged: isOperatorsDrain(previous) };
-  };
-}
-
-/** Returns the settings of a host agent's instance without the drain of an operator, but with the agent's maintenance. */
-export function withoutOperatorsDrain({ weight, reason, drainedAtMs }: StoredMaintenance): Instance['maintenance'] {
-  const ofAgent = reason !== undefined && { draining: true, reason, drainedAtMs };
-  return storedMaintenance({ draining: false, weight, ...ofAgent });
-}
-
-export function isOperatorsDrain(stored: Instance['maintenance']): boolean {
-  return stored?.draining === true && (stored.reason === undefined || stored.note !== undefined);
-}
-
-function overlappingAfter(
-  command: SetMaintenanceCommand,
-  previous: Instance['maintenance'],
-  featureLevel: number,
-): MaintenanceChange {
-  if (!previous?.draining) return maintenanceAfter(command, previous, featureLevel);
-  const { reason, ...ofOperator } = previous;
-  const [isOfAgent, wasOfAgent] = [command.reason !== undefined, reason !== undefined];
-  if (command.draining === false && isOfAgent && (!wasOfAgent || previous.note !== undefined))
-    return { maintenance: { draining: true, weight: previous.weight }, stored: ofOperator, isChanged: wasOfAgent };
-  const overlaps = command.draining === true && isOfAgent !== wasOfAgent;
-  const note = command.note ?? previous.note ?? operatorsNote;
-  return maintenanceAfter(overlaps ? { ...command, note } : command, previous, featureLevel);
+/** A restart, or the drain of a node, does not overwrite why somebody else has drained the instance. */
+function maySetNote(command: SetMaintenanceCommand, previous: Instance['maintenance'], scope: DrainScope): boolean {
+  if (command.restart) return !previous?.draining;
+  return holderOf(command, scope) !== 'node' || !holdersOf(previous).includes('operator');
 }
 
 /**

@@ -119,7 +119,8 @@ const bytesPerName = 32;
 const bytesPerKeyStep = 140;
 
 /** The name and the id count twice, because the key of the map also contains them. */
-const memoryOfTombstone = ({ name, id }: Tombstone) => bytesPerTombstone + 2 * (name.length + id.length);
+const memoryOfTombstone = ({ name, id, drain }: Tombstone) =>
+  bytesPerTombstone + 2 * (name.length + id.length) + (drain ? 2 * JSON.stringify(drain).length : 0);
 
 function memoryOfRequest({ result }: RememberedRequest): number {
   if (result.type === 'refused' && result.code === 'dependency_not_found') {
@@ -142,33 +143,41 @@ const keyOf = (name: string, id: string) => `${name}/${id}`;
 /** Remembers recently removed instances, so that a heartbeat for one of them is told so (late heartbeat). */
 export class Tombstones {
   readonly #tombstones: AgingMap<Tombstone>;
+  /** A tombstone with a drain does not age, because only the end of the drain may put the instance back into use. */
+  readonly #drained: AgingMap<Tombstone>;
 
   constructor(limits: RegistryLimits) {
     this.#tombstones = new AgingMap(limits.tombstoneMs, limits.tombstoneMax, memoryOfTombstone);
+    this.#drained = new AgingMap(Number.POSITIVE_INFINITY, limits.tombstoneMax, memoryOfTombstone);
   }
 
   get bytes(): number {
-    return this.#tombstones.bytes;
+    return this.#tombstones.bytes + this.#drained.bytes;
   }
 
   find(name: string, id: string): Tombstone | undefined {
-    return this.#tombstones.get(keyOf(name, id));
+    const key = keyOf(name, id);
+    return this.#tombstones.get(key) ?? this.#drained.get(key);
   }
 
   add(tombstone: Tombstone): void {
-    this.#tombstones.add(keyOf(tombstone.name, tombstone.id), tombstone);
+    const { name, id, drain } = tombstone;
+    this.clear(name, id);
+    (drain ? this.#drained : this.#tombstones).add(keyOf(name, id), tombstone);
   }
 
   clear(name: string, id: string): void {
     if (this.#tombstones.bytes > 0) this.#tombstones.delete(keyOf(name, id));
+    if (this.#drained.bytes > 0) this.#drained.delete(keyOf(name, id));
   }
 
   all(): Tombstone[] {
-    return this.#tombstones.values();
+    return [...this.#tombstones.values(), ...this.#drained.values()];
   }
 
   forget(leaseMs: number): void {
     this.#tombstones.forget(leaseMs);
+    this.#drained.forget(leaseMs);
   }
 }
 

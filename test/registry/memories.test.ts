@@ -37,3 +37,13 @@ describe('a memory', () => {
     expect(expected.length).toBeGreaterThan(0);
   });
 });
+
+test('a tombstone with the drain of a restart does not age', () => {
+  const tombstones = new Tombstones(defaultRegistryLimits);
+  const removal = { name: 'billing', leaseId: 1, cause: 'expired', atWallMs: 0, atLeaseMs: 0 } as const;
+  const settings = { draining: true, weight: 100, holders: ['restart'] } as const;
+  tombstones.add({ ...removal, id: 'restarted', drain: { settings, metadata: {} } });
+  tombstones.add({ ...removal, id: 'other' });
+  tombstones.forget(100 * defaultRegistryLimits.tombstoneMs);
+  expect(tombstones.all()).toMatchObject([{ id: 'restarted' }]);
+});

@@ -169,6 +169,7 @@ export class RandomLog {
           { draining: this.random.boolean() },
           { draining: true, reason: this.random.oneOf(['repair', 'a\tnew "disk"']) },
           { draining: this.random.boolean(), note: this.random.oneOf(['kernel', 'a\tnew "rack"']) },
+          { draining: this.random.boolean(), restart: true },
           { weight: this.random.oneOf([1, 100, 65_535]) },
         ]),
       }),
@@ -180,7 +181,7 @@ export class RandomLog {
         node: 'db-1',
         draining: this.random.boolean(),
         services: names.map((name) => ({ name })),
-        ...this.random.oneOf<object>([{}, { min_up: 1 }, { until_boot: true }, { reason: 'repair', force: true }]),
+        ...this.random.oneOf<object>([{}, { min_up: 1 }, { restart: true }, { reason: 'repair', force: true }]),
       }),
     ],
     resign: [

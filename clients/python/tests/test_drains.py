@@ -10,6 +10,7 @@ from support.scripted_server import Respond, ScriptedServer, refuse
 
 from chora_manifest_client import ManifestClient, ManifestError, ServiceNotFoundError, TooFewInstancesError, ValidationError
 from chora_manifest_client.testing import TestRegistry as Registry
+from chora_manifest_client.testing.drains import refusal_text, shortfall_of
 
 DRAINED = {"name": "billing", "id": "a", "draining": True, "weight": 100, "revision": 7}
 
@@ -24,6 +25,14 @@ class Base(unittest.TestCase):
         client = ManifestClient(url, discover=False)
         self.addCleanup(client.close)
         return client
+
+
+class TheRuleOfTheTestRegistry(unittest.TestCase):
+    def test_an_instance_with_a_warning_does_not_count_and_is_guarded(self) -> None:
+        warned = {"name": "billing", "status": "up", "metadata": {}, "checks": [{"status": "warning"}]}
+        records = [{**warned, "id": each} for each in "ab"]
+        shortfall = shortfall_of(records, records[0], 1, lambda record, why: None)
+        self.assertIn("b has a warning.", refusal_text(shortfall) if shortfall else "")
 
 
 class AtTheTestRegistry(Base):
@@ -70,10 +79,10 @@ class AtTheTestRegistry(Base):
 class Requests(Base):
     def test_the_drain_of_a_node_is_sent_once_although_it_is_refused(self) -> None:
         with ScriptedServer(refuse(409, "too_few_instances")) as server, self.assertRaises(TooFewInstancesError):
-            asyncio.run(self.client_of(server.url).set_node_maintenance_async("db-1", draining=True, min_up=2, until_boot=True))
+            asyncio.run(self.client_of(server.url).set_node_maintenance_async("db-1", draining=True, min_up=2, restart=True))
         self.assertEqual(
             [(each.path, json.loads(each.body)) for each in server.received],
-            [("/v1/nodes/db-1/maintenance", {"draining": True, "min_up": 2, "until_boot": True})],
+            [("/v1/nodes/db-1/maintenance", {"draining": True, "min_up": 2, "restart": True})],
         )
 
     def test_an_older_member_gets_no_drain_without_its_minimum(self) -> None:

@@ -377,7 +377,9 @@ export class Host {
       checks: inventory.checksFor(key).map((check) => {
         const { id, name, notes, kind, serviceId } = check;
         const scheme = kind === 'http' && /^https:/i.test(check.options.target ?? '') && { is_https: true };
-        const definition = { id, name, notes, kind, ...paceOf(check.options), of_node: serviceId === '', ...scheme };
+        // A TTL check makes no probe that could take time. Its interval alone says how soon a failure shows.
+        const pace = { ...paceOf(check.options), ...(kind === 'ttl' && { timeout: 1 }) };
+        const definition = { id, name, notes, kind, ...pace, of_node: serviceId === '', ...scheme };
         return { ...definition, ...this.resultOf(check) };
       }),
       maintenance: service?.maintenance ?? inventory.record.maintenance ?? none,

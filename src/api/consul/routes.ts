@@ -241,7 +241,7 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
       if (!valuesOf(request, 'enable')[0])
         throw new RegistryError('invalid_parameter', 'Missing value for enable. Use true or false.');
       const reason = flagOf(request, 'enable') ? valuesOf(request, 'reason')[0] || defaultReason : null;
-      return { id: restOfPath(request, 'service ID'), reason };
+      return { id: restOfPath(request, 'service ID'), reason, force: flagOf(request, 'force') };
     }),
     write('check/register', operations.registerConsulCheck, ({ body }) => parseCheck(body)),
     write('check/deregister/*', operations.deregisterConsulCheck, (request) => ({

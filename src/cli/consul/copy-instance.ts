@@ -81,6 +81,8 @@ async function register(entry: HealthEntry, put: Put, validSeconds: number) {
     put(`service/maintenance/${encodeURIComponent(Service.ID)}`, {
       enable: String(maintenance !== undefined),
       reason: maintenance?.Notes ?? '',
+      // The maintenance has begun in Consul already, so the guard must not refuse it.
+      force: 'true',
     });
   if (maintenance && (await setMaintenance()).status === 404) {
     // The instance is new. A critical check keeps traffic away from it until its maintenance is set.

@@ -1,6 +1,7 @@
 import type { Environment } from '../../client/calls/environment.ts';
 import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
@@ -44,7 +45,7 @@ export interface InstanceRestart {
 export class InstanceTarget implements RestartTarget {
   readonly label: string;
   unguarded: readonly string[] = [];
-  isUnobserved = false;
+  unobserved: readonly string[] = [];
   leastReturnMs = 0;
   readonly #key: InstanceKey;
   readonly #restart: InstanceRestart;
@@ -52,6 +53,8 @@ export class InstanceTarget implements RestartTarget {
   #recovery = new Recovery(undefined);
   /** True if this command has begun the drain, or may have. */
   #ownsDrain = false;
+  /** True if the registry has confirmed the drain, which it then keeps for an instance that is not registered. */
+  #isDrained = false;
 
   constructor(key: InstanceKey, restart: InstanceRestart) {
     this.label = `${key.name}/${key.id}`;
@@ -64,19 +67,37 @@ export class InstanceTarget implements RestartTarget {
     const { instances, own } = await this.#read();
     this.#idsBefore = new Set(instances.map(({ id }) => id));
     this.#recovery = new Recovery(own?.lease_id);
-    if (!own) return this.#unregistered();
-    this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
-    this.isUnobserved = isUnobserved(own);
-    this.leastReturnMs = proofMsOf(own);
+    if (own) {
+      this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
+      this.unobserved = isUnobserved(own, await this.#nodeOf(own)) ? [this.label] : [];
+      this.leastReturnMs = proofMsOf(own);
+    }
+    const wasInUse = own !== undefined && !own.draining;
     try {
-      await client.setMaintenance(guarded({ ...this.#key, draining: true, ...request }, instances));
+      const update = { ...this.#key, draining: true, restart: true, ...request };
+      const { revision } = await client.setMaintenance(guarded(update, instances));
+      // The write changes nothing if a failed restart has left its drain, and that drain is not this command's to undo.
+      this.#ownsDrain ||= wasInUse || (own !== undefined && revision > own.revision);
     } catch (error) {
       if (hasCode(error, 'service_not_found')) return this.#unregistered();
-      this.#ownsDrain ||= !own.draining && hasCode(error, 'outcome_unknown');
+      this.#ownsDrain ||= wasInUse && hasCode(error, 'outcome_unknown');
       throw error;
     }
-    this.#ownsDrain ||= !own.draining;
+    this.#isDrained = true;
     return 'draining';
+  }
+
+  /** Returns the instance that stands for the record's node, if it has one, and if the token may read it. */
+  async #nodeOf(record: InstanceRecord): Promise<InstanceRecord | undefined> {
+    const { client, stopped: signal } = this.#restart;
+    const node = nodeNameOf(record);
+    if (node === undefined) return undefined;
+    try {
+      return (await client.list({ services: [agentService], metadata: { [nodeKey]: node } }, { signal }))[0];
+    } catch (error) {
+      if (hasCode(error, 'forbidden')) return undefined;
+      throw error;
+    }
   }
 
   /**
@@ -98,7 +119,7 @@ export class InstanceTarget implements RestartTarget {
 
   async takeBack(): Promise<boolean> {
     if (!this.#ownsDrain) return false;
-    await this.#restart.client.setMaintenance({ ...this.#key, draining: false }).catch((error: unknown) => {
+    await this.finish().catch((error: unknown) => {
       if (!hasCode(error, 'service_not_found')) throw error;
     });
     return true;
@@ -126,7 +147,8 @@ export class InstanceTarget implements RestartTarget {
   }
 
   finish(): Promise<MaintenanceResult> {
-    return this.#restart.client.setMaintenance({ ...this.#key, draining: false });
+    const { client, request } = this.#restart;
+    return client.setMaintenance({ ...this.#key, draining: false, restart: true, force: request.force });
   }
 
   async aftermath(): Promise<{ readonly state: string; readonly hint: string }> {
@@ -135,7 +157,7 @@ export class InstanceTarget implements RestartTarget {
       .getInstances(this.#key.name, { instance_id: this.#key.id }, { timeoutMs: lastLookMs })
       .catch(() => null);
     const rerun = 'repair the instance, and run this command again';
-    if (found === null || found[0]?.draining)
+    if (found === null || (found[0] ? found[0].draining : this.#isDrained))
       return { state: `${this.label} stays drained`, hint: `${rerun}. If it works, end the drain with: ${undoLine}` };
     const state = found[0] ? 'has registered again without its drain' : 'is not registered, so it has no drain';
     return { state: `${this.label} ${state}`, hint: rerun };

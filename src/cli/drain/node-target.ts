@@ -1,6 +1,6 @@
 /**
- * The restart of a node. A reboot may end this process, so the node's agent ends the drain after the next boot
- * (`until_boot`). The agent's checks are critical after a boot, so an instance that is `up` without its drain has really
+ * The restart of a node. A reboot may end this process, so the node's agent ends the drain after the next boot.
+ * The agent's checks are critical after a boot, so an instance that is `up` without its drain has really
  * passed them. If the machine keeps running, this process ends the drain.
  */
 
@@ -10,8 +10,8 @@ import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
-import { downText, proofMsOf, Recovery } from './recovery.ts';
-import { type DrainClient, type DrainRequest, hasCode, type RestartTarget } from './target.ts';
+import { downText, isUnobserved, proofMsOf, Recovery } from './recovery.ts';
+import { type DrainClient, type DrainRequest, type Finished, hasCode, type RestartTarget } from './target.ts';
 
 export interface NodeRestart {
   readonly client: DrainClient;
@@ -27,9 +27,12 @@ const shutdownMs = 120_000;
 
 const labelOf = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
+const lastRevisionOf = (records: readonly InstanceRecord[]): number =>
+  Math.max(0, ...records.map(({ revision }) => revision));
+
 export class NodeTarget implements RestartTarget {
   readonly label: string;
-  readonly isUnobserved = false;
+  unobserved: readonly string[] = [];
   unguarded: readonly string[] = [];
   readonly #node: string;
   readonly #restart: NodeRestart;
@@ -39,8 +42,9 @@ export class NodeTarget implements RestartTarget {
   #before: readonly InstanceRecord[] = [];
   /** True if a drain has succeeded, or may have. */
   #hasWritten = false;
+  /** True if this command has begun the drain, or may have. */
+  #ownsDrain = false;
   #result: NodeMaintenanceResult | undefined;
-  #revision = 0;
   /** The evidence that each instance works, while the machine has not booted again. */
   readonly #recoveries = new Map<string, Recovery>();
   /** Since when all awaited instances have been `up` with their drain, or `null` if they are not. */
@@ -58,23 +62,29 @@ export class NodeTarget implements RestartTarget {
 
   async drain(): Promise<'draining'> {
     const { client, request } = this.#restart;
-    if (!this.#hasWritten) {
-      this.#before = await this.#read();
-      this.unguarded = request.min_up ? [] : await this.#withoutMinimum();
-    }
+    if (!this.#hasWritten) this.#before = await this.#read();
+    const wasInUse = !this.#before.find(isNodeInstance)?.draining;
     try {
-      this.#result = await client.setNodeMaintenance({
-        node: this.#node,
-        draining: true,
-        until_boot: true,
-        ...request,
-      });
+      this.#result = await client.setNodeMaintenance({ node: this.#node, draining: true, restart: true, ...request });
     } catch (error) {
       this.#hasWritten ||= hasCode(error, 'outcome_unknown');
+      this.#ownsDrain ||= wasInUse && this.#hasWritten;
       throw error;
     }
     this.#hasWritten = true;
+    this.#before = this.#covered(this.#before);
+    // The write changes nothing if a failed restart has left its drain, and that drain is not this command's to undo.
+    this.#ownsDrain ||= wasInUse || this.#result.revision > lastRevisionOf(this.#before);
+    const node = this.#before.find(isNodeInstance);
+    this.unobserved = this.#before.filter((each) => isUnobserved(each, node)).map(labelOf);
+    this.unguarded = request.min_up ? [] : await this.#withoutMinimum();
     return 'draining';
+  }
+
+  /** Any instance can name a node in its metadata, but the drain covers only those that the agent has registered. */
+  #covered(records: readonly InstanceRecord[]): readonly InstanceRecord[] {
+    const labels = new Set(this.#result?.instances.map(labelOf));
+    return records.filter((each) => labels.has(labelOf(each)));
   }
 
   async #withoutMinimum(): Promise<readonly string[]> {
@@ -89,23 +99,16 @@ export class NodeTarget implements RestartTarget {
   }
 
   async isOutOfUse(): Promise<boolean> {
-    return (await this.#read()).every(({ draining }) => draining);
+    return this.#covered(await this.#read()).every(({ draining }) => draining);
   }
 
   async takeBack(): Promise<boolean> {
-    const own = this.#before.filter(({ draining }) => !draining);
-    if (!this.#hasWritten || own.length === 0) return false;
-    await this.#undrain(own);
-    return true;
+    if (this.#ownsDrain) await this.#undrain();
+    return this.#ownsDrain;
   }
 
-  async #undrain(instances: readonly InstanceRecord[]): Promise<void> {
-    const { client } = this.#restart;
-    const isWhole = instances.length === this.#before.length;
-    const writes = isWhole
-      ? [client.setNodeMaintenance({ node: this.#node, draining: false })]
-      : instances.map(({ name, id }) => client.setMaintenance({ name, id, draining: false }));
-    for (const { revision } of await Promise.all(writes)) this.#revision = Math.max(this.#revision, revision);
+  async #undrain(): Promise<void> {
+    await this.#restart.client.setNodeMaintenance({ node: this.#node, draining: false, restart: true });
   }
 
   /** Whether the whole node was out of use before, as after a restart that has failed. */
@@ -126,14 +129,16 @@ export class NodeTarget implements RestartTarget {
     const isDrained = records.find(isNodeInstance)?.draining === true;
     const listed = new Map(records.map((record) => [labelOf(record), record]));
     const awaited: InstanceRecord[] = [];
-    for (const label of this.#awaited.map(labelOf)) {
+    for (const before of this.#awaited) {
+      const label = labelOf(before);
       const record = listed.get(label);
       if (!record) return `${label} is not registered`;
-      if (record.status !== 'up') return `${label} ${downText(record)}`;
-      if (record.draining && !isDrained) return `${label} is still draining`;
+      const down = downText(record);
+      if (down !== null) return `${label} ${down}`;
+      // With its old lease, the instance shows results from before the boot. With a new lease, it has another drain.
+      if (record.draining && !isDrained && record.lease_id === before.lease_id) return `${label} is still draining`;
       awaited.push(record);
     }
-    this.#revision = Math.max(0, ...records.map(({ revision }) => revision));
     return isDrained ? this.#obstacleWithoutBoot(awaited, upSinceMs) : null;
   }
 
@@ -153,17 +158,17 @@ export class NodeTarget implements RestartTarget {
     return missing[0] ?? null;
   }
 
-  async finish(): Promise<object> {
-    if (this.#upSinceMs !== null)
-      await this.#undrain(this.#before.filter(({ draining }) => this.#isRepair || !draining));
-    return { ...this.#result, draining: false, revision: this.#revision };
+  async finish(): Promise<Finished> {
+    if (this.#upSinceMs !== null) await this.#undrain();
+    const records = this.#covered(await this.#read());
+    const draining = records.find(isNodeInstance)?.draining === true;
+    const result = { ...this.#result, draining, revision: lastRevisionOf(records) };
+    return result;
   }
 
   async aftermath(): Promise<{ readonly state: string; readonly hint: string }> {
-    // A record does not show whether an earlier drain ends with the next boot.
-    const earlier = this.#before.find(isNodeInstance)?.draining ? ', or its earlier drain lasts until you undo it' : '';
     return {
-      state: `The drain of ${this.label} ends when the machine has booted again${earlier}`,
+      state: `This drain of ${this.label} ends when the machine has booted again`,
       hint: `if the machine works and stays drained, end the drain with: ${this.#restart.undoLine}`,
     };
   }

@@ -5,6 +5,8 @@
  */
 
 import { type CheckRecord, needsHeartbeats } from '../../model/checks/checks.ts';
+import { whyNotCounted } from '../../model/drains/guard.ts';
+import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { checkReason } from '../terminal/checks.ts';
 
@@ -31,15 +33,22 @@ export function proofMsOf(record: InstanceRecord): number {
   return Math.max(holdMsOf(record), heartbeatsMs);
 }
 
-/** A permanent instance without checks is always `up`. */
-export function isUnobserved(record: InstanceRecord): boolean {
-  return proofMsOf(record) === 0;
+/**
+ * A permanent instance without checks is always `up`. So is a host agent's service that has only the checks of its node.
+ * @param node the instance that stands for the record's node, if it is known
+ */
+export function isUnobserved(record: InstanceRecord, node: InstanceRecord | undefined): boolean {
+  if (isNodeInstance(record)) return false;
+  const isOfNode = ({ id }: CheckRecord) => id === agentCheckId || node?.checks?.some((each) => each.id === id);
+  return proofMsOf(record) === 0 || record.checks?.every(isOfNode) === true;
 }
 
-/** Says why an instance is not `up`, in words that follow its name. */
-export function downText(record: InstanceRecord): string {
+/** Says why an instance would not count without its drain, in words that follow its name. Returns `null` if it would. */
+export function downText(record: InstanceRecord): string | null {
+  const why = whyNotCounted({ ...record, draining: undefined });
+  if (why === null) return null;
   const reason = checkReason(record);
-  return `is ${record.status}${reason && `, because ${reason}`}`;
+  return `${why === 'warning' ? 'has a warning' : `is ${record.status}`}${reason && `, because ${reason}`}`;
 }
 
 /** A time in which an instance was `up` with one lease, and no check changed its status. */
@@ -67,9 +76,10 @@ export class Recovery {
 
   /** @returns what is still missing, in words that follow the instance's name, or `null` if it is up again */
   observe(record: InstanceRecord, nowMs: number): string | null {
-    if (record.status !== 'up') {
+    const down = downText(record);
+    if (down !== null) {
       this.reset();
-      return downText(record);
+      return down;
     }
     // A registration begins a new stretch, and is no evidence itself: a release that crashes in a loop registers too.
     const key = [record.lease_id, ...(record.checks ?? []).map(({ since }) => since)].join();

@@ -7,7 +7,7 @@ import { sleep } from '../../client/calls/environment.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
 import { type Surroundings, WaitingCause } from './progress.ts';
-import { hasCode, isTemporary, type RestartTarget } from './target.ts';
+import { type Finished, hasCode, isTemporary, type RestartTarget } from './target.ts';
 import { type Patience, takeTurn } from './turn.ts';
 
 /** Clients get this long to notice the drain before the command runs. */
@@ -32,7 +32,7 @@ export interface Restart extends Surroundings {
  * @returns the result for `--output`
  * @throws CommandError, CommandEnded after a signal or if the command cannot start, or an error of the client
  */
-export async function restart(steps: Restart): Promise<object> {
+export async function restart(steps: Restart): Promise<Finished> {
   const { target, command, report, stopped } = steps;
   let exitCode: number;
   try {
@@ -63,20 +63,24 @@ export async function restart(steps: Restart): Promise<object> {
 /** Resolves when the target gets no more requests. */
 async function leaveUse(steps: Restart): Promise<void> {
   const { target, patience, environment, report, stopped } = steps;
+  const endMs = environment.monotonicMs() + (patience?.waitMs ?? 0);
+  const remaining = () => patience && { ...patience, waitMs: Math.max(1, endMs - environment.monotonicMs()) };
   for (let isFirst = true; ; isFirst = false) {
-    const state = await takeTurn(() => target.drain(), patience, steps);
+    const state = await takeTurn(() => target.drain(), remaining(), steps);
     stopped?.throwIfAborted();
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
     report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
     await sleep(environment, noticeMs, stopped);
     // If the drain has ended meanwhile, another machine may have taken the turn.
-    if (await takeTurn(() => target.isOutOfUse(), patience, steps)) return stopped?.throwIfAborted();
+    if (await takeTurn(() => target.isOutOfUse(), remaining(), steps)) return stopped?.throwIfAborted();
+    if (environment.monotonicMs() >= endMs)
+      throw new CommandError(`${target.label} has lost its drain, so the command was not run`, exitCodes.timedOut);
     report(`${target.label} has lost its drain, so it needs a new turn`);
   }
 }
 
-function warningsOf({ target: { label, unguarded, isUnobserved }, isForced }: Restart): readonly string[] {
+function warningsOf({ target: { unguarded, unobserved }, isForced }: Restart): readonly string[] {
   const warnings: string[] = [];
   if (unguarded.length > 0 && !isForced) {
     const subject = `${unguarded.join(', ')} ${unguarded.length === 1 ? 'has' : 'have'}`;
@@ -84,8 +88,10 @@ function warningsOf({ target: { label, unguarded, isUnobserved }, isForced }: Re
       `${subject} no minimum, so nothing keeps other machines from restarting at the same time. Set metadata.min_up, or add --min-up`,
     );
   }
-  if (isUnobserved)
-    warnings.push(`${label} has neither heartbeats nor checks, so it counts as up even if it does not start`);
+  for (const label of unobserved)
+    warnings.push(
+      `${label} has neither heartbeats nor checks of its own, so it counts as up even if it does not start`,
+    );
   return warnings;
 }
 
@@ -98,7 +104,7 @@ async function takeBack({ target, report }: Restart): Promise<void> {
   }
 }
 
-async function returnToUse({ target, patience, environment, report, stopped }: Restart): Promise<object> {
+async function returnToUse({ target, patience, environment, report, stopped }: Restart): Promise<Finished> {
   stopped?.throwIfAborted();
   // A short `--wait` must still leave a working instance the time to start, and to prove that it works.
   const limitMs = Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.leastReturnMs);

@@ -11,14 +11,19 @@ export interface DrainRequest extends DrainGuard {
   readonly reason?: string | undefined;
 }
 
+export interface Finished {
+  /** True if the target has another drain. */
+  readonly draining: boolean;
+}
+
 /** An instance or a node, as the steps of a restart see it. Its methods throw the errors of the client. */
 export interface RestartTarget {
   /** How messages name the target, such as `billing/billing-2`. */
   readonly label: string;
   /** The services that have no minimum, as of the last `drain`. */
   readonly unguarded: readonly string[];
-  /** True if the registry cannot observe whether the target works, as of the last `drain`. */
-  readonly isUnobserved: boolean;
+  /** The instances for which the registry cannot observe whether they work, as of the last `drain`. */
+  readonly unobserved: readonly string[];
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
   readonly leastReturnMs: number;
   /** Tries once to drain the target. A target that is not registered needs no drain before its repair. */
@@ -32,8 +37,8 @@ export interface RestartTarget {
    * @returns why the target does not count as up again, or `null` if it does
    */
   obstacle(): Promise<string | null>;
-  /** Puts the target back into use. @returns the result for `--output` */
-  finish(): Promise<object>;
+  /** Ends the drain of the restart, and no other drain. @returns the result for `--output` */
+  finish(): Promise<Finished>;
   /** Says in which state a failed restart leaves the target, and how the user goes on. It does not throw. */
   aftermath(): Promise<{ readonly state: string; readonly hint: string }>;
 }

@@ -134,7 +134,8 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
   const isUnreached = !isGiven && problem === 'unreachable' && details?.url === url;
   // A member names a field if it lacks a region, a lock, a source or a token. Only an unknown path hints at a wrong URL.
   const isWrongName = code === 'not_found' && error.field !== undefined && error.field !== 'path';
-  const known = exitCode === unauthorized && isForeign(error) ? passProxy : isWrongName ? null : usual;
+  const needsNoHint = isWrongName || problem === 'older_release';
+  const known = exitCode === unauthorized && isForeign(error) ? passProxy : needsNoHint ? null : usual;
   const hint = isUnreached ? 'set --url to the REST address of a member that runs: its --host and --rest-port' : known;
   return new CommandError(
     // A validation error quotes a field name from the user. It is escaped, so that a line break in the name cannot look

@@ -1,7 +1,7 @@
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
-import { RegistryError } from '../../model/errors.ts';
+import { type ErrorProblem, RegistryError } from '../../model/errors.ts';
 import type { FigureHistory } from '../../model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { LockService } from '../../model/locks/locks.ts';
@@ -371,7 +371,7 @@ function withUpgradeAdvice(task: string, alternative: string): (error: unknown) 
   return (error) => {
     if (!isMembersNotFound(error)) throw error;
     const message = `The registry runs an older release, which cannot ${task}. Upgrade the members and gateways, or ${alternative}.`;
-    throw new RegistryError('not_found', message);
+    throw new RegistryError('not_found', message, { details: { problem: 'older_release' satisfies ErrorProblem } });
   };
 }
 

@@ -65,14 +65,14 @@ export function grpcMember(channel: Channel): Member {
       return { ...instance, ...(warnings.length > 0 && { warnings }) };
     },
     async setMaintenance(input, options) {
-      const { min_up, ...update } = checkMaintenance(input);
-      if (min_up === undefined) return call('SetMaintenance', update, options);
+      const { min_up, restart, ...update } = checkMaintenance(input);
+      if (min_up === undefined && !restart) return call('SetMaintenance', update, options);
       // The check of later fields is not enough for a guard. A proxy can hide reflection, or pick another member.
       try {
-        return await call('SetGuardedMaintenance', { ...update, min_up }, options);
+        return await call('SetGuardedMaintenance', { ...update, min_up, restart }, options);
       } catch (error) {
         if (!isMembersNotFound(error)) throw error;
-        if (!update.force) throw cannotGuardError();
+        if (!update.force) throw cannotGuardError(min_up === undefined ? 'restart' : 'min_up');
         return call('SetMaintenance', update, options);
       }
     },

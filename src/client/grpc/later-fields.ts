@@ -40,7 +40,7 @@ const fieldsInEveryRelease: Readonly<Record<string, number>> = {
   RevokeLockRequest: 2,
   SearchRequest: 3,
   ServiceLookup: 2,
-  SetGuardedMaintenanceRequest: 7,
+  SetGuardedMaintenanceRequest: 8,
   SetMaintenanceRequest: 4,
   SetNodeMaintenanceRequest: 6,
   SourceInstance: 9,

@@ -119,7 +119,13 @@ export function checkUpdate(update: unknown): UpdateRequest {
 
 type FieldTypes<Request> = Readonly<Record<keyof Request, 'string' | 'boolean' | 'number'>>;
 
-const typeOfDrain = { draining: 'boolean', reason: 'string', min_up: 'number', force: 'boolean' } as const;
+const typeOfDrain = {
+  draining: 'boolean',
+  reason: 'string',
+  min_up: 'number',
+  force: 'boolean',
+  restart: 'boolean',
+} as const;
 
 const typeOfMaintenance: FieldTypes<MaintenanceUpdate> = {
   ...typeOfDrain,
@@ -131,7 +137,6 @@ const typeOfMaintenance: FieldTypes<MaintenanceUpdate> = {
 const typeOfNodeMaintenance: FieldTypes<NodeMaintenanceUpdate> = {
   ...typeOfDrain,
   node: 'string',
-  until_boot: 'boolean',
 };
 
 /** Checks the names and types of the fields of a change of maintenance, which protobuf would omit or convert. */

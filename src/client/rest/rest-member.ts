@@ -133,9 +133,11 @@ function restMember(given: string, ca: CaSource): Member {
       try {
         return await maintain(update, options);
       } catch (error) {
-        if (!isUnknownField('min_up', error)) throw error;
-        if (!update.force) throw cannotGuardError();
-        return maintain({ ...update, min_up: undefined }, options);
+        if (!isUnknownField('min_up', error) && !isUnknownField('restart', error)) throw error;
+        const { min_up, restart, force } = update;
+        if (!force && (min_up !== undefined || restart))
+          throw cannotGuardError(min_up === undefined ? 'restart' : 'min_up');
+        return maintain({ ...update, min_up: undefined, restart: undefined }, options);
       }
     },
     async setNodeMaintenance(update, options) {

@@ -15,7 +15,7 @@ export { maxMinUp, minUpOf } from './min-up.ts';
 /** Each list of a `Shortfall` names at most this many instances. */
 export const maxNamedInstances = 10;
 
-export type WhyNotCounted = 'draining' | 'unhealthy' | 'unknown';
+export type WhyNotCounted = 'draining' | 'warning' | 'unhealthy' | 'unknown';
 
 export interface UncountedInstance {
   readonly id: string;
@@ -59,18 +59,21 @@ export function minimumOf(instances: Iterable<AnyInstance>, environment: Environ
   return minimum;
 }
 
-/** Returns why an instance does not count towards the minimum, or `null` if it counts. A presumed instance is `unknown`. */
+/**
+ * Returns why an instance does not count towards the minimum, or `null` if it counts. A presumed instance is `unknown`. An
+ * instance with a warning does not count, because Consul's `?passing` omits it.
+ */
 export function whyNotCounted(instance: AnyInstance): WhyNotCounted | null {
   const { health, drain } = conditionOfAny(instance);
   if (drain) return 'draining';
-  if (instance.status === 'up') return null;
+  if (instance.status === 'up') return health === 'warning' ? 'warning' : null;
   return health === 'unhealthy' ? 'unhealthy' : 'unknown';
 }
 
 /**
  * Returns whether the drain of this instance can be refused. An instance that drains already, has failed or has never passed
- * its checks can always be drained. Other `unknown` instances do not count, but they still get traffic. If they could always
- * be drained, all drains would pass after a restart of the registry.
+ * its checks can always be drained. Other `unknown` instances and those with a warning do not count, but they still get
+ * traffic. If they could always be drained, all drains would pass after a restart of the registry.
  */
 export function isGuarded(instance: AnyInstance): boolean {
   const { health, drain } = conditionOfAny(instance);
@@ -148,7 +151,7 @@ function beginOf(instance: Instance, why: WhyNotCounted): number | undefined {
   const { registration, maintenance, checks, lastHeartbeatMs } = instance;
   if (why === 'draining') return maintenance?.drainedAtMs;
   if (checks) {
-    const times = checks.filter(({ status }) => status === (why === 'unhealthy' ? 'critical' : 'unknown'));
+    const times = checks.filter(({ status }) => status === (why === 'unhealthy' ? 'critical' : why));
     return times.length > 0 ? Math.min(...times.map(({ sinceMs }) => sinceMs)) : undefined;
   }
   const hasMissedHeartbeats = instance.status === 'unhealthy' && !registration.source;

@@ -13,8 +13,6 @@ export interface NodeMaintenanceUpdate extends DrainGuard {
   readonly draining: boolean;
   /** Why the node is drained, in at most 200 characters. The history shows the reason. */
   readonly reason?: string | undefined;
-  /** If true, the drain of each instance ends when the agent registers it after a new boot of its machine. */
-  readonly until_boot?: boolean | undefined;
 }
 
 export interface NodeMaintenanceResult {

@@ -12,10 +12,6 @@ export const nodeMaintenanceBody = z.strictObject(
     draining: z.boolean({ error: 'must be true or false' }).describe('Whether the instances of the node drain.'),
     reason: reason.optional().describe('Why the node is drained. The history shows the reason.'),
     ...drainGuardFields,
-    until_boot: z
-      .boolean({ error: 'must be true or false' })
-      .optional()
-      .describe("Ends the drain when the node's agent registers its instances after a new boot."),
   },
   {
     error: ({ code }) =>

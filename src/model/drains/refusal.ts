@@ -42,5 +42,5 @@ function remaining({ counting, counting_total }: Shortfall): string {
 }
 
 function uncountedText({ id, why, since }: UncountedInstance): string {
-  return `${id} is ${why}${since ? ` since ${since.replace(/\.\d+Z$/, 'Z')}` : ''}.`;
+  return `${id} ${why === 'warning' ? 'has a warning' : `is ${why}`}${since ? ` since ${since.replace(/\.\d+Z$/, 'Z')}` : ''}.`;
 }

@@ -1,6 +1,6 @@
 import { checkStatuses } from '../checks/checks.ts';
 import type { Instance } from '../machine.ts';
-import { defaultWeight, type StoredMaintenance, storedMaintenance } from '../maintenance.ts';
+import { defaultWeight, drainHolders, type StoredMaintenance, storedMaintenance } from '../maintenance.ts';
 import { presumptions, type Registration, type Status } from '../records.ts';
 import { registrationFromJson, registrationToJson } from './logged-registration.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
@@ -45,7 +45,7 @@ export function extrasOf({ checks, maintenance, leaderToken, presumed }: Instanc
     leaderToken,
     presumed,
     drainedAtMs: maintenance?.drainedAtMs,
-    untilBoot: maintenance?.untilBoot,
+    holders: maintenance?.holders,
   };
   for (const field in extras) if (extras[field as keyof Extras] !== undefined) return extras;
   return undefined;
@@ -93,8 +93,10 @@ export function storedInstance(
 ): Instance {
   checkCounts(draining, weight);
   const [checks, reason, note] = [extras?.checks, extras?.reason, extras?.note];
-  const [drainedAtMs, untilBoot] = [extras?.drainedAtMs, extras?.untilBoot];
+  const [drainedAtMs, holders] = [extras?.drainedAtMs, extras?.holders];
   if (drainedAtMs !== undefined) checkCounts(drainedAtMs);
+  if (holders?.some((each) => !drainHolders.includes(each)))
+    throw new Error('The snapshot is damaged: a drain has an unknown holder.');
   if (checks?.length !== registration.checks?.length || checks?.some((state) => !checkStatuses.includes(state?.status)))
     throw new Error('The snapshot is damaged: the checks of an instance have no state.');
   const instance: Instance = {
@@ -110,12 +112,12 @@ export function storedInstance(
     revision: counts.revision,
     maintenance:
       extras || draining || weight !== defaultWeight
-        ? storedMaintenance({ draining: draining === 1, weight, reason, note, drainedAtMs, untilBoot })
+        ? storedMaintenance({ draining: draining === 1, weight, reason, note, drainedAtMs, holders })
         : undefined,
     checks,
   };
   if (!extras) return instance;
-  const { checks: _checks, reason: _reason, note: _note, drainedAtMs: _at, untilBoot: _until, ...others } = extras;
+  const { checks: _checks, reason: _reason, note: _note, drainedAtMs: _at, holders: _holders, ...others } = extras;
   const { leaderToken, presumed } = others;
   if (leaderToken !== undefined) checkCounts(leaderToken);
   if (presumed !== undefined && !(status === 'unknown' && presumptions.includes(presumed)))

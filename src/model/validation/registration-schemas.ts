@@ -249,6 +249,12 @@ export const drainGuardFields = {
     .boolean({ error: 'must be true or false' })
     .optional()
     .describe('Drains even if too few instances remain. The history records that.'),
+  restart: z
+    .boolean({ error: 'must be true or false' })
+    .optional()
+    .describe(
+      'Begins or ends only the drain of a restart. For an instance, it outlasts a deregistration. For a node, it also ends with the next boot.',
+    ),
 };
 
 export const maintenanceBody = z.strictObject(

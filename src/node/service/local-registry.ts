@@ -87,11 +87,14 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     registerHosted: (hosted, options) => this.#registerHosted(hosted, options),
     hasNode: (name) => this.#context.state.catalog.checked.withConsulKey(keyOfNodeInstance(name)).size > 0,
     setCheck: (update, options) => this.#setCheck(update, options),
-    drain: async ({ name, id }, reason, options) => {
+    drain: async ({ name, id }, reason, options, force) => {
       const isHosted = this.#context.state.catalog.registrationOf(name, id)?.compat?.consul.hosted;
       const text = reason ?? (isHosted && endOfAgentsMaintenance);
       const why = text ? { reason: asOutput(text) } : {};
-      await this.#setMaintenance({ type: 'set-maintenance', name, id, draining: reason !== null, ...why }, options);
+      await this.#setMaintenance(
+        { type: 'set-maintenance', name, id, draining: reason !== null, ...why, force },
+        options,
+      );
     },
   };
   readonly #context: MemberContext;

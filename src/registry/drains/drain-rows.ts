@@ -15,20 +15,20 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-maintenance': {
     field: 'setMaintenance',
     level: 5,
-    levelOfContent({ reason, note, min_up, force }) {
-      if (min_up !== undefined || force !== undefined) return 10;
+    levelOfContent({ reason, note, min_up, force, restart }) {
+      if (min_up !== undefined || force !== undefined || restart !== undefined) return 10;
       return note !== undefined ? 9 : reason === undefined ? 5 : 8;
     },
-    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force }) => ({
+    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force, restart }) => ({
       name,
       id,
-      ...given({ draining, weight, reason, note, minUp, force }),
+      ...given({ draining, weight, reason, note, minUp, force, restart }),
     }),
-    fromWire: ({ name, id, draining, weight, reason, note, minUp: min_up, force }, requested) => ({
+    fromWire: ({ name, id, draining, weight, reason, note, minUp: min_up, force, restart }, requested) => ({
       type: 'set-maintenance',
       name,
       id,
-      ...given({ draining, weight, reason, note, min_up, force }),
+      ...given({ draining, weight, reason, note, min_up, force, restart }),
       ...requested,
     }),
     check({ type: _type, actor: _actor, within: _within, reason, note, ...update }) {
@@ -39,18 +39,18 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-node-maintenance': {
     field: 'setNodeMaintenance',
     level: 10,
-    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, until_boot: untilBoot }) => ({
+    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, restart }) => ({
       node,
       draining,
       services: services.map(({ name, environments }) => ({ name, within: environments ? { environments } : null })),
-      ...given({ reason, note, minUp, force, untilBoot }),
+      ...given({ reason, note, minUp, force, restart }),
     }),
-    fromWire: ({ node, draining, services, reason, note, minUp: min_up, force, untilBoot: until_boot }, { actor }) => ({
+    fromWire: ({ node, draining, services, reason, note, minUp: min_up, force, restart }, { actor }) => ({
       type: 'set-node-maintenance',
       node,
       draining,
       services: services.map(({ name, within }) => (within ? { name, environments: within.environments } : { name })),
-      ...given({ reason, note, min_up, force, until_boot, actor }),
+      ...given({ reason, note, min_up, force, restart, actor }),
     }),
     check({ type: _type, actor: _actor, services, reason, note, ...update }) {
       parseNodeMaintenance(update);

@@ -14,14 +14,9 @@ import type { Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { notListed } from '../command-results.ts';
 import { causesLevel, guardLevel } from '../levels.ts';
-import { type ChangeOfMaintenance, nodeMaintenanceAfter } from '../maintenance-changes.ts';
 
 /** Changes one instance, and records `reason` with the event. */
-type Write = (
-  command: SetMaintenanceCommand,
-  reason: string | undefined,
-  change?: ChangeOfMaintenance,
-) => CommandResult;
+type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNode?: boolean) => CommandResult;
 
 /**
  * Applies the commands that drain instances. The count and the change are part of one log entry, so two drains cannot both
@@ -51,7 +46,7 @@ export class Drains {
   /** This does not pause, so that no reader sees a node of which only a part drains. */
   ofNode(command: SetNodeMaintenanceCommand): CommandResult {
     if (this.#position.featureLevel < guardLevel) return { type: 'done' };
-    const { draining, reason, note } = command;
+    const { draining, reason, note, restart } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
     // A service that has come to the node since the member checked the caller's rights counts as later than the drain.
     const instances = instancesOfNode(this.#catalog, command.node).filter(({ name }) => limits.has(name));
@@ -72,11 +67,10 @@ export class Drains {
       if (shortfall && !command.force) return refusalFor(shortfall);
       shortfalls.set(name, shortfall);
     }
-    const change = nodeMaintenanceAfter(command.until_boot === true);
     let revision = 0;
     for (const { name, id } of instances) {
-      const update = { type: 'set-maintenance', name, id, draining, reason, note } as const;
-      const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), change);
+      const update = { type: 'set-maintenance', name, id, draining, reason, note, restart } as const;
+      const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), true);
       if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
     }
     return { type: 'node-maintenance', instances: instances.map(({ name, id }) => ({ name, id })), revision };

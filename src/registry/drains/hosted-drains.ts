@@ -1,11 +1,12 @@
-/** What a registration by a host agent does to the drain of an operator, and to the results of the checks. */
+/** What a registration by a host agent does to the drain of its node, and to the results of the checks. */
 
 import { keyOfNodeInstance } from '../../model/compat.ts';
 import type { Instance } from '../../model/machine.ts';
-import { defaultWeight, storedMaintenance } from '../../model/maintenance.ts';
+import { holdersOf } from '../../model/maintenance.ts';
 import type { Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
-import { isOperatorsDrain, withoutOperatorsDrain, withWeightOf } from '../maintenance-changes.ts';
+import { withWeightOf } from '../maintenance-changes.ts';
+import { heldOnlyBy, withDrain } from './holders.ts';
 
 /** Whether the agent has registered the listed instance in another boot of its machine, or on another machine. */
 export function isOfOtherBoot(listed: Instance, { compat }: Registration): boolean {
@@ -14,8 +15,9 @@ export function isOfOtherBoot(listed: Instance, { compat }: Registration): boole
 }
 
 /**
- * Returns the maintenance settings after a registration through Consul's API. A drain until the next boot ends in the log
- * entry that also discards the old results. A new instance of a drained node gets the drain of the node.
+ * Returns the maintenance settings after a registration through Consul's API. The drain of a node's restart ends with the
+ * next boot, in the log entry that also discards the old results. A new instance of a drained node gets the drain of the
+ * node.
  */
 export function maintenanceAfterRegistration(
   registration: Registration,
@@ -23,12 +25,17 @@ export function maintenanceAfterRegistration(
   catalog: ReadonlyCatalog,
 ): Instance['maintenance'] {
   const own = withWeightOf(registration, before);
-  if (before) return own?.untilBoot && isOfOtherBoot(before, registration) ? withoutOperatorsDrain(own) : own;
+  if (before) return isOfOtherBoot(before, registration) ? afterBoot(own) : own;
   const node = nodeOf(registration, catalog);
-  if (!node?.maintenance || !isOperatorsDrain(node.maintenance)) return own;
-  if (node.maintenance.untilBoot && isOfOtherBoot(node, registration)) return own;
-  // The agent sends its own maintenance with each instance, so its reason is not copied.
-  return storedMaintenance({ ...node.maintenance, weight: own?.weight ?? defaultWeight, reason: undefined });
+  const drain = node && isOfOtherBoot(node, registration) ? afterBoot(node.maintenance) : node?.maintenance;
+  // The agent sends its own maintenance with each instance, so that is not copied.
+  const ofNode = holdersOf(drain).filter((each) => each === 'node' || each === 'node-restart');
+  return withDrain(own, drain && heldOnlyBy(drain, ofNode));
+}
+
+function afterBoot(stored: Instance['maintenance']): Instance['maintenance'] {
+  const holders = holdersOf(stored).filter((each) => each !== 'node-restart');
+  return stored && heldOnlyBy(stored, holders);
 }
 
 function nodeOf({ compat }: Registration, catalog: ReadonlyCatalog): Instance | undefined {

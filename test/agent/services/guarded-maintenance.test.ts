@@ -47,7 +47,7 @@ test('the record of a reported check shows how soon the agent notices a failure'
   expect((await recordsOf(host)).find(({ name }) => name === 'paced')?.checks).toMatchObject([
     { id: 'serfHealth' },
     { type: 'reported', interval: 20, timeout: 2, failures_before_critical: 3 },
-    { type: 'reported', interval: 90, timeout: 90 },
+    { type: 'reported', interval: 90, timeout: 1 },
   ]);
 });
 
@@ -145,11 +145,11 @@ describe('the drain of a node', () => {
     return host.restart();
   };
 
-  test('with until_boot outlasts a restart of the agent, and ends with the results of the old boot', async () => {
+  test('for a restart outlasts a restart of the agent, and ends with the results of the old boot', async () => {
     const host = await hostWith({ stays: undefined, leaves: undefined, held: undefined });
     const held = (await recordsOf(host)).find(({ name }) => name === 'held');
     await member.member.registry.setMaintenance({ name: 'held', id: held?.id, draining: true });
-    await drain(host, { until_boot: true });
+    await drain(host, { restart: true });
     await host.restart();
     await host.put('service/register', { Name: 'late', Check: { TTL: '1h', Status: 'passing' } });
     await host.put('service/deregister/leaves');
@@ -167,17 +167,17 @@ describe('the drain of a node', () => {
     expect(await statesOf(host)).toMatchObject({ stays: 'up', leaves: 'up' });
   });
 
-  test("with until_boot does not end the agent's own maintenance", async () => {
+  test("for a restart does not end the agent's own maintenance", async () => {
     const host = await hostWith({ resting: undefined });
     await host.put('service/maintenance/resting?enable=true');
-    await drain(host, { until_boot: true });
+    await drain(host, { restart: true });
     await reboot(host);
     expect(await statesOf(host)).toEqual({ node: 'up', resting: 'unhealthy,draining' });
     await host.put('service/maintenance/resting?enable=false');
     expect(await statesOf(host)).toEqual({ node: 'up', resting: 'unhealthy' });
   });
 
-  test('without until_boot outlasts a reboot, also for a service that registers anew, and ends for all', async () => {
+  test('by hand outlasts a reboot, also for a service that registers anew, and ends for all', async () => {
     const host = await hostWith({ kept: undefined, anew: undefined });
     await drain(host, {});
     await host.put('service/deregister/anew');

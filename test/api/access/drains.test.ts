@@ -97,7 +97,7 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
       code: 'too_few_instances',
     });
     expect(await drainingOf(web, db)).toEqual([]);
-    const result = await client.setNodeMaintenance({ ...drain, min_up: 1, force: true, until_boot: true });
+    const result = await client.setNodeMaintenance({ ...drain, min_up: 1, force: true, restart: true });
     expect(result).toMatchObject({ ...drain, instances: [{ name: db }, { name: agents }, { name: web }] });
     expect(await drainingOf(web, db)).toEqual([db, web]);
     expect(await client.setNodeMaintenance({ node, draining: false })).toMatchObject({ draining: false });

@@ -137,6 +137,16 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
     expect([code, printed, await draining('mail')]).toEqual([0, withoutTimes(shown.join('\n')), []]);
   });
 
+  it('keeps a drain that it has not begun', async () => {
+    const key = { name: 'parked', id: 'parked-1' };
+    await client.register({ ...key, version: '1.0.0', interfaces: { CLI: 'x' }, permanent: true });
+    await drain(['parked/parked-1', '--reason', 'bad disk']);
+    expect([await drain(['parked/parked-1', '--', 'true']), await draining('parked')]).toMatchObject([
+      { code: 0, out: 'parked/parked-1 is up, and stays drained, because it has another drain\n' },
+      ['parked-1'],
+    ]);
+  });
+
   it.for([
     ['clients to notice', 'early', []],
     ['is up again', 'late', ['late-1']],

@@ -97,6 +97,7 @@ describe('before the command runs', () => {
   it.each([
     ['its own drain', () => {}, []],
     ['a drain whose response was lost', () => (registry.losesResponse = true), []],
+    ['no drain of a failed restart', () => registry.failRestart('b-1'), ['b-1']],
     ['no earlier drain', () => registry.change('b-1', { draining: true }), ['b-1']],
   ])('a signal undoes %s', async (_title, prepare, draining) => {
     prepare();
@@ -105,6 +106,15 @@ describe('before the command runs', () => {
     run.stop();
     await pass(0);
     expect([run.commands, run.end, registry.draining]).toMatchObject([0, { exitCode: 143 }, draining]);
+  });
+
+  it('an instance that loses its drain again and again has one deadline', async () => {
+    const run = registry.start({ waitMs: 20_000 });
+    for (let i = 0; i < 30; i++) {
+      await pass(1_000);
+      registry.change('b-1', { draining: undefined });
+    }
+    expect(run).toMatchObject({ commands: 0, end: failed(6, 'has lost its drain') });
   });
 
   it('a command that cannot start undoes the drain', async () => {
@@ -125,7 +135,7 @@ describe('before the command runs', () => {
 describe('after the command', () => {
   it.each([
     ['keeps its registration', () => {}, ['b-1']],
-    ['deregisters', () => registry.deregister('b-1'), []],
+    ['deregisters', () => registry.deregister('b-1'), ['b-1']],
   ])('an instance that %s is up again after a heartbeat of its new lease', async (_title, stop, draining) => {
     const run = registry.start({ command: doing(stop) });
     await pass(8_000);
@@ -205,6 +215,12 @@ describe('after the command', () => {
     });
   });
 
+  it('an instance with a warning is not up again', async () => {
+    const run = registry.start({ command: doing(() => registry.register('b-1', { permanent: true, warning: true })) });
+    await pass(610_000);
+    expect([run.end, registry.draining]).toMatchObject([failed(11, 'billing/b-1 has a warning'), ['b-1']]);
+  });
+
   it('an instance with a new id is named', async () => {
     const run = registry.start({ command: doing(() => registry.deregister('b-1')) });
     await pass(6_000);
@@ -263,7 +279,7 @@ describe('a second run after a failed release', () => {
   beforeEach(() => registry.change('b-2', { draining: true }));
 
   it.each([
-    ['drained', () => registry.change('b-1', { draining: true })],
+    ['drained', () => registry.failRestart('b-1')],
     ['unhealthy', () => registry.change('b-1', { status: 'unhealthy' })],
     ['not registered', () => registry.deregister('b-1')],
   ])('repairs an instance that is %s, although the service is below its minimum', async (_title, fail) => {
@@ -301,7 +317,7 @@ describe('the restart of a node', () => {
     await pass(60_000);
     registry.change('b-1', { status: 'up' });
     await pass(1_000);
-    expect(registry.writes).toEqual([{ node: 'DB-1', draining: true, until_boot: true }]);
+    expect(registry.writes).toEqual([{ node: 'DB-1', draining: true, restart: true }]);
     expect([run.end, run.lines.filter((line) => /^(waiting|warning):/.test(line))]).toEqual([
       'done',
       [
@@ -326,6 +342,29 @@ describe('the restart of a node', () => {
     await pass(31_000);
     expect([run.end, registry.draining]).toEqual(['done', earlier]);
   });
+
+  it('ignores an instance that only names the node in its metadata', async () => {
+    registry.register('native', { metadata: ofNode });
+    const run = registry.start({ node: 'db-1' });
+    await pass(5_000);
+    expect(run.commands).toBe(1);
+  });
+
+  it.each([{ node: 'db-1' }, { id: 'b-1' }])(
+    'warns of a service with only the checks of its node: %j',
+    async (start) => {
+      const checksOf = (...ids: string[]) => ({
+        checks: ids.map((id) => ({ id, type: 'reported', interval: 10, timeout: 5, status: 'passing' }) as CheckRecord),
+      });
+      for (const id of ['agent', 'b-1']) registry.change(id, checksOf('serfHealth', 'disk'));
+      registry.change('mail-1', checksOf('serfHealth', 'disk', 'smtp'));
+      const run = registry.start(start);
+      await pass(0);
+      expect(run.lines.filter((line) => line.includes('neither'))).toEqual([
+        expect.stringContaining('billing/b-1 has'),
+      ]);
+    },
+  );
 
   it('keeps the drain of a machine whose service does not start again', async () => {
     const run = registry.start({ node: 'db-1' });

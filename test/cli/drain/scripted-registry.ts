@@ -32,6 +32,8 @@ export class ScriptedRegistry {
   readonly #records = new Map<string, InstanceRecord>();
   readonly #everListed = new Set<string>();
   readonly #waiting = new Set<() => void>();
+  /** The ids whose drain a restart holds, each with whether it had another drain before. */
+  readonly #restarting = new Map<string, boolean>();
   #counter = 0;
 
   /** Registers an instance with a new lease. An earlier drain stays. */
@@ -49,6 +51,7 @@ export class ScriptedRegistry {
       registered_at: '',
       revision: this.#counter,
       lease_id: this.#counter,
+      ...(this.#restarting.has(id) && { draining: true }),
       ...fields,
     });
   }
@@ -56,6 +59,12 @@ export class ScriptedRegistry {
   change(id: string, fields: Partial<InstanceRecord>): void {
     this.#records.set(id, { ...this.#records.get(id), ...fields } as InstanceRecord);
     for (const wake of this.#waiting) wake();
+  }
+
+  /** Leaves the drain of an earlier restart behind. */
+  failRestart(id: string): void {
+    this.#restarting.set(id, false);
+    this.change(id, { draining: true });
   }
 
   deregister(id: string): void {
@@ -98,7 +107,15 @@ export class ScriptedRegistry {
       );
       if (shortfall) throw tooFewInstances(shortfall);
     }
-    for (const { id } of records) this.change(id, { draining: update.draining || undefined });
+    for (const { id, draining = false } of records) {
+      if (this.#restarting.has(id) === update.draining) continue;
+      this.change(id, {
+        draining: update.draining || this.#restarting.get(id) || undefined,
+        revision: ++this.#counter,
+      });
+      if (update.draining) this.#restarting.set(id, draining);
+      else this.#restarting.delete(id);
+    }
     if (!this.losesResponse) return;
     this.losesResponse = false;
     throw new RegistryError('outcome_unknown', 'The response was lost.');
@@ -116,12 +133,15 @@ export class ScriptedRegistry {
         update,
         this.#read(({ id }) => id === update.id),
       );
-      return { ...update, draining: update.draining === true, weight: 100, revision: 1 };
+      const { draining = false, revision = 0 } = this.#records.get(update.id) ?? {};
+      return { ...update, draining, weight: 100, revision };
     },
+    // The instance with the id `native` names a node in its metadata, but no agent has registered it.
     setNodeMaintenance: async (update) => {
-      const instances = this.#read((each) => nodeNameOf(each) === update.node.toLowerCase());
+      const instances = this.#read((each) => nodeNameOf(each) === update.node.toLowerCase() && each.id !== 'native');
       this.#write(update, instances);
-      return { ...update, instances, revision: 1 };
+      const revision = Math.max(...instances.map(({ id }) => this.#records.get(id)?.revision ?? 0));
+      return { ...update, instances, revision };
     },
   };
 

@@ -13,6 +13,9 @@ const instance = (id: string, metadata: Metadata = {}, more: Partial<Instance> =
 const copy = (id: string, metadata: Metadata = {}) =>
   instance(id, {}, { registration: { ...registration('billing', id, metadata), source: 'us', datacenter: 'us' } });
 
+const warned = (id: string) =>
+  instance(id, {}, { registration: { ...registration('billing', id, {}), source: 'consul', reported: { warning: true } } });
+
 const draining = { maintenance: { draining: true, weight: 100, drainedAtMs: 1_700_000_000_123 } };
 const presumed = { status: 'unknown', presumed: 'up' } as const;
 const one = { min_up: 1 };
@@ -29,6 +32,8 @@ test.each<[string, boolean, Instance[]]>([
   ['an instance with a spare', true, [instance('a', one), instance('b')]],
   ['an instance whose neighbor declares more', false, [instance('a', one), instance('b', { min_up: '2' })]],
   ['an instance beside one that drains', false, [instance('a', one), instance('b', {}, draining)]],
+  ['an instance beside one with a warning', false, [instance('a', one), warned('b')]],
+  ['an instance with a warning', false, [warned('a'), instance('b', one, draining)]],
   ['an instance beside a presumed one', false, [instance('a', one), instance('b', {}, presumed)]],
   ['an instance beside one in staging', false, [instance('a', one), instance('b', { environment: 'staging' })]],
   ['an instance beside a copy', false, [instance('a', one), copy('b')]],
@@ -64,6 +69,10 @@ test('a refusal names the instances that count, and says why and since when the 
     retryable: false,
     details: { environment: 'production', min_up: 2, instances: 4, counting: ['c'], impossible: false },
   });
+});
+
+test('a refusal names a warning', () => {
+  expect(refusalOf([instance('a'), warned('b')], ['a'], 1)?.message).toContain('b has a warning.');
 });
 
 test('a refusal says if the drain can never succeed, also for two instances that leave together', () => {

@@ -36,7 +36,7 @@ test('blocks and lines store every field of an instance', () => {
     reason: 'a\tb',
     note: 'c\nd',
     drainedAtMs: 18,
-    untilBoot: true,
+    holders: ['operator', 'restart'],
   };
   const checks = [{ id: 'alive', type: 'ttl', ttl: 5 }] as unknown as Registration['checks'];
   const full: Required<Instance> = {

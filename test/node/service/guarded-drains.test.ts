@@ -119,10 +119,11 @@ test('until all members are upgraded, a drain that needs the guard fails', async
   await expect(drain('free', { min_up: 1 })).rejects.toMatchObject(upgrade);
   await expect(done(at().compat.drain({ name: 'billing', id: 'a' }, 'repair', {}))).rejects.toMatchObject(upgrade);
   await expect(drainNode('db-1')).rejects.toMatchObject(upgrade);
+  await expect(drain('free', { restart: true })).rejects.toMatchObject(upgrade);
   expect(await drained()).toEqual([]);
 
   await drain('free');
-  await drain('a', { force: true, min_up: 9 });
+  await drain('a', { force: true, min_up: 9, restart: true });
   await drain('a', { min_up: 9 });
   await drain('b', { draining: false, min_up: 9 });
   expect(await drained('c')).toMatchObject([{ id: 'a' }, { id: 'free' }]);
@@ -186,4 +187,62 @@ test("Consul's maintenance is guarded, except for a new instance that begins in 
   const [serving, fresh] = [await host('db-1', postgres), await host('db-2', postgres, 'repair')];
   await expect(done(at().compat.drain(serving, 'repair', {}))).rejects.toMatchObject(tooFew);
   await done(at().compat.drain(fresh, 'repair', {}));
+});
+
+test('each holder of a drain ends only its own part, and a plain undo spares only the agent', async () => {
+  const { done, at, host, drain, drainNode, drained } = await started();
+  const key = await host('db-1', service('billing'));
+  const holders = {
+    operator: (draining: boolean) => drain(key.id, { draining }),
+    restart: (draining: boolean) => drain(key.id, { draining, restart: true }),
+    node: (draining: boolean) => drainNode('db-1', { draining }),
+    reboot: (draining: boolean) => drainNode('db-1', { draining, restart: true }),
+    agent: (draining: boolean) => done(at().compat.drain(key, draining ? 'repair' : null, {})),
+  };
+  const endedByOthers: string[] = [];
+  for (const [first, ofFirst] of Object.entries(holders)) {
+    for (const [second, ofSecond] of Object.entries(holders).filter(([name]) => name !== first)) {
+      await ofFirst(true);
+      await ofSecond(true);
+      await ofSecond(false);
+      if ((await drained()).length === 0) endedByOthers.push(`${second} ends ${first}`);
+      await ofFirst(false);
+      expect(await drained()).toEqual([]);
+    }
+  }
+  expect(endedByOthers).toEqual([
+    'operator ends restart',
+    'operator ends node',
+    'operator ends reboot',
+    'node ends reboot',
+  ]);
+});
+
+test("the drain of a restart applies to a hosted service's next registration", async () => {
+  const { done, at, host, drain, drained } = await started();
+  const key = await host('db-1', service('billing'));
+  await drain(key.id, { restart: true });
+  await done(at().deregister(key));
+  await host('db-1', service('billing'));
+  expect(await drained()).toMatchObject([key]);
+});
+
+test('the drain of a restart outlasts a deregistration and a cold start, until it is ended', async () => {
+  const { clock, cluster, done, at, register, drain, drained } = await started();
+  const all = ['ordinary', 'parked', 'restarted', 'self-draining', 'undone'];
+  for (const id of all) await register(id);
+  for (const id of ['ordinary', 'parked']) await drain(id);
+  for (const id of all.slice(1)) await drain(id, { restart: true });
+  await drain('self-draining');
+  for (const id of all) await done(at().deregister({ name: 'billing', id }));
+  await done(cluster.stop());
+  await done(cluster.start());
+  await clock.until(() => cluster.leading !== undefined, 'a leader');
+  const undo = { draining: false };
+  await expect(drain('undone', undo, { environments: ['staging'] })).rejects.toMatchObject({ code: 'forbidden' });
+  await drain('undone', undo);
+  for (const id of all) await register(id);
+  expect((await drained()).map(({ id }) => id)).toEqual(['parked', 'restarted', 'self-draining']);
+  for (const id of all) await drain(id, { ...undo, restart: true });
+  expect(await drained()).toMatchObject([{ id: 'parked' }]);
 });

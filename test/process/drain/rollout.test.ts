@@ -65,20 +65,21 @@ interface Release {
   readonly wait: string;
   /** A server deregisters after SIGTERM. After SIGKILL, its lease stays alive for some seconds. */
   stopSignal(machine: number): NodeJS.Signals;
-  readonly starts: boolean;
+  /** A release that `dies` registers first. */
+  readonly starts: boolean | 'dies';
   readonly exitCode: number;
 }
 
 async function rollOut(name: string, release: Release, expect: ExpectStatic) {
   const [proxyPort = 0, serverPort = 0, managerPort = 0] = await freePorts(3);
   const servers = new Map<number, ChildProcess>();
-  const start = (machine: number) => {
+  const start = (machine: number, fate = 'lives') => {
     const registration = JSON.stringify({
       ...{ name, id: `${name}-${machine}`, version: '1.0.0', metadata: { min_up: 3 } },
       interfaces: { REST: `http://127.0.0.${machine + 1}:${serverPort}` },
       ttl: { heartbeat_interval: 1, unhealthy_after: 5, remove_after: 120 },
     });
-    servers.set(machine, started(spawn(process.execPath, [serverFile, cluster.url(0), registration])));
+    servers.set(machine, started(spawn(process.execPath, [serverFile, cluster.url(0), registration, fate])));
   };
   const running = () => [...servers].flatMap(([i, each]) => (children.has(each) ? `${name}-${i} ${each.pid}` : []));
   const untilAllRespond = async () => {
@@ -92,11 +93,11 @@ async function rollOut(name: string, release: Release, expect: ExpectStatic) {
     const machine = Number(url.slice(1));
     await stop(servers.get(machine), release.stopSignal(machine));
     fewest = Math.min(fewest, running().length);
-    if (release.starts) start(machine);
+    if (release.starts) start(machine, release.starts === 'dies' ? 'dies' : 'lives');
     response.end(String(release.exitCode));
   });
   await once(manager.listen(managerPort, '127.0.0.1').unref(), 'listening');
-  machines.forEach(start);
+  for (const machine of machines) start(machine);
   startHaproxy(name, proxyPort);
   await untilAllRespond();
   const before = running();
@@ -153,10 +154,11 @@ describe.skipIf(!toolPath('haproxy')).concurrent('five servers with min_up 3', {
   });
 
   test.for([
-    ['whose start command fails', 'failing', 'SIGTERM', 1, 10],
-    ['whose start command succeeds while the old lease is alive', 'dead', 'SIGKILL', 0, 11],
-  ] as const)('keep three running after a release %s', async ([, name, signal, exitCode, code], { expect }) => {
-    const release = { wait: '15s', stopSignal: () => signal, starts: false, exitCode };
+    ['whose start command fails', 'failing', 'SIGTERM', 1, 10, false],
+    ['whose start command succeeds while the old lease is alive', 'dead', 'SIGKILL', 0, 11, false],
+    ['that registers and dies after a clean stop', 'dying', 'SIGTERM', 0, 11, 'dies'],
+  ] as const)('keep three running after a release %s', async ([, name, signal, exitCode, code, starts], { expect }) => {
+    const release = { wait: '15s', stopSignal: () => signal, starts, exitCode };
     const { log, ...result } = await rollOut(name, release, expect);
     expect(result, log).toEqual({ codes: [6, 6, 6, code, code], running: 3, untouched: 3 });
   });

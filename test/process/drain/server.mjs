@@ -1,7 +1,8 @@
-// A web server that keeps itself registered. Arguments: the registry's URL, and the registration as JSON.
+// A web server that keeps itself registered. Arguments: the registry's URL, the registration as JSON, and `dies` if the
+// server is to end after its registration.
 import { createServer, request } from 'node:http';
 
-const [url, text] = process.argv.slice(2);
+const [url, text, fate] = process.argv.slice(2);
 const { name, id, interfaces } = JSON.parse(text);
 const { hostname, port } = new URL(interfaces.REST);
 
@@ -16,6 +17,7 @@ function call(method, path, body) {
 
 createServer((_request, response) => response.end(`${id} ${process.pid}`)).listen(Number(port), hostname, async () => {
   await call('POST', '', text);
+  if (fate === 'dies') process.exit(1);
   setInterval(() => call('PUT', `/${name}/${id}/heartbeat`), 500);
 });
 

@@ -62,9 +62,17 @@ test.each(Object.keys(addresses) as (keyof typeof addresses)[])(
     onTestFinished(() => client.close());
     const drain = { name, id: 'a', draining: true, min_up: 1, reason: 'kernel update' };
     await expect(client.setMaintenance(drain)).rejects.toThrow('Upgrade the members and gateways');
-    await expect(client.setNodeMaintenance({ node: 'db-1', draining: true })).rejects.toThrow('Upgrade the members');
+    await expect(client.setNodeMaintenance({ node: 'db-1', draining: true })).rejects.toMatchObject({
+      message: expect.stringContaining('Upgrade the members'),
+      problem: 'older_release',
+    });
+    const restart = { name, id: 'a', draining: true, restart: true };
+    await expect(client.setMaintenance(restart)).rejects.toThrow('cannot guard a restart');
     expect(await client.getService(name)).not.toHaveProperty('draining');
     expect(await client.setMaintenance({ ...drain, force: true })).toMatchObject({ draining: true });
+    expect(await client.setMaintenance({ ...restart, draining: false, force: true })).toMatchObject({
+      draining: false,
+    });
   },
 );
 

@@ -221,12 +221,12 @@ class ManifestClient(SyncManifestClient):
         reason: Optional[str] = None,
         min_up: Optional[int] = None,
         force: bool = False,
-        until_boot: bool = False,
+        restart: bool = False,
     ) -> NodeMaintenance:
         """See ``set_node_maintenance``."""
         return await self._in_thread(
             lambda: self.set_node_maintenance(
-                node, draining=draining, reason=reason, min_up=min_up, force=force, until_boot=until_boot
+                node, draining=draining, reason=reason, min_up=min_up, force=force, restart=restart
             )
         )
 

@@ -78,7 +78,7 @@ class DrainCalls:
         reason: Optional[str] = None,
         min_up: Optional[int] = None,
         force: bool = False,
-        until_boot: bool = False,
+        restart: bool = False,
     ) -> NodeMaintenance:
         """Drains all instances that the host agent of a node has registered, or ends their drains.
 
@@ -88,7 +88,7 @@ class DrainCalls:
             reason: why the node is drained, in at most 200 characters. The history shows it.
             min_up: how many instances each service must keep on other nodes, unless it declares a greater minimum.
             force: drain the node even if too few instances remain.
-            until_boot: end the drains when the host agent registers the instances after the next boot of the machine.
+            restart: begin or end only the drain of a restart, which also ends with the next boot of the machine.
 
         Raises:
             TooFewInstancesError: one of the services would keep too few instances, so no instance was drained.
@@ -98,7 +98,7 @@ class DrainCalls:
             UnavailableError: no member could be reached.
         """
         path = f"/v1/nodes/{arguments.node_name(node)}/maintenance"
-        fields = {"draining": draining, "until_boot": arguments.flag(until_boot, "until_boot") or None}
+        fields = {"draining": draining, "restart": arguments.flag(restart, "restart") or None}
         body = _body(fields, reason, min_up, force)
         try:
             return cast(NodeMaintenance, self._calls.call(Request("PATCH", path, body=body, returns=("instances",))).content)

@@ -27,7 +27,7 @@ class _OptionalOfUncountedInstance(TypedDict, total=False):
 
 
 class UncountedInstance(_OptionalOfUncountedInstance):
-    """An instance that does not count towards a minimum. ``why`` is ``draining``, ``unhealthy`` or ``unknown``."""
+    """An instance that does not count towards a minimum. ``why`` is ``draining``, ``warning``, ``unhealthy`` or ``unknown``."""
 
     id: str
     why: str

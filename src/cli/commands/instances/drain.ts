@@ -42,7 +42,11 @@ export function addDrainCommand(program: Command, io: CommandIo, trailing: reado
         'Consul always skip it. The instance stays registered and finishes its requests. This lasts until you undo it, or until the instance is deregistered or removed. ' +
         'A drain is refused if fewer instances would remain up than the service declares in metadata.min_up.',
     )
-    .option('--node <NAME>', 'drain all instances of a machine with a host agent, or none of them', once)
+    .option(
+      '--node <NAME>',
+      'drain all instances that the host agent of a machine has registered, or none of them',
+      once,
+    )
     .option('--min-up <COUNT>', 'drain only if this many other instances are up; a greater metadata.min_up applies')
     .option('--wait <TIME>', 'wait this long for your turn, such as 30m, instead of failing at a refusal')
     .option('--force', 'drain even if too few instances would remain; the history records that')
@@ -71,6 +75,7 @@ Examples:
 With a command:
   - The command runs ${noticeMs / 1_000} s after the drain. Signals are forwarded to it.
   - The drain ends when new heartbeats or checks show that the instance is up. It needs the same id as before.
+  - The drain outlasts a deregistration. An earlier drain or maintenance stays.
   - The instance has the time of --wait again to be up, or ${defaultReturnMs / 60_000} minutes without --wait. Otherwise it stays drained.
   - With --node, the drain ends after a reboot, or when the node has stayed up for two minutes.
 
@@ -161,7 +166,8 @@ async function restartWithCommand(call: Call, at: string, io: CommandIo): Promis
       return { exitCode, hasStarted: child.pid !== undefined };
     };
     const result = await restart({ ...shared, target, patience, isForced: request.force === true, command, run });
-    await call.print(result, `${target.label} is up and in use again`);
+    const state = result.draining ? 'is up, and stays drained, because it has another drain' : 'is up and in use again';
+    await call.print(result, `${target.label} ${state}`);
   } finally {
     child.release();
   }

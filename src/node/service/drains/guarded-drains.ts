@@ -35,17 +35,21 @@ export class GuardedDrains {
    * @throws RegistryError `service_unavailable` if the drain needs the guard, and not all members have it
    */
   async fitted(command: SetMaintenanceCommand, options: ServedOptions): Promise<SetMaintenanceCommand> {
-    const { min_up, force, ...unguarded } = command;
-    if (!command.draining) return unguarded;
+    const { min_up, force, restart, ...unguarded } = command;
+    if (!command.draining && !restart) return unguarded;
     if (!this.#hasGuard) await this.#writes.readiness.catchUp(options);
-    if (this.#hasGuard) return { ...unguarded, ...(min_up ? { min_up } : {}), ...(force && { force }) };
-    const minimum = force ? 0 : this.#minimumFor(command);
-    if (minimum === 0) return unguarded;
-    const guarded = { ...unguarded, min_up: minimum };
+    const held = { ...unguarded, ...(restart && { restart }) };
+    if (this.#hasGuard) return { ...held, ...(min_up ? { min_up } : {}), ...(force && { force }) };
+    if (force) return unguarded;
+    const minimum = command.draining ? this.#minimumFor(command) : 0;
+    if (minimum === 0 && !restart) return unguarded;
+    const guarded = { ...held, ...(minimum > 0 && { min_up: minimum }) };
     await this.#writes.prepare(
       guarded,
       options,
-      `A drain of ${command.name} must respect min_up, unless you force it.`,
+      minimum > 0
+        ? `A drain of ${command.name} must respect min_up, unless you force it.`
+        : `The cluster cannot guard a restart of ${command.name} yet, unless you force it.`,
     );
     return guarded;
   }

@@ -32,7 +32,7 @@ def shortfall_of(
         records: all instances of the service.
         since_of: tells when an instance got into the state in which it does not count.
     """
-    # An unknown instance does not count, but it still gets traffic. So its own drain is guarded.
+    # An instance that is unknown or has a warning does not count, but it still gets traffic. So its own drain is guarded.
     if _why_not_counted(drained) in ("draining", "unhealthy"):
         return None
     environment = _environment_of(drained)
@@ -88,7 +88,8 @@ def _why_not_counted(record: Record) -> Optional[str]:
     if record.get("draining"):
         return "draining"
     if record["status"] == "up":
-        return None
+        has_warning = any(check["status"] == "warning" for check in record.get("checks", ()))
+        return "warning" if has_warning else None
     return "unhealthy" if "unhealthy" in (record["status"], record.get("presumed")) else "unknown"
 
 
@@ -103,4 +104,5 @@ def _remaining(shortfall: Record) -> str:
 
 def _uncounted_text(instance: Record) -> str:
     since = f" since {instance['since'].partition('.')[0]}Z" if "since" in instance else ""
-    return f"{instance['id']} is {instance['why']}{since}."
+    state = "has a warning" if instance["why"] == "warning" else f"is {instance['why']}"
+    return f"{instance['id']} {state}{since}."
