@@ -14,7 +14,11 @@ const copy = (id: string, metadata: Metadata = {}) =>
   instance(id, {}, { registration: { ...registration('billing', id, metadata), source: 'us', datacenter: 'us' } });
 
 const warned = (id: string) =>
-  instance(id, {}, { registration: { ...registration('billing', id, {}), source: 'consul', reported: { warning: true } } });
+  instance(
+    id,
+    {},
+    { registration: { ...registration('billing', id, {}), source: 'consul', reported: { warning: true } } },
+  );
 
 const draining = { maintenance: { draining: true, weight: 100, drainedAtMs: 1_700_000_000_123 } };
 const presumed = { status: 'unknown', presumed: 'up' } as const;
