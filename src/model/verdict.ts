@@ -44,11 +44,14 @@ export const verdictStates = {
 
 export type VerdictState = keyof typeof verdictStates;
 
-export const failureKinds = ['crash', 'check', 'heartbeats', 'source'] as const;
+export const failureKinds = ['crash', 'check', 'heartbeats', 'source', 'restart'] as const;
 
 /** What the registry has recorded about a failed instance. */
 export interface Failure {
-  /** `source` means that the instance's source reports it as unhealthy, or was not renewed until the instance expired. */
+  /**
+   * `source` means that the instance's source reports it as unhealthy, or was not renewed until the instance expired.
+   * `restart` means that the instance deregistered during a safe restart, and has not returned in time.
+   */
   readonly kind: (typeof failureKinds)[number];
   /** The id of the instance. */
   readonly instance: string;
@@ -145,13 +148,14 @@ export function failureText({ kind, instance, reason, refused_from, node }: Fail
     check: 'failed a check',
     heartbeats: refused_from ? `has no accepted heartbeat (refused from ${refused_from})` : 'sent no heartbeat',
     source: 'failed in its source',
+    restart: 'has not returned from its restart',
   };
   return `${instance} ${what[kind] ?? 'failed'}`;
 }
 
 /** Returns whether a failure says more than the counts and the checks that a report shows beside it. */
 export function isTelling({ kind, refused_from, node }: Failure): boolean {
-  return kind === 'crash' || refused_from !== undefined || node !== undefined;
+  return kind === 'crash' || kind === 'restart' || refused_from !== undefined || node !== undefined;
 }
 
 function rowOf(state: string): StateRow | undefined {

@@ -2,13 +2,14 @@ import { longStep, type Sliced, slice, sorting } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { isCrashReason, readReason } from '../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
+import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
 import { isNodeInstance } from '../model/nodes/nodes.ts';
 import type { Problem } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
-import { isTerminating } from './verdict/rollouts.ts';
+import { isTerminating, startingMs } from './verdict/rollouts.ts';
 
 /** How long the overview lists a service as a problem after one of its instances has crashed or expired. */
 export const expiredMs = 3_600_000;
@@ -33,7 +34,7 @@ const mostAddresses = 8;
 
 /** What went wrong with a service recently. */
 export interface RecentFailures {
-  /** The crashes and expiries of instances that no other instance has replaced, with the latest failure first. */
+  /** The crashes, expiries and overdue restarts of instances that no other instance has replaced, with the latest failure first. */
   readonly expired: readonly RegistryEvent[];
   /** Ids of the instances that stop again and again. */
   readonly flapping: ReadonlySet<string>;
@@ -54,10 +55,15 @@ function isLoss({ type, reason }: RegistryEvent): boolean {
   return type === 'expired' || (type === 'deregistered' && isCrashReason(readReason(reason)));
 }
 
+/** Returns whether an instance left during a safe restart, so that it is expected to register again. */
+function leftToRestart({ type, previous }: RegistryEvent): boolean {
+  return type === 'deregistered' && holdersOf(previous?.maintenance).includes('restart');
+}
+
 /** Returns until when an event can make its service a problem, or `null` if it is no failure. */
 export function countsUntilMs(event: RegistryEvent): number | null {
   if (isNodeInstance(event.instance.registration)) return null;
-  if (isLoss(event)) return event.atMs + expiredMs;
+  if (isLoss(event) || leftToRestart(event)) return event.atMs + expiredMs;
   return isStop(event) ? event.atMs + flappingMs : null;
 }
 
@@ -80,14 +86,17 @@ export function* findingFailuresOf(
   const startsAndStops: RegistryEvent[] = [];
   const stopsOf = new Map<string, RegistryEvent[]>();
   const shortLived: RegistryEvent[] = [];
+  const registeredLater = new Set<string>();
   for (const event of history.ofService(service)) {
     if (slice.isOver()) yield;
     // The loop continues past an old event, because its time may be wrong and earlier events may still be recent.
     if (event.atMs <= nowMs - expiredMs || isFarAhead(event, nowMs)) continue;
-    if (isLoss(event)) expired.push(event);
+    const { id } = event.instance.registration;
+    const isOverdue = leftToRestart(event) && event.atMs <= nowMs - startingMs && !registeredLater.has(id);
+    if (isLoss(event) || isOverdue) expired.push(event);
+    if (event.type === 'registered') registeredLater.add(id);
     if (['registered', 'deregistered', 'expired'].includes(event.type)) startsAndStops.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;
-    const { id } = event.instance.registration;
     const current = listed?.find(id)?.instance;
     if (isShortLife(event) && current?.status !== 'up') shortLived.push(event);
     const stops = stopsOf.get(id);
@@ -241,12 +250,14 @@ function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly Registry
   const unpaired = new Set<RegistryEvent>();
   const startOf = new Map<string, RegistryEvent>();
   const expiredIds = new Set<string>();
+  const restartingIds = new Set<string>();
   const places = new Map<string, Record<'started' | 'stopped', RegistryEvent[]>>();
   for (const event of startsAndStops) {
     if (slice.isOver()) yield;
     const { id } = event.instance.registration;
-    if (isLoss(event)) {
+    if (isLoss(event) || leftToRestart(event)) {
       expiredIds.add(id);
+      if (!isLoss(event)) restartingIds.add(id);
       continue;
     }
     const place = placeOf(event);
@@ -259,6 +270,8 @@ function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly Registry
         if (stop && isExchange(event, stop)) continue;
         started.push(event);
       }
+      // An instance that returns from its restart adds no capacity.
+      if (restartingIds.delete(id)) continue;
       startOf.set(id, event);
       unpaired.add(event);
       continue;

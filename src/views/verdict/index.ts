@@ -16,7 +16,7 @@ import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
 import { failedNodeOf } from '../nodes.ts';
 import { findingFailuresOf, type RecentFailures, unhealthySince } from '../service-past.ts';
-import { failingCheckOf } from '../why/losses.ts';
+import { failingCheckOf, isCrash } from '../why/losses.ts';
 import { type FailingServices, findingFailures } from './failing-services.ts';
 import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds, productionFirst } from './needs.ts';
 import { findingStarting } from './rollouts.ts';
@@ -214,7 +214,8 @@ export class Verdicts {
     const instance = lowest === null ? loss?.instance : listed?.find(lowest)?.instance;
     if (!instance) return undefined;
     const { id, source } = instance.registration;
-    if (lowest === null && loss?.type === 'deregistered') return { kind: 'crash', instance: id, reason: loss.reason };
+    if (lowest === null && loss?.type === 'deregistered')
+      return isCrash(loss) ? { kind: 'crash', instance: id, reason: loss.reason } : { kind: 'restart', instance: id };
     if (source !== undefined) return { kind: 'source', instance: id };
     const node = failedNodeOf(instance);
     const failed = { instance: id, ...(node !== undefined && { node }) };

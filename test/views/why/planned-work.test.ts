@@ -74,6 +74,31 @@ describe('an instance that left while it was drained', () => {
     expect(status()).toContain('lower min_up');
   });
 
+  test('has failed if it does not return from a restart in 10 minutes, but not after another drain', async () => {
+    const leave = (id: string) => {
+      stage.apply({ type: 'set-maintenance', name: 'api', id, draining: true, restart: true, force: true });
+      stage.stop(`api/${id}`, 'stopped by SIGTERM');
+      stage.wait(5);
+    };
+    const comeBack = (id: string) => {
+      stage.start(`api/${id}`, { min_up: 2 });
+      stage.drain(`api/${id}`, false);
+    };
+    leave('c');
+    leave('b');
+    comeBack('b');
+    expect(metricsOf()).toEqual({ state: 'up', serving: 2 });
+    stage.wait(601);
+    expect(metricsOf()).toEqual({ state: 'degraded', serving: 2, failed: 1 });
+    for (const text of [await summaryOf(), status()])
+      expect(text).toMatch(/partly down.*c has not returned from its restart/);
+    comeBack('c');
+    stage.drain('api/a');
+    stage.stop('api/a');
+    stage.wait(601);
+    expect(metricsOf()).toEqual({ state: 'up', serving: 2 });
+  });
+
   test('is considered in the advice of a refusal', () => {
     const lists = { counting: ['b'], counting_total: 1, not_counting: [], not_counting_total: 0 };
     const size = { min_up: 2, instances: 2, impossible: true };
