@@ -108,7 +108,7 @@ export class DnsResolver {
       served.rest?.destroy();
       reply = question ? await memory.learn(question, served) : served;
     } catch (error) {
-      const recalled = error instanceof Outage && question && memory.recall(question);
+      const recalled = error instanceof Outage && question && memory.recallInOutage(question);
       if (!recalled) throw error;
       return fitted(rotated(inZone(recalled.body), query, environment.random()), query);
     } finally {

@@ -158,7 +158,7 @@ export class Forwarder {
           await failover.send({ ...plan, patienceMs: patience, signal: ending.signal }),
         );
       } catch (error) {
-        const recalled = error instanceof Outage && !request.signal.aborted && memory.recall(question);
+        const recalled = error instanceof Outage && !request.signal.aborted && memory.recallInOutage(question);
         if (!recalled) throw error;
         // A blocking query that has the remembered result already waits as usual, so that its client does not spin.
         if (isNewerThan(recalled, query) || !(await this.#pause(endsAtMs, request.signal))) return fromMemory(recalled);

@@ -1,9 +1,11 @@
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import type { Environment } from '../../client/calls/environment.ts';
+import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';
 import type { MemberConnection, Reply } from '../forward/member-connection.ts';
 import { copyOf, type SavedAnswer } from './answer-file.ts';
 import { fromMemory, type Recalled } from './http-answers.ts';
+import { askAgainIfKnown } from './known-service.ts';
 import { type Answer, isEmpty, type Question, savedQuestionOf, withOldResult } from './questions.ts';
 
 const mebibyte = 1024 * 1024;
@@ -18,7 +20,10 @@ export const memoryLimits = {
   /** A question is forgotten if no program has asked it for this long. */
   keepMs: 7 * 24 * hourMs,
   refreshMs: 60_000,
-  /** For this time after the cluster has got a new identity, an empty result does not replace a remembered one. */
+  /**
+   * For this time after the cluster has got a new identity, an empty result does not replace a remembered one, unless the
+   * cluster knows the service.
+   */
   newClusterMs: 5 * 60_000,
 };
 
@@ -46,23 +51,36 @@ interface Entry extends SavedAnswer {
   refreshAtMs: number;
 }
 
-type MemberReply = Reply & { readonly member: Pick<MemberConnection, 'identity'> };
+type MemberReply = Reply & { readonly member: Pick<MemberConnection, 'identity' | 'send'> };
 
-/** The last answer to each question, for the time in which no member gives one. It does no I/O itself. */
+/** The last answer to each question, for the time in which no member gives one. */
 export class AnswerMemory {
   readonly #environment: Environment;
   readonly #wallMs: () => number;
+  readonly #log: Pick<AgentLog, 'warn'>;
+  readonly #defaultToken: () => string | undefined;
   /** The entries in the order in which they were last asked for. */
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
   /** The identity that a member has last reported, and when the agent first saw it. */
   #cluster: { readonly identity: string; readonly sinceMs: number } | null = null;
+  /** Whether the log says that the current outage is bridged with remembered answers. */
+  #isOutageLogged = false;
+  /** The identity of the last new cluster whose empty results the log says are held back. */
+  #loggedIdentity: string | undefined;
   /** What has happened since the last call of `toSave`. */
   unsaved: 'nothing' | 'answers' | 'questions' = 'nothing';
 
-  constructor(environment: Environment, wallMs: () => number) {
+  constructor(
+    environment: Environment,
+    wallMs: () => number,
+    log: Pick<AgentLog, 'warn'>,
+    defaultToken: () => string | undefined,
+  ) {
     this.#environment = environment;
     this.#wallMs = wallMs;
+    this.#log = log;
+    this.#defaultToken = defaultToken;
   }
 
   restore(answers: readonly SavedAnswer[]): void {
@@ -91,6 +109,16 @@ export class AnswerMemory {
     return this.#usable(entry);
   }
 
+  /** Recalls the answer for a caller whom no member has served, and logs the first such answer of an outage. */
+  recallInOutage(question: Question): Recalled | undefined {
+    const recalled = this.recall(question);
+    if (recalled && !this.#isOutageLogged) {
+      this.#isOutageLogged = true;
+      this.#log.warn({}, 'no member can serve lookups, so the agent serves remembered answers');
+    }
+    return recalled;
+  }
+
   #usable(entry: Entry): Recalled | undefined {
     const { status, headers, body, answeredAtMs } = entry;
     const ageMs = Math.max(0, this.#wallMs() - answeredAtMs);
@@ -101,7 +129,12 @@ export class AnswerMemory {
    * Remembers a member's response.
    * @returns the response for the caller, which differs from the member's only while a new cluster is still empty
    */
-  async learn(question: Question, reply: MemberReply): Promise<Reply> {
+  learn(question: Question, reply: MemberReply): Promise<Reply> {
+    this.#isOutageLogged = false;
+    return this.#learn(question, reply, false);
+  }
+
+  async #learn(question: Question, reply: MemberReply, isServiceKnown: boolean): Promise<Reply> {
     const { key, target } = question;
     const answer = answerIn(target, reply);
     if (!answer) {
@@ -112,9 +145,15 @@ export class AnswerMemory {
     const old = this.#entries.get(key);
     const recalled = old?.identity && this.#usable(old);
     const completed = recalled && withOldResult(target, answer, recalled);
-    if (completed) {
-      const isNew = await this.#isNewCluster(old, reply);
-      if (isNew) return fromMemory({ ...completed, ageMs: recalled.ageMs });
+    if (completed && !isServiceKnown) {
+      if (await this.#isNewCluster(old, reply)) {
+        const { member } = reply;
+        const token = question.token ?? this.#defaultToken();
+        const again = await askAgainIfKnown({ target, token }, member, this.#environment, memoryLimits.answerBytes);
+        if (again && answerIn(target, again)) return this.#learn(question, { ...again, member }, true);
+        this.#logNewCluster();
+        return fromMemory({ ...completed, ageMs: recalled.ageMs });
+      }
       // Another response has replaced the entry during the wait, and that response is at least as new.
       if (this.#entries.get(key) !== old) return reply;
     }
@@ -144,6 +183,16 @@ export class AnswerMemory {
     if (identity === null) return this.#wallMs() - old.answeredAtMs < memoryLimits.newClusterMs;
     const sinceMs = this.#cluster?.sinceMs ?? 0;
     return identity !== old.identity && this.#environment.monotonicMs() - sinceMs < memoryLimits.newClusterMs;
+  }
+
+  #logNewCluster(): void {
+    const identity = this.#cluster?.identity ?? '';
+    if (identity === this.#loggedIdentity) return;
+    this.#loggedIdentity = identity;
+    this.#log.warn(
+      { minutes: memoryLimits.newClusterMs / 60_000 },
+      'the cluster seems to have a new identity, so the agent serves remembered answers for the services that it lacks',
+    );
   }
 
   #see(identity: string | null): string | null {

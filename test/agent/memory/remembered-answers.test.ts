@@ -1,11 +1,15 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import dnsPacket from 'dns-packet';
+import { expect, onTestFinished, test } from 'vitest';
+import { MemberConnection } from '../../../src/agent/forward/member-connection.ts';
 import { readAnswers } from '../../../src/agent/memory/answer-file.ts';
 import { AnswerMemory, memoryLimits } from '../../../src/agent/memory/answer-memory.ts';
+import { askAgainIfKnown } from '../../../src/agent/memory/known-service.ts';
 import { questionOf } from '../../../src/agent/memory/questions.ts';
-import { SteppedTime, scriptedMember, startForwarder } from '../forward/bench.ts';
+import { adminToken, ca, startSecured } from '../../server/security/secured.ts';
+import { askDns, SteppedTime, scriptedMember, startForwarder } from '../forward/bench.ts';
 
 const responding =
   (body: unknown, index = 7) =>
@@ -107,10 +111,78 @@ test('an empty result replaces an answer at once, but only after 5 minutes if th
   expect(await textAfter([])).toBe('[]');
 });
 
+test('an empty result of a new cluster replaces an answer at once if that cluster knows the service', async () => {
+  const queryOf = (service: string) => ({
+    questions: [{ type: 'A' as const, name: `primary.${service}.service.consul` }],
+  });
+  let hasPrimary = true;
+  const member = await scriptedMember((request, response) => {
+    const { pathname, searchParams } = new URL(`http://member${request.url}`);
+    const dns = searchParams.get('dns');
+    const isKnown = pathname === '/v1/services/db/instances' && !searchParams.has('datacenter');
+    if (!dns) return responding(hasPrimary || isKnown ? ['a'] : [])(request, response);
+    const { questions = [] } = dnsPacket.decode(Buffer.from(dns, 'base64url'));
+    const answers = hasPrimary ? questions.map(({ name }) => ({ type: 'A' as const, name, data: '10.0.0.7' })) : [];
+    return response.end(dnsPacket.encode({ type: 'response', questions, answers }));
+  });
+  const { time, send, dnsPort } = await startForwarder([member]);
+  const counts = async (service: string) => [
+    (await askDns(dnsPort, dnsPacket.encode(queryOf(service)))).answers?.length,
+    JSON.parse((await send(`/v1/health/service/${service}?tag=primary&passing`)).text).length,
+    JSON.parse((await send(`/v1/health/service/${service}?dc=west`)).text).length,
+  ];
+  for (const service of ['db', 'lost']) expect(await counts(service)).toEqual([1, 1, 1]);
+  await time.pass(0);
+  member.identity = 'second';
+  hasPrimary = false;
+  // The local instances say nothing about those of another region.
+  expect(await counts('db')).toEqual([0, 0, 1]);
+  expect(await counts('lost')).toEqual([1, 1, 1]);
+});
+
+test('a real member knows a service whose only instance is critical and lacks the tag', async () => {
+  const member = await startSecured();
+  const time = new SteppedTime();
+  const connection = new MemberConnection(member.url, ca, time);
+  onTestFinished(() => {
+    connection.close();
+    return member.stop();
+  });
+  await member.ask(adminToken, 'PUT', '/v1/agent/service/register', { Name: 'My_db', Check: { TTL: '1h' } });
+  const ask = (service: string, more = '') =>
+    askAgainIfKnown(
+      { target: `/v1/health/service/${service}?tag=primary${more}`, token: adminToken },
+      connection,
+      time,
+      65_536,
+    );
+  for (const more of ['', '&dc=dc1']) expect(String((await ask('My_db', more))?.body).trim()).toBe('[]');
+  expect(await ask('lost')).toBeNull();
+});
+
+test('the agent logs once that it serves remembered answers, for a new cluster and for each outage', async () => {
+  const warnings: string[] = [];
+  const warn = (_: object, message: string) => void (message.includes('remembered') && warnings.push(message));
+  const member = await scriptedMember(responding(['a']));
+  const { time, send } = await startForwarder([member], { log: { info() {}, warn, error() {} } });
+  await send(web);
+  await time.pass(0);
+  Object.assign(member, { identity: 'second', handle: responding([]) });
+  for (const _ of [1, 2]) await send(web);
+  member.stop();
+  for (const _ of [1, 2]) await time.until(send(web));
+  expect(warnings).toEqual([expect.stringContaining('new identity'), expect.stringContaining('no member')]);
+});
+
 test('the memory keeps its limits, drops empty answers first, and forgets what nobody asks', async () => {
   const time = new SteppedTime();
-  const memory = new AnswerMemory(time, () => time.nowMs);
-  const member = { identity: async () => 'first' };
+  const memory = new AnswerMemory(
+    time,
+    () => time.nowMs,
+    { warn() {} },
+    () => undefined,
+  );
+  const member = { identity: async () => 'first', send: () => Promise.reject(new Error('not expected')) };
   const learn = (name: string, body: string) =>
     memory.learn(questionOf(name, undefined), { status: 200, headers: {}, body: Buffer.from(body), member });
   await learn('/useful', '[1]');

@@ -1,0 +1,64 @@
+/**
+ * A cluster with a new identity has either lost its data, or was recovered with it. Its empty result is true if it has
+ * any instance of the service, whatever the tags, the environment and the health of that instance.
+ */
+
+import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
+import { parseName } from '../../api/dns/names.ts';
+import { readQuery } from '../../api/dns/packets.ts';
+import { Ending } from '../../client/calls/ending.ts';
+import type { Environment } from '../../client/calls/environment.ts';
+import { nativeName } from '../../model/consul/mapping.ts';
+import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
+import { isEmpty, type Question } from './questions.ts';
+
+/** A DNS query waits for these requests, and resolvers give up after 2 to 5 s. */
+const timeoutMs = 1_000;
+
+const servicePath = /^(?:\/v1\/(?:health\/(?:service|checks)|catalog\/service)|(?:\/v1)?\/services)\/([^/]+)/;
+
+/**
+ * Asks the question again if the member knows its service. The first result cannot be used, because the service may have
+ * registered only after that result.
+ * @returns `null` if the question names no service, if the member does not know the service, or if a request fails
+ */
+export async function askAgainIfKnown(
+  { target, token }: Pick<Question, 'target' | 'token'>,
+  member: Pick<MemberConnection, 'send'>,
+  environment: Environment,
+  bufferBytes: number,
+): Promise<Reply | null> {
+  const ending = new Ending([], timeoutMs, environment);
+  const get = async (target: string) => {
+    const reply = await member.send({ method: 'GET', target, headers: bearer(token), bufferBytes }, ending.signal);
+    reply.rest?.destroy();
+    return reply;
+  };
+  try {
+    const asked = serviceOf(target);
+    if (!asked) return null;
+    const { service, datacenter } = asked;
+    const search = new URLSearchParams({ consistency: 'stale', ...(datacenter && { datacenter }) });
+    const list = `/v1/services/${encodeURIComponent(nativeName(service))}/instances?${search}`;
+    const { status, body } = await get(list);
+    return status === 200 && !isEmpty(list, { status, headers: {}, body }) ? await get(target) : null;
+  } catch {
+    return null;
+  } finally {
+    ending.release();
+  }
+}
+
+/** @throws URIError if the path is malformed */
+function serviceOf(target: string): { readonly service: string; readonly datacenter?: string | undefined } | null {
+  const { pathname, searchParams } = new URL(target, 'http://member');
+  if (pathname === dnsQueryPath) {
+    const query = readQuery(Buffer.from(searchParams.get('dns') ?? '', 'base64url'), true);
+    // The agent does not know the name of the members' region, so it passes on any region that the name has.
+    const name = query && parseName(query.labels.slice(0, -1), '');
+    return name?.kind === 'service' ? name : null;
+  }
+  const [, service] = servicePath.exec(pathname) ?? [];
+  const datacenter = searchParams.get('dc') ?? searchParams.get('datacenter') ?? undefined;
+  return service === undefined ? null : { service: decodeURIComponent(service), datacenter };
+}
