@@ -12,6 +12,8 @@ export interface Lease {
 
 export interface HeartbeatEvents {
   leases(): readonly Lease[];
+  /** A round of heartbeats begins. */
+  onBeat(): void;
   /** The members do not have the instance, or have it with another lease. */
   onLost(target: HeartbeatTarget): void;
   /** The members refuse the token of the instance's heartbeats. */
@@ -53,6 +55,7 @@ export class Heartbeats {
 
   #beat(intervals: number): void {
     this.#cancel = this.#environment.after(intervals * nodeHeartbeatSeconds * 1_000, () => this.#beat(1));
+    this.#events.onBeat();
     const batches = new Map<string | undefined, HeartbeatTarget[]>();
     for (const { token, target } of this.#events.leases()) batches.set(token, [...(batches.get(token) ?? []), target]);
     for (const [token, targets] of batches) void this.#send(token, targets);

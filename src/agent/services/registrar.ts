@@ -79,6 +79,8 @@ class Slot {
   accepted: string | undefined;
   /** The members refuse the owner's token, so the heartbeats use the agent's. */
   isOwnerRefused = false;
+  /** The token for which the members have refused the last write of the agent's own. */
+  refused: { readonly token: string | undefined } | undefined;
   /** Why the members refused the maintenance in the last write. This is no failure, so results are still sent at once. */
   drainRefusal: string | undefined;
   /** Whether the members may have the instance, even if its lease is unknown. */
@@ -127,6 +129,7 @@ export class Registrar {
         [...this.#slots.values()].flatMap(({ key, token, target, isOwnerRefused }) =>
           target ? [{ target, token: isOwnerRefused ? undefined : host.tokenFor(key, token) }] : [],
         ),
+      onBeat: () => this.#retryWithNewTokens(),
       onLost: (target) => this.#onLost(target),
       onRefused: (target) => this.#onRefused(target),
       onReconnected: () => {
@@ -308,10 +311,12 @@ export class Registrar {
    */
   async #writeForOwner(slot: Slot, instance: HostedInstance | null, signal?: AbortSignal): Promise<void> {
     const token = this.#host.tokenFor(slot.key, slot.token);
+    slot.refused = undefined;
     try {
       await this.#write(slot, instance, token, signal);
       slot.isOwnerRefused = false;
     } catch (error) {
+      if (error instanceof Refusal && error.isOfToken) slot.refused = { token };
       const isAccepted = instance ? slot.accepted === definitionOf(instance) : slot.accepted !== undefined;
       if (!(error instanceof Refusal && error.isOfToken) || token === undefined || !isAccepted) throw error;
       // A request can have replaced the token meanwhile.
@@ -444,6 +449,12 @@ export class Registrar {
       return;
     }
     this.#syncIn(slot, delayMs * (0.5 + this.#environment.random() / 2));
+  }
+
+  /** A refused service does not wait for its next retry if it has another token now, as after a change of the token file. */
+  #retryWithNewTokens(): void {
+    for (const slot of this.#slots.values())
+      if (slot.refused && slot.refused.token !== this.#host.tokenFor(slot.key, slot.token)) void this.#sync(slot);
   }
 
   #syncIn(slot: Slot, delayMs: number): void {

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { hostedPath } from '../../../src/model/nodes/hosted.ts';
+import { nodeHeartbeatSeconds } from '../../../src/model/nodes/node-times.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from './test-host.ts';
 
@@ -43,6 +44,19 @@ test("the agent's token keeps a service whose token is deleted, and that token l
   expect(await host.statuses()).toHaveProperty(['_service_maintenance:web']);
   expect(await host.put('leave')).toBe(200);
   expect(await host.listed()).toEqual([]);
+});
+
+test("a refused service is sent again within a heartbeat after the agent's token has changed", async () => {
+  const tokens = { default: await member.create('without-shop', { write: ['manifest-agent'] }) };
+  const host = await started({ tokens, services: [inFile({ Name: 'shop' })] });
+  const writes = () => host.sent.filter(({ path }) => path === hostedPath).length;
+  await host.pass(60);
+  // The pause between two attempts is now at least 15 s, and one has just begun.
+  for (const before = writes(); writes() === before; ) await host.pass(1);
+  expect(await host.listed()).toEqual([]);
+  tokens.default = await member.create('with-shop', { write: ['manifest-agent', 'shop'] });
+  await host.pass(nodeHeartbeatSeconds);
+  expect(await host.listed()).toEqual(['shop']);
 });
 
 test('a permitted request replaces a refused token', async () => {
