@@ -11,6 +11,7 @@ import { readClusterSecretFile, readTokenFile, secretFileIn } from '../../config
 import type { MemberPlace } from '../../node/backup/backup.ts';
 import type { Backup } from '../../node/backup/backup-files.ts';
 import { type Fingerprints, fingerprintsOf } from '../../node/backup/fingerprints.ts';
+import { restorePauseMs } from '../../registry/locks/locks.ts';
 import { publicAddress } from '../../server/inviter.ts';
 import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
 import { writeSecretFile } from '../../server/secret-file.ts';
@@ -219,12 +220,14 @@ export class RestoredMember {
 
   #nextSteps(stored: Stored, warnings: readonly string[]): string {
     const config = shellWord(optionsFileIn(this.#dataDir));
+    const place = this.#oldDirectory === null ? 'The backup is in' : 'The recovered data is in the new data directory';
     return [
-      `The backup is in ${this.#dataDir}. Now start the member ${stored['node-id'] ?? 'node-1'}, which begins the new cluster and serves clients on port ${stored['rest-port'] ?? 8_500}:\n`,
+      `${place} ${this.#dataDir}. Now start the member ${stored['node-id'] ?? 'node-1'}, which begins the new cluster and serves clients on port ${stored['rest-port'] ?? 8_500}:\n`,
       `  chora-manifest serve --config ${config}\n`,
       'Then run this once for each further member, and run the command that it prints on the machine of that member:\n',
       `  chora-manifest member invite --config ${config}\n`,
       'If all members have the same --peers in their own configuration, they need no invitation: start this member as usual, and the other members with empty data directories. The cluster then serves nothing until all of them run.',
+      `The new cluster ends all locks and sessions, and grants no lock for its first ${restorePauseMs / 1_000} s.`,
       'Do not start members with the data of the old cluster: if a majority of them runs, the old cluster continues. See docs/recovery.md.',
       ...warnings,
       '',

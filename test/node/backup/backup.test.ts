@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { RestoredMember } from '../../../src/cli/serve/restored-member.ts';
 import { problemTextOf } from '../../../src/model/advice/findings.ts';
 import type { WatchEvent } from '../../../src/model/records.ts';
 import {
@@ -173,6 +174,16 @@ test('the command names the directory, which is not the one of the member if --d
   const data = join(directory, 'data');
   const { code, err } = await run(['snapshot', 'restore', file, '--data-dir', data]);
   expect([code, err]).toEqual([0, expect.stringContaining(`The backup is in ${data}. Now start the member`)]);
+});
+
+test('a recovery from a data directory speaks of no backup, and says that locks and sessions end', async () => {
+  await cluster.start();
+  await save(await cluster.member('a').backUp());
+  const [old, data] = [join(directory, 'old'), join(directory, 'data')];
+  await run(['snapshot', 'restore', file, '--data-dir', data]);
+  const steps = await new RestoredMember(data, {}, old).store(await readBackup(file));
+  expect(steps).toContain(`The recovered data is in the new data directory ${data}. Now start the member`);
+  expect(steps).toContain('ends all locks and sessions, and grants no lock for its first 30 s');
 });
 
 test('the command prints how to start the member and to add the others', async () => {
