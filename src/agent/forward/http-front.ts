@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream';
 import { remoteCallerMark } from '../../api/access/agent-protocol.ts';
 import { HostCheck } from '../../api/access/host-check.ts';
+import { closeConnectionAfter } from '../../api/admission/node-internals.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { plainAddress } from '../../base/networks.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -208,7 +209,7 @@ export class HttpFront {
   async close(): Promise<void> {
     const closed = this.#servers.map((server) => new Promise((done) => server.close(done)));
     for (const response of this.#open.blockingQueries) response.destroy();
-    for (const response of this.#open.requests) response.shouldKeepAlive = false;
+    for (const response of this.#open.requests) closeConnectionAfter(response);
     const timer = setTimeout(() => {
       for (const server of this.#servers) server.closeAllConnections();
     }, closeGraceMs);
