@@ -5,6 +5,7 @@ import type { ApiOptions } from '../../../src/api/api-options.ts';
 import { createGrpcServer } from '../../../src/api/grpc/server.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
+import { waitFor } from '../../process/wait-for.ts';
 import { startSecured } from '../../server/security/secured.ts';
 import { RawClient } from '../grpc/grpc-calls.ts';
 
@@ -63,6 +64,12 @@ export async function startMemberApis(
   const [url = '', gateway = ''] = servers.map(
     ({ server }) => `http://${host}:${(server.address() as AddressInfo).port}`,
   );
+  // On a busy machine, the creation of the servers blocks for so long that the member rejects writes as after a pause.
+  const refusal = () => registry.deregister({ name: 'nothing', id: 'nothing' }).catch(({ code }) => code);
+  await waitFor(async () => (await refusal()) === 'service_not_found' || undefined, {
+    timeoutMs: 30_000,
+    what: 'the member to accept writes',
+  });
   const client = new RawClient(address);
   return {
     secured,

@@ -347,7 +347,11 @@ describe('gRPC with a token', () => {
     ['SetMaintenance', { ...target, draining: true }],
     ['Deregister', target],
   ];
-  test.each(writes)('%s needs it', async (method, request) => {
+  const guardedWrites: typeof writes = [
+    ['SetGuardedMaintenance', {}],
+    ['SetNodeMaintenance', {}],
+  ];
+  test.each([...writes, ...guardedWrites])('%s needs it', async (method, request) => {
     for (const metadata of [{}, { authorization: 'Bearer wrong' }, { authorization: 'a-long-secret' }]) {
       const answer = await raw.call(`${registry}/${method}`, request, metadata);
       expect(answer).toMatchObject({ code: grpcStatus.UNAUTHENTICATED, error: { code: 'unauthorized' } });
@@ -361,7 +365,7 @@ describe('gRPC with a token', () => {
     }
   });
 
-  const isWrite = (method: string) => /^(Register|Heartbeat.*|Deregister|Update|SetMaintenance|Resign)$/.test(method);
+  const isWrite = (method: string) => /^(Register|Heartbeat.*|Deregister|Update|Set.*Maintenance|Resign)$/.test(method);
   const reads = [registry, 'manifest.v1.Cluster'].flatMap((service) =>
     Object.entries(serviceOf(service))
       .filter(([method, { responseStream }]) => !responseStream && !isWrite(method))

@@ -34,7 +34,7 @@ describe.each(protocols)('calls.sources over %s', (protocol) => {
     const change = { name: 'a', lease_id, [list]: entries };
     // Before its first doubt, the gRPC client asks whether the member knows that field. That request must not get stuck.
     await client.calls.sources.change(change);
-    proxies[0].pause();
+    for (const proxy of proxies) proxy.pause();
     const changing = client.calls.sources.change(change, { timeoutMs: 1_000 });
     await expect(changing).rejects.toMatchObject({ code: 'outcome_unknown' });
   });
