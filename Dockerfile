@@ -5,6 +5,8 @@
 # Where packages come from a mirror, hand in your package manager's configuration. Only stages that do not ship see it, but
 # they stay in this machine's build cache:
 #   docker build --build-arg NPMRC="$(cat ~/.npmrc)" -t chora-manifest .
+# NODE_IMAGE names a Debian image with Node.js and a user `node`. With Compose, set the variables MANIFEST_NODE_IMAGE
+# and MANIFEST_NPMRC instead of the two build arguments.
 
 ARG NODE_IMAGE=node:24-bookworm-slim
 

@@ -40,6 +40,10 @@ export class RefusalRecord implements Refusals {
     for (const refusal of refusals.slice(0, maxReported)) this.#merge(refusal);
   }
 
+  /**
+   * A refused batch names no instance. It is attributed to one only if it came from an IPv4 address in the instance's
+   * registration, or if the refusals began within two heartbeat intervals after the last accepted heartbeat.
+   */
   of(instance: Instance, noticedMs = Number.POSITIVE_INFINITY): RefusedHeartbeats | undefined {
     const { lastHeartbeatMs, registration } = instance;
     const key = keyOf(registration);
