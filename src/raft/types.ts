@@ -3,7 +3,10 @@
  * Terms follow Ongaro's dissertation, "Consensus: Bridging Theory and Practice" (2014).
  */
 
-/** A member's name. It is unique in its cluster, never reused and never empty. */
+/**
+ * A member's name. It is unique in its cluster, never reused and never empty. If a replacement took the old name, a
+ * member that was offline during the replacement could mistake the new member for the old one.
+ */
 export type NodeId = string;
 
 /**

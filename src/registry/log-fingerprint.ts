@@ -10,6 +10,9 @@ const keptEntries = 4_096;
  * A running hash over the time stamps of all applied log entries. Two leaders do not write the same stamps for long. So
  * if two members have different fingerprints at one index, they have applied different entries, even if the terms of
  * those entries are equal.
+ *
+ * A member whose fingerprint differs from the leader's stops, but does not mark its directory as out of date, because
+ * that directory may hold the only copy of some acknowledged writes.
  */
 export class LogFingerprint {
   readonly #recent = new Uint32Array(keptEntries);

@@ -147,7 +147,11 @@ export class SnapshotKeeper {
     return index <= this.#context.raft.status().commitIndex || !this.#mayLead(from);
   }
 
-  /** On a slow link, heartbeats wait behind the chunks, so this member may know no leader for a while. */
+  /**
+   * On a slow link, heartbeats wait behind the chunks, so this member may know no leader for a while. If the majority
+   * depends on this member, the leader can step down several times. Below about 32 KB/s, this member may never
+   * catch up.
+   */
   #mayLead(peer: NodeId): boolean {
     return (this.#context.raft.standing().leaderId ?? peer) === peer;
   }

@@ -25,7 +25,8 @@ interface Share {
 /**
  * Counts the listed instances that each client registered through this member, and their memory, for the quotas. The
  * counts begin at zero when the member starts or receives a snapshot. Only instances that are listed or being
- * registered have an entry.
+ * registered have an entry. If an update makes a record larger, the growth counts for the client that registered the
+ * instance, and not for the client that sent the update.
  */
 export class ClientShares {
   readonly #byClient = new Map<string, Share>();

@@ -199,7 +199,7 @@ export class Heartbeats {
   /**
    * Writes the renewals to the log. Unlike other writes, heartbeats that waited during a pause of the process are
    * accepted, because running instances could otherwise be removed before their next heartbeat. An instance that ended
-   * meanwhile stays listed for one more lease period (docs/consistency.md).
+   * meanwhile stays listed for one more lease period.
    */
   #renewInLog(leaseIds: readonly number[], options: ServedOptions): Promise<readonly (RenewedLease | null)[]> {
     const { client = '' } = options;
