@@ -2,7 +2,8 @@
  * This file decides whether the samples of a soak level off, and whether each kind of load has worked.
  *
  * The command fails if a value grows by more than its tolerance, if a process ends, or if more than 1 % of the rounds
- * of a load fail.
+ * of a load fail. It compares the peaks of the last third of the run with those of the middle third, so a run of one
+ * hour misses a leak that adds less than the tolerance in 20 minutes.
  *
  * The stores and caches that have a limit must fill in the first third. So each process has a heap of 256 MiB, and the
  * members have small values for `history-max-bytes`, `snapshot-every-bytes` and `keep-entries`, which the command

@@ -1,3 +1,17 @@
+/**
+ * `npm run chaos` starts real members, which talk to each other through TCP proxies. The members are killed, paused,
+ * partitioned and replaced, and get full disks, damaged files and wrong clocks. Meanwhile, clients of every kind write,
+ * read, watch and send heartbeats. The run fails in any of these cases:
+ * - The recorded operations are not linearizable.
+ * - An acknowledged write is missing.
+ * - An instance expires although it sent heartbeats.
+ * - A watch misses a change.
+ * - Two clients hold a lock at the same time.
+ * - A lock's new holder gets no higher fencing token than the previous holder.
+ * - A lock stays blocked after all faults have ended.
+ * - The members end with different states.
+ * - A requested fault never happened.
+ */
 import { type CheckResult, checkHistory } from '../linearizability/checker.ts';
 import { registryModel, type SpontaneousChanges } from '../linearizability/models/registry.ts';
 import type { RegistryInput, RegistryOutput } from '../linearizability/models/registry-operations.ts';

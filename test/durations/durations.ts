@@ -6,7 +6,10 @@ export type Durations = Readonly<Record<string, number>>;
 
 const project = join(import.meta.dirname, '../..');
 
-/** The copy in git. A clean checkout has no other knowledge of how long its tests take. */
+/**
+ * The copy in git. A clean checkout has no other knowledge of how long its tests take. To update it, run `.ci/run`, and
+ * copy the file of `measuredDurations` over it.
+ */
 export const committedDurations = join(import.meta.dirname, 'seconds.json');
 
 /** The runs of the gate write their durations here. */

@@ -1,3 +1,35 @@
+/**
+ * The simulator injects these faults:
+ * - network: delayed, lost, reordered and duplicated messages; full, one-way and partial partitions; slow links
+ * - disk: loss of writes that were not synced; slow, hanging, failing and full disks; flipped bits; data directories
+ *   that are emptied or replaced by an old copy
+ * - process: a crash after any message or write; pauses; clocks that drift by 30 % or jump
+ * - members: forged commands, false claims of data loss, messages from hosts that are not members
+ * - operators: wrong `--peers`; members that are added, replaced, removed and upgraded; restored backups
+ * - load: requests that queue before they reach the log, and a client that floods a member
+ * - clients: several clients that compete for one instance, lost responses, retries, slow watchers, long polls, batches
+ *
+ * It checks these properties:
+ * - Raft, after every step: each term has at most one leader, logs match, and a leader has all committed entries. Votes
+ *   and acknowledgements are on disk before they are sent.
+ * - The registry: each request takes effect once. Revisions (the numbers of changes) and lease ids (the numbers of
+ *   registrations) only grow. No instance expires before its time without a heartbeat has run out.
+ * - Every response, compared with the log: each read reports a revision, the number of a change, and must show the
+ *   state directly after that change. A read that allows stale data reports the age of its data, and the data must not
+ *   be older than that. A rejected write never takes effect.
+ * - Traffic: neither the election of a new Raft leader nor a restart of all members changes which service instances get
+ *   traffic. This holds for instances that send heartbeats, instances that have health checks, and instances that are
+ *   copied from another system.
+ * - Watches: every matching change arrives once and in order.
+ * - Overload: no running instance expires while its heartbeats wait in a queue, and an instance that has died still
+ *   expires on time while one client floods a member with requests.
+ * - Recovery: when the simulator stops injecting faults, all members reach the same state. The cluster must serve
+ *   requests again within a bounded time, as soon as any majority of its members can reach each other.
+ *
+ * Some scenarios of the simulator check further properties of one feature: health checks, locks, sources (instances
+ * copied from another system), regions, host agents, or drains (taking an instance out of traffic). Each of these
+ * scenarios has a file, such as `test/simulation/locks-run.ts`, whose opening comment lists the properties.
+ */
 import type { RegistryInput, RegistryOutput } from '../linearizability/models/registry-operations.ts';
 import type { HistoryRecorder } from '../linearizability/recorder.ts';
 import { AgentsRun } from './agents-run.ts';
