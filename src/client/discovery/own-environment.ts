@@ -2,6 +2,8 @@
  * Decides which instances a client in an environment uses (docs/environments.md). It uses the instances of that
  * environment, and the instances without an environment only if the service has none in it. The client applies this rule
  * itself, so the rule also holds with members of older releases. `own_environment.py` has the same rule for Python.
+ *
+ * With `datacenter: 'nearest'`, the client searches all regions for its environment before it falls back.
  */
 
 import { RegistryError } from '../../model/errors.ts';

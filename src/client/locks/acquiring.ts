@@ -19,7 +19,11 @@ export interface LockOptions {
   readonly signal?: AbortSignal | undefined;
   /** Tells people who holds the lock. The default is the name of the token and the client's address. */
   readonly owner?: string | undefined;
-  /** Locks with the same name in different environments are different locks. */
+  /**
+   * Locks with the same name in different environments are different locks. The client's environment is no default
+   * here. Otherwise a rolling update that gives clients an environment would let an old and a new client hold
+   * different locks, and do the protected work at the same time.
+   */
   readonly environment?: LockKey['environment'];
   /** This function is called once if the lock is taken and the client begins to wait. @internal */
   readonly onWaiting?: ((claim: ClaimRecord) => void) | undefined;

@@ -4,7 +4,11 @@ import type { McpFindings } from './mcp-findings.ts';
 /** A check of the type `ttl` is not probed. It passes while heartbeats arrive. */
 export const checkTypes = ['http', 'tcp', 'grpc', 'mcp', 'ttl'] as const;
 
-/** The host agent of an instance runs its checks of the type `reported`, and sets their results. No client registers one. */
+/**
+ * The host agent of an instance runs its checks of the type `reported`, and sets their results. No client registers
+ * one. Members do not probe them, so the rules for targets do not apply. For a TTL check of the agent, the record shows
+ * the TTL as both `interval` and `timeout`.
+ */
 export const storedCheckTypes = [...checkTypes, 'reported'] as const;
 
 export type CheckType = (typeof storedCheckTypes)[number];

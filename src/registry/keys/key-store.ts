@@ -7,6 +7,9 @@
  * A write of keys takes no revision and causes no event, so it wakes no watch of instances and leaves no value in the
  * history. The result that members remember for a repeated command has no values either.
  *
+ * The index of a prefix also grows when a key below it is deleted. A write that gives a key the value and the flags
+ * that it already has changes no index, and so wakes no reader.
+ *
  * After a restore, all keys get the first index of the new cluster. That index is above all indexes of the old cluster,
  * unless the old cluster averaged more than 1,000 writes of keys a second.
  */
