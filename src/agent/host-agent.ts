@@ -46,7 +46,18 @@ const fixedSettings = {
   dnsPort: 'ports.dns',
 } as const;
 
-/** The host agent: it serves `/v1/agent/…` for its host, and forwards all other requests to the members. */
+/**
+ * The host agent: it serves `/v1/agent/…` for its host, and forwards all other requests to the members.
+ *
+ * - `forward/` passes requests on unchanged, so only the members implement DNS and Consul's API. Each kind of request
+ *   has its own queue, so a flood of requests from a program on the host cannot delay the agent's heartbeats.
+ * - `services/` runs the health checks of the host, and sends the whole state of an instance to a member with
+ *   `PUT /v1/agent/hosted`. The member writes only what differs from the stored instance. The same request restores an
+ *   instance that the cluster has lost.
+ * - `memory/` caches responses, by the request and a hash of the caller's token.
+ *
+ * `src/model/nodes/nodes.ts` says how the registry stores the host itself.
+ */
 export class HostAgent {
   /** Resolves when a caller of `agent/leave` has removed the node. */
   readonly left: Promise<void>;

@@ -46,6 +46,7 @@ const maxPendingWrites = 10_000;
 /**
  * How long a single member listens for an existing cluster before it founds a new cluster. Members retry a missing peer
  * several times a second, and one attempt takes a second if the peer's machine was off.
+ * Members that listen only on loopback skip this wait.
  */
 const listenBeforeFoundingMs = 3_000;
 

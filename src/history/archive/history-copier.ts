@@ -57,6 +57,7 @@ export class HistoryCopier {
 
   async #respond(to: NodeId, { revision }: HistoryRequest): Promise<void> {
     const events = await this.#archive.pageUpTo(revision, `member ${to}`);
+    // A page is always sent in its oldest format, which every release can read.
     if (events) this.#host.send(to, { type: 'history-page', data: Buffer.from(encodeEvents(events)) });
   }
 

@@ -22,6 +22,7 @@ interface Setting {
 
 const settings: Readonly<Record<keyof CallPolicy, Setting>> = {
   // gRPC clients make at most five attempts.
+  // A client pauses about 25 ms before its first retry.
   retries: { key: 'grpc_retries', least: 0, most: 4, cautious: Math.min },
   timeoutMs: { key: 'grpc_timeout_ms', least: 1, most: 86_400_000, cautious: Math.max },
 };
@@ -47,7 +48,10 @@ export function policyIn(metadata: Metadata): CallPolicy {
   return policy;
 }
 
-/** Returns the policy that suits both. The defaults are the most cautious values, so a setting needs both to state it. */
+/**
+ * Returns the policy that suits both. The defaults are the most cautious values, so a setting needs both to state it.
+ * A route combines all instances that its name selects and that xDS can offer, whatever their status or region.
+ */
 export function commonPolicy(one: CallPolicy, other: CallPolicy): CallPolicy {
   const policy: Partial<Record<keyof CallPolicy, number>> = {};
   for (const field of fields) {

@@ -148,7 +148,10 @@ export class Proposals {
     this.#received.push({ from, message });
   }
 
-  /** Whether clients of this member probably wait for a commit. */
+  /**
+   * Whether clients of this member probably wait for a commit. To save messages, the leader reports a commit at once
+   * only to such followers. The others learn of it with the next message, or after 3 ms at the latest.
+   */
   hasWriters(member: NodeId): boolean {
     const lastMs = Math.max(this.#receivedMs.get(member) ?? Number.NEGATIVE_INFINITY, this.#handoverMs);
     return this.#context.nowMs() < lastMs + usualCommitMs;

@@ -4,7 +4,11 @@ import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
 export const clusterJournalLimits: JournalLimits = { entriesPerType: 200, maxAgeMs: 90 * 86_400_000 };
 
-/** An event of the registry itself, as data. Its sentence is made when it is read, so that a release can reword it. */
+/**
+ * An event of the registry itself, as data. Its sentence is made when it is read, so that a release can reword it.
+ * The event gets no revision of its own. It stores the revision of the latest change, which places it between two
+ * changes in a watch and in the history.
+ */
 export interface StoredClusterEvent extends JournalEntry {
   readonly type: ClusterEventType;
   readonly atMs: number;

@@ -51,6 +51,9 @@ interface FastPath extends FastPathOptions {
  * Serves the most frequent requests without the objects of `node:http`, which cost more than the requests themselves.
  * These requests have the same routes and limits as all others. At its first request of another kind, a connection is
  * passed to the server's existing `connection` listeners for good.
+ *
+ * So each request is parsed by only one of the two parsers, and the fast path never rejects a request. If the parsers
+ * read different parts of one request, that would allow request smuggling.
  */
 export function addFastPath(server: Server, options: FastPathOptions): void {
   const listeners = server.listeners('connection');
