@@ -28,6 +28,7 @@ members:
   # With true, clients need TLS and a token.
   secure: true
   # You create this Secret, with the key cluster-secret. The default is the name of the release.
+  # The chart does not generate it, because a tool that only renders charts, such as Argo CD, would replace it each run.
   existingSecret: ""
   # With true, the key "token" of that Secret is a shared token that may change every service.
   sharedToken: false

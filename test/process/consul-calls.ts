@@ -1,6 +1,6 @@
 import type { SimulatedRandom } from '../simulation/random.ts';
 
-/** Random calls of Consul's API. They avoid the differences of docs/consul.md that change the state. */
+/** Random calls of Consul's API. They avoid the deliberate differences from Consul that change the state. */
 
 export interface ConsulCall {
   readonly method: 'GET' | 'PUT';

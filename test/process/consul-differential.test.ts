@@ -15,7 +15,7 @@ const callsPerSeed = 300;
 /** Of nodes, of the service mesh, and numbers that each cluster counts by itself. */
 const ignored = /^(Node|NodeMeta|Datacenter|(Service)?(Proxy|Connect)|(Create|Modify)Index|ContentHash)$/;
 
-/** Without the differences that docs/consul.md lists. An empty list, map or text counts as absent. */
+/** Without the deliberate differences from Consul. An empty list, map or text counts as absent. */
 function normalised(value: unknown): unknown {
   if (Array.isArray(value)) {
     const ofServices = value.filter((each) => each?.CheckID !== 'serfHealth');

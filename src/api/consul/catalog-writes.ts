@@ -5,7 +5,11 @@ import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { valuesOf } from './requests.ts';
 
-/** Carries out `catalog/register` with the operations of an agent, so that the same rights and rules apply. */
+/**
+ * Carries out `catalog/register` with the operations of an agent, so that the same rights and rules apply. The node is
+ * stored only as a part of its services: a new `Address` applies only to the service of the request, the node's `ID`
+ * and `TaggedAddresses` are ignored, and the node disappears with its last service.
+ */
 export async function registerInCatalog(request: RestRequest, options: CompatOptions): Promise<void> {
   const { datacenter, ...input } = parseCatalogRegistration(request.body);
   requireDatacenter(request, datacenter, options);

@@ -68,6 +68,10 @@ export function nodeMetaOf({ instance }: Entry): Readonly<Record<string, string>
   return hosted ? { 'consul-network-segment': '', ...hosted.meta } : {};
 }
 
+/**
+ * Without a host agent, a node is named after the address of its instance or the `Node` of an external service, has no
+ * meta, and always passes `serfHealth`. The node of a copy from another region has no meta either.
+ */
 export function toNode(entry: Entry) {
   const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
   if (!entry.instance.registration.compat?.consul.hosted) return node;
@@ -84,6 +88,10 @@ export function nodeObjectOf({ name, address }: ShownNode, datacenter: string, k
   return { ID, Node: name, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
 }
 
+/**
+ * Unlike in Consul 1.7.3, `Address` is never empty, `TaggedAddresses` gets no `lan_ipv4` or `wan_ipv4`, and `Proxy` and
+ * a missing `Meta` are `{}`.
+ */
 export function toService(entry: Entry) {
   const { id, name, tags, address, port, meta, weights } = entry.service;
   const { Node: _node, ...others } = entry.service.others;

@@ -54,6 +54,7 @@ export async function executeQuery(request: RestRequest, reply: RestReply, optio
   }
   const { name, body, regions } = found;
   const Datacenter = named ?? regions[0] ?? options.datacenter;
+  // `Failovers` counts the nearer regions that the query has skipped.
   const Failovers = named ? 0 : Math.max(0, datacentersOf(options).indexOf(Datacenter));
   // Many clients use only the first instance.
   const first = Math.floor(Math.random() * body.length);

@@ -166,6 +166,8 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
       const node = restOfPath(request, 'node name');
       if (askedDatacenter(request, options) === undefined && options.service.hasNode(node))
         return list(request, reply, { of: 'node', key: keyOfNode(node) }, form, { node, state: 'any' });
+      // This scope is wider than the node, so a blocking query can return early when an instance of another node
+      // changes.
       const ownNode = await ownNodeOf(request, options, node);
       return list(request, reply, { of: 'everything' }, form, { node, ownNode, state: 'any' });
     });

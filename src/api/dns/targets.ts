@@ -92,6 +92,7 @@ function* findingNearest(
   name: ServiceName,
   isSelected: Matcher,
 ): Sliced<readonly Instance[]> {
+  // Each region elects its own leader, so this label never fails over, even where `leader` is an ordinary tag.
   if (hasLeaderLabel(name.conditions)) return instances.filter(({ registration }) => !registration.datacenter);
   const fitting: Instance[] = [];
   for (const instance of instances) {

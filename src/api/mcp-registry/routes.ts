@@ -55,6 +55,7 @@ async function listServers(request: RestRequest): Promise<object> {
   const limit = Math.min(optional(query, 'limit', pageSize) ?? defaultLimit, maxLimit);
   const search = optional(query, 'search', text)?.toLowerCase() ?? after?.search ?? '';
   const version = optional(query, 'version', text);
+  // A server that is no longer up leaves no deletion record, so a mirror must read the whole list to notice that.
   const since = optional(query, 'updated_since', querySchemas.since);
   const isWanted = (server: Server) =>
     (namePrefix + server.name).includes(search) &&

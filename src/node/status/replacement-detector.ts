@@ -29,6 +29,7 @@ interface Replaced extends Pick<ConsulService, 'agent' | 'id'> {
  * Detects replicas that share an id of Consul's API, usually because a proxy hides their addresses. Their registrations
  * keep returning to an endpoint that was replaced shortly before, while an instance that restarts moves on to new
  * endpoints or stays at its own. The detector reads the applied log, so the replicas may use different members.
+ * It misses replicas that register only once, and replicas that all register the same endpoint.
  */
 export class ReplacementDetector {
   /** The id with the most recent replacement comes last. */

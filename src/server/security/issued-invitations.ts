@@ -92,7 +92,10 @@ export class IssuedInvitations {
     this.#invitations.revoke(found.token);
   }
 
-  /** The use of an invitation does not pass the pipeline of the APIs, which audits all other admin operations. */
+  /**
+   * The use of an invitation does not pass the pipeline of the APIs, which audits all other admin operations. An
+   * invitation that was already used or revoked leaves no entry, because it fails in the TLS handshake.
+   */
   #audit({ id, node, replaces, created_by }: InvitationRecord, address: string, outcome: Outcome): Promise<void> {
     const error = 'error' in outcome ? codeOf(outcome.error) : undefined;
     // The new member can choose another name than the reserved one.

@@ -45,7 +45,7 @@ const paths = [
 const localPaths = ['agent/services', 'agent/checks'];
 const names = ['pg.service', 'primary.pg.service', 'replica.pg.service', 'exporter.service', 'backup.service'];
 
-/** Removes what "Differences" in docs/consul.md lists from one object of a response. */
+/** Removes the deliberate differences from Consul from one object of a response. */
 function withoutDifferences(fields: Record<string, unknown>): Record<string, unknown> {
   const { CreateIndex: _created, ModifyIndex: _modified, ...kept } = fields;
   const isNode = 'Datacenter' in kept;
