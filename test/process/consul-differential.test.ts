@@ -1,3 +1,5 @@
+/** Consul 1.7.3 and Manifest get the same random calls, and the tests compare the responses. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

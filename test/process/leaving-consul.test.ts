@@ -1,3 +1,5 @@
+/** Runs the commands of docs/leaving-consul.md against a real Consul. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

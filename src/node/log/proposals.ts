@@ -121,7 +121,10 @@ export class Proposals {
     return { wallMs: Math.floor(environment.clock.wallMs()), leaseMs: Math.floor(this.#parts.leases.stampMs(state)) };
   }
 
-  /** The payload of a new leader's first entry. */
+  /**
+   * The payload of a new leader's first entry. A cold start needs a new term, so a leader that was only paused, and
+   * continues without an election, makes no instance `unknown`.
+   */
   openTerm({ term, vouched }: TermOpening): Uint8Array {
     const featureLevel = this.#parts.levels.next;
     const hasNotes = (featureLevel ?? this.#context.state.position.featureLevel) >= causesLevel;

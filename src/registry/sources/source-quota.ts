@@ -21,7 +21,10 @@ export interface Growth {
   readonly owned: Amount;
 }
 
-/** Returns the rule that a put would break. A put that adds nothing always fits. */
+/**
+ * Returns the rule that a put would break. A put that adds nothing always fits, so a copy still follows the status of
+ * its original when local instances have filled a quota.
+ */
 export function excessOf({ isCopy, added, used, owned }: Growth, quota: Amount): Excess | null {
   for (const unit of ['instances', 'bytes'] as const) {
     if (added[unit] <= 0) continue;

@@ -1,3 +1,5 @@
+/** Runs the setup of docs/patroni.md while members fail, and checks that there are never two PostgreSQL primaries. */
+
 import { chmodSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
