@@ -175,6 +175,7 @@ export class ConsulAgent {
     if (checks[position]?.type !== 'ttl') {
       throw new RegistryError('validation_error', `The check ${quoted(check)} has no TTL: its probes set its status.`);
     }
+    // While a check keeps passing, an update is only a heartbeat. Unlike in Consul, its new output is not stored.
     const isHeartbeat = result.status === 'passing' && instance.checks?.[position]?.status === 'passing';
     if (!isHeartbeat && this.#options.overLimit) throw this.#options.overLimit;
     if (!isHeartbeat) this.#caller.requireValidToken();

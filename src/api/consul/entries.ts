@@ -173,6 +173,7 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
     Output,
     ServiceID: service.id,
     ServiceName: service.name,
+    // These are the current tags. Consul keeps the tags from the time when the check was registered.
     ServiceTags: service.tags,
     Type,
     Definition: {},

@@ -38,6 +38,7 @@ function nodesView(datacenter: string): ListingView<string> {
         if (!registration.compat?.consul.hosted) continue;
         const { name, address } = nodeOf(registration.compat.consul);
         const isAlive = checks?.[0]?.status !== 'critical';
+        // A node has no gossip port. Unlike in Consul, a node that has left is not listed.
         texts.push(toJson({ Name: name, Addr: address, Port: 0, isAlive }, 'node', datacenter));
       }
       return texts.join();

@@ -59,6 +59,7 @@ function isKind(label: string): boolean {
 export function parseName(labels: readonly string[], datacenter: string): Name {
   const last = labels.at(-1);
   if (last === undefined) return { kind: 'zone' };
+  // Another region that is named like a kind, such as `service` or `node`, cannot be selected by its name.
   if (last !== datacenter && isKind(last)) return parseInner(labels);
   // In DNS, `*` is a wildcard, so only `all` stands for all regions.
   if (last === allDatacenters) return unknown;

@@ -144,5 +144,6 @@ function areAliases(answers: Answers): answers is readonly Alias[] {
 function responseWith(answers: Answers, zone: string): Response {
   if (!answers?.length) return { code: answers ? 'NOERROR' : 'NXDOMAIN', authority: authorities.get(zone) };
   // Many clients use only the first record.
+  // The first record is random, because many clients use only that record.
   return { code: 'NOERROR', answers, first: Math.floor(Math.random() * answers.length) };
 }

@@ -147,6 +147,7 @@ function weightOf(instance: Instance): number {
   // The stored weight is capped at `maxWeight`. If it differs from the registered one otherwise, an operator has set it.
   const registered = weights.passing * defaultWeight;
   const passing = stored === Math.min(registered, maxWeight) ? registered : stored;
+  // While a check warns, Consul's `Weights.Warning` applies instead of `Weights.Passing`. It can be 0.
   const hasWarning = traffic[conditionOf(instance).health].consul === 'warning';
   return hasWarning ? (passing * weights.warning) / weights.passing : passing;
 }

@@ -18,7 +18,7 @@ import { verdictBeside } from './verdicts.ts';
 export const servicesPerPage = 200;
 const maxDescriptionCharacters = 80;
 
-/** `down` selects every service whose verdict says that no instance serves. */
+/** `up` and `down` select by whether the verdict says that an instance serves. The other values test the status. */
 export const listedStatuses = ['up', 'down', 'unhealthy', 'unknown', 'missing'] as const;
 
 export interface ServiceListQuery {

@@ -379,6 +379,7 @@ export class EventArchive {
     if (this.isFull || memoryOfEvents(this.#waiting.slice()) > maxWaitingBytes) this.#dropWaiting();
   }
 
+  /** Gives up the stored history and begins a new one, so that a full or hanging disk cannot stop the member. */
   #dropWaiting(): void {
     this.#beginAnew({ revision: this.lastRevision, wallMs: this.#lastMs });
   }

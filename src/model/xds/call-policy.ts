@@ -22,7 +22,7 @@ interface Setting {
 
 const settings: Readonly<Record<keyof CallPolicy, Setting>> = {
   // gRPC clients make at most five attempts.
-  // A client pauses about 25 ms before its first retry.
+  // The route names no back-off, so the default of xDS applies: a pause of about 25 ms before the first retry.
   retries: { key: 'grpc_retries', least: 0, most: 4, cautious: Math.min },
   timeoutMs: { key: 'grpc_timeout_ms', least: 1, most: 86_400_000, cautious: Math.max },
 };

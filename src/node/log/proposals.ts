@@ -153,7 +153,7 @@ export class Proposals {
 
   /**
    * Whether clients of this member probably wait for a commit. To save messages, the leader reports a commit at once
-   * only to such followers. The others learn of it with the next message, or after 3 ms at the latest.
+   * only to such followers. The others learn of it with the next message, or after the transport's `lingerMs`.
    */
   hasWriters(member: NodeId): boolean {
     const lastMs = Math.max(this.#receivedMs.get(member) ?? Number.NEGATIVE_INFINITY, this.#handoverMs);

@@ -125,6 +125,7 @@ export class KeyTransaction {
     current: KeyEntry | undefined,
     { lockIndex, session }: Holding = current ?? neverLocked,
   ): KeyEntry {
+    // A `set` that changes nothing reports the stored index. Consul 1.7.3 reports a new one, but keeps the old one.
     if (current?.flags === flags && current.session === session && Buffer.compare(current.value, value) === 0)
       return current;
     const createIndex = current?.createIndex ?? this.#index;

@@ -89,6 +89,7 @@ function refuseTogether(request: RestRequest, names: readonly string[]): void {
   throw new RegistryError('invalid_parameter', `Conflicting flags: ${sent.join(' and ')}. Send only one of them.`);
 }
 
+/** A value that is not a number gets status 400, where Consul 1.7.3 returns 500. */
 function digitsOf(request: RestRequest, name: 'cas' | 'flags'): string {
   const digits = unsigned64(valuesOf(request, name)[0] ?? '0');
   if (digits !== null) return digits;
