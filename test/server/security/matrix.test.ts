@@ -12,6 +12,8 @@ import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import { mcpRoute } from '../../../src/api/mcp/route.ts';
 import { operations } from '../../../src/api/operations.ts';
 import type { Endpoint } from '../../../src/api/rest/contract/endpoint.ts';
+import { hostedPath } from '../../../src/model/nodes/hosted.ts';
+import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { claimId, endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
@@ -65,9 +67,9 @@ beforeAll(async () => {
     revoked: await member.create('revoked', all),
     read: await member.create('reader'),
     foreign: await member.create('foreign', { write: ['billing-*', 'orders'], sources: ['billing-*'] }),
-    own: await member.create('own', { write: ['orders', 'bill*'], sources: ['bill*'] }),
+    own: await member.create('own', { write: ['orders', 'bill*', agentService], sources: ['bill*'] }),
     'of this environment': await member.create('production', {
-      write: ['billing'],
+      write: ['billing', agentService],
       environments: ['production'],
       sources: ['billing'],
     }),
@@ -77,6 +79,15 @@ beforeAll(async () => {
     'of the cluster secret': adminToken,
   };
   await member.remove('revoked');
+  // The drain of an unknown node gets 404 before any right is checked.
+  const node = { name: target.id, address: '10.0.0.7', meta: metadata, version: '1.0.0' };
+  const hosted = await member.ask(adminToken, 'PUT', hostedPath, {
+    node,
+    service: null,
+    checks: [],
+    maintenance: null,
+  });
+  expect(hosted.status).toBe(200);
   const isExpired = async () => (await member.ask(tokens.expired, 'GET', '/v1/whoami')).status === 401 || undefined;
   await waitFor(isExpired, { timeoutMs: 10_000, what: 'the expiry' });
 
@@ -131,7 +142,9 @@ const ofConsul = consulRoutes({
 
 test.each(ofConsul)("Consul's $method $path needs a token", async ({ method, path }) => {
   const { status, body } = await member.ask(null, method, `/v1${path.replace(/\*|\{name\}/, 'billing')}`);
-  expect([status, body]).toEqual([403, expect.stringMatching(/^Permission denied/)]);
+  // Only host agents call that route, so its errors have Manifest's own form.
+  if (`/v1${path}` === hostedPath) expect([status, body.error]).toEqual([401, 'unauthorized']);
+  else expect([status, body]).toEqual([403, expect.stringMatching(/^Permission denied/)]);
 });
 
 test("REST, gRPC, MCP and Consul's API together have every operation", () => {
@@ -143,7 +156,15 @@ test("REST, gRPC, MCP and Consul's API together have every operation", () => {
   ]);
 });
 
-const onlyMembers = ({ operation }: Endpoint) => operation.right === 'admin' || operation.right === 'backup';
+const onlyMembers = ({ operation }: Endpoint) =>
+  operation.right === 'admin' || operation.right === 'backup' || operation === operations.serviceMetrics;
+
+test('a gateway gives nobody the metrics of services', async () => {
+  for (const token of [null, adminToken]) {
+    const response = await open(`${gateway}/v1/metrics/services`, token, 'GET');
+    expect([response.statusCode, await text(response)]).toEqual([404, expect.not.stringContaining('manifest_')]);
+  }
+});
 
 test('a gateway reports the same identity as a member for every token', async () => {
   const identityAt = async (url: string, token: string | null) => {
