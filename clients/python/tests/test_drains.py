@@ -3,7 +3,7 @@
 import asyncio
 import json
 import unittest
-from typing import Any, List
+from typing import Any, Dict, List
 
 import support  # noqa: F401
 from support.scripted_server import Respond, ScriptedServer, refuse
@@ -29,7 +29,7 @@ class Base(unittest.TestCase):
 
 class TheRuleOfTheTestRegistry(unittest.TestCase):
     def test_an_instance_with_a_warning_does_not_count_and_is_guarded(self) -> None:
-        warned = {"name": "billing", "status": "up", "metadata": {}, "checks": [{"status": "warning"}]}
+        warned: Dict[str, Any] = {"name": "billing", "status": "up", "metadata": {}, "checks": [{"status": "warning"}]}
         records = [{**warned, "id": each} for each in "ab"]
         shortfall = shortfall_of(records, records[0], 1, lambda record, why: None)
         self.assertIn("b has a warning.", refusal_text(shortfall) if shortfall else "")
