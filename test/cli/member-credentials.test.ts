@@ -21,8 +21,11 @@ function leavesOf(command: Command, parents: readonly string[]): [string, Comman
     : [[words.join(' '), command]];
 }
 
-/** These commands run a member or work with files. A gateway passes on the tokens of its clients, and must not have its own. */
-const withoutRegistry = ['dev', 'serve', 'join', 'gateway', 'recover', 'secret', 'member token', 'ca', 'completion'];
+/**
+ * These commands run a member or work with files. A gateway passes on the tokens of its clients, and must not have its own.
+ * A host agent gives its token to every program of its machine, so it must not derive one from the cluster secret.
+ */
+const withoutRegistry = 'dev,serve,join,gateway,agent,recover,secret,member token,ca,completion'.split(',');
 const commands = program.commands
   .flatMap((each) => leavesOf(each, []))
   .filter(([name]) => !withoutRegistry.includes(name));

@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import { hostedPath } from '../../src/model/nodes/hosted.ts';
 import { type HttpAnswer, type HttpRequest, send } from '../api/http.ts';
 import { Documented } from '../api/rest/documented.ts';
 import { openEvents } from '../event-source.ts';
@@ -48,6 +49,9 @@ test('real members answer as their description says: well, badly, and without a 
   let invitation = '';
   // Only a lock with a holder can be revoked.
   await ask({ method: 'PUT', path: '/v1/locks/nightly-report/claims/the-first-holder', json: { ttl: 600 } });
+  // Only a node that a host agent has registered can be drained.
+  const node = { name: 'db-1', address: '10.0.0.7', meta: {}, version: '1.0.0' };
+  await send(url, { method: 'PUT', path: hostedPath, json: { node, service: null, checks: [], maintenance: null } });
   const source = '/v1/sources/prod-a';
   const opening = documented.examples().find(({ method, path }) => method === 'PUT' && path.includes('/sources/'));
   for (const request of documented.examples()) {

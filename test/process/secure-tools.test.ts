@@ -69,7 +69,8 @@ test.skipIf(isMissing('prometheus') && process.env.CI !== 'true')(
   async () => {
     const page = readFileSync(join(projectDirectory, 'docs/monitoring.md'), 'utf8').replaceAll('localhost:8500', rest);
     const blocks = [...page.matchAll(/```yaml\n([^`]*)```/g)].map(([, text = '']) => parse(text));
-    const [members, scraping, services, discovery] = blocks;
+    // The one block that is a list has an alerting rule.
+    const [members, scraping, services, discovery] = blocks.filter((block) => !Array.isArray(block));
     discovery.http_sd_configs[0].refresh_interval = '1s';
     const scrape_configs = [
       { ...members.scrape_configs[0], ...scraping, scrape_interval: '1s', static_configs: [{ targets: [rest] }] },
