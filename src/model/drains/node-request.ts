@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { nodeNames } from '../nodes/nodes.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { drainGuardFields, reason } from '../validation/registration-schemas.ts';
 import { parseWith } from '../validation/validation.ts';
@@ -8,7 +9,7 @@ export const nodeMaintenanceBody = z.strictObject(
   {
     node: z
       .string({ error: 'must be the name of a node, such as "db-1"' })
-      .regex(/^[\w.-]{1,253}$/, 'must have 1 to 253 letters, digits, "_", "." or "-", such as "db-1"'),
+      .regex(nodeNames.pattern, 'must have 1 to 253 letters, digits, "_", "." or "-", such as "db-1"'),
     draining: z.boolean({ error: 'must be true or false' }).describe('Whether the instances of the node drain.'),
     reason: reason.optional().describe('Why the node is drained. The history shows the reason.'),
     ...drainGuardFields,
