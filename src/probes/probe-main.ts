@@ -31,5 +31,7 @@ process.on('message', ({ avoided, jobs }: Jobs) => {
 });
 setInterval(() => jobsInProgress > 0 && send(), signOfLifeMs);
 process.on('disconnect', () => process.exit());
+// The member can have ended while this process was loading its modules. The event has then passed.
+if (!process.connected) process.exit();
 // A terminal and systemd send their signal to all processes of a member. This process ignores it, and ends with the member.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});

@@ -1,11 +1,14 @@
+import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
+import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { serveGateway } from '../../src/server/serve-gateway.ts';
 import { Cluster, freePorts, patientRequests } from './cluster.ts';
+import { projectDirectory } from './python.ts';
 import { call, registration } from './rest.ts';
 
 let cluster: Cluster;
@@ -97,4 +100,13 @@ test.skipIf(process.platform !== 'linux')('the process for probes starts again, 
   // Without an init that collects it, an ended process stays a zombie.
   const stateOf = (pid: string) => readFile(`/proc/${pid}/status`, 'utf8').catch(() => 'zombie');
   for (const pid of pids) await expect.poll(() => stateOf(pid)).toContain('zombie');
+});
+
+test('the process for probes ends if its member has ended while it was starting', async () => {
+  const child = fork(join(projectDirectory, 'dist/probes/probe-main.js'), ['{"allowed":[],"only":[]}'], {
+    execArgv: [],
+  });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  child.disconnect();
+  await expect.poll(() => child.exitCode).toBe(0);
 });
