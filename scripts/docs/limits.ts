@@ -23,7 +23,7 @@ import {
 import { maxSourceNameCharacters } from '../../src/model/validation/source-requests.ts';
 import { maxIndexedValues, maxRecordBytes } from '../../src/model/validation/validation.ts';
 import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
-import { defaultRegistryLimits } from '../../src/registry/memories.ts';
+import { defaultRegistryLimits, maxDrainedTombstones } from '../../src/registry/memories.ts';
 import { markdownTable } from './markdown.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
@@ -66,6 +66,7 @@ export function limitsTable(): string {
     ['missing services in the dependency graph', count(maxMissing)],
     ['an idempotency key is remembered for', `${time(requestMemoryMs)}, or ${count(requestMemoryMax)} writes`],
     ['a removed instance is remembered for', `${time(tombstoneMs)}, or ${count(tombstoneMax)} removals`],
+    ['removed instances that keep the drain of a restart', `the latest ${count(maxDrainedTombstones)}`],
     [
       'an event of the registry itself is kept for',
       `${clusterJournalLimits.maxAgeMs / 86_400_000} days, or ${clusterJournalLimits.entriesPerType} events of its type`,

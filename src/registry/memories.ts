@@ -21,6 +21,12 @@ export const defaultRegistryLimits: RegistryLimits = {
   requestMemoryMax: 50_000,
 };
 
+/**
+ * Tombstones with a drain do not age, and a member refuses new instances while its tombstones take too much memory. So
+ * this many of the largest such tombstones must fit into that memory, or the member would refuse new instances for ever.
+ */
+export const maxDrainedTombstones = 10_000;
+
 export interface RememberedRequest {
   readonly requestId: string;
   readonly atLeaseMs: number;
@@ -148,7 +154,8 @@ export class Tombstones {
 
   constructor(limits: RegistryLimits) {
     this.#tombstones = new AgingMap(limits.tombstoneMs, limits.tombstoneMax, memoryOfTombstone);
-    this.#drained = new AgingMap(Number.POSITIVE_INFINITY, limits.tombstoneMax, memoryOfTombstone);
+    const maxDrained = Math.min(limits.tombstoneMax, maxDrainedTombstones);
+    this.#drained = new AgingMap(Number.POSITIVE_INFINITY, maxDrained, memoryOfTombstone);
   }
 
   get bytes(): number {

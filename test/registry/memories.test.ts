@@ -1,5 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { memoryBudget } from '../../src/base/runtime/memory-budget.ts';
+import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import type { Tombstone } from '../../src/model/machine.ts';
+import { maxIdCharacters, maxNameCharacters } from '../../src/model/validation/registration-schemas.ts';
 import { defaultRegistryLimits, Tombstones } from '../../src/registry/memories.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 
@@ -46,4 +49,17 @@ test('a tombstone with the drain of a restart does not age', () => {
   tombstones.add({ ...removal, id: 'other' });
   tombstones.forget(100 * defaultRegistryLimits.tombstoneMs);
   expect(tombstones.all()).toMatchObject([{ id: 'restarted' }]);
+});
+
+test('tombstones with drains leave room for new instances in the smallest supported heap', () => {
+  const tombstones = new Tombstones(defaultRegistryLimits);
+  const name = 'x'.repeat(maxNameCharacters);
+  const idOf = (i: number) => String(i).padEnd(maxIdCharacters, 'x');
+  const note = '"'.repeat(maxReasonCharacters);
+  const settings = { draining: true, weight: 100, note, drainedAtMs: 2e12, holders: ['operator', 'restart'] } as const;
+  const drain = { settings, metadata: { environment: 'development' } } as const;
+  for (let i = 0; i <= 20_000; i++) tombstones.add({ ...tombstone(idOf(i), 0), name, drain });
+  tombstones.forget(0);
+  expect(tombstones.bytes).toBeLessThan(memoryBudget(256 * 2 ** 20).remembered);
+  expect(tombstones.find(name, idOf(20_000))?.drain).toEqual(drain);
 });
