@@ -271,9 +271,10 @@ export class LocalReads {
 
   noteRefusedHeartbeat(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void {
     const { state, environment } = this.#context;
-    // Any caller can invent names, so only those of listed instances are kept.
-    if (refusal.name === '' || state.catalog.find(refusal.name, refusal.id))
-      this.refusals.add(refusal, environment.clock.wallMs());
+    // Any caller can invent names, so only those of listed instances are kept. They are taken from the catalog, because
+    // a part of a URL keeps the whole URL in memory.
+    const named = refusal.name === '' ? { name: '', id: '' } : state.catalog.registrationOf(refusal.name, refusal.id);
+    if (named) this.refusals.add({ ...refusal, name: named.name, id: named.id }, environment.clock.wallMs());
   }
 
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {

@@ -42,6 +42,13 @@ test('a search in the history begins only when there is memory for its result', 
   searching.mockRestore();
 });
 
+test('a refused heartbeat leaves no name or id in memory that its caller has invented', () => {
+  world.machine.register('svc', 'one');
+  for (const named of [target, { name: 'svc', id: 'invented' }, { name: '', id: 'invented' }])
+    world.registry.noteRefusedHeartbeat({ address: '10.0.0.9', lacksRight: false, ...named });
+  expect(world.registry.refusals.news(0)).toMatchObject([target, { name: '', id: '' }]);
+});
+
 describe('a registration without an id', () => {
   test('gets one of the name and eight digits', async () => {
     world.draws = ['a1b2c3d4'];
