@@ -256,3 +256,15 @@ test('a host agent has its own ids, although the ids of other clients are unique
   expect(await idsOf('?hosted=Db-1')).toEqual([]);
   expect((await ask('PUT', 'agent/hosted', { ...own, node: { ...node, name: node.address } })).status).toBe(400);
 });
+
+test("a watch has no details of Consul's API for a node, which a sync of 0.2.0 would fail to copy", async () => {
+  const { host, registry } = await started();
+  await host();
+  await host(pg);
+  const ids: Record<string, string | undefined> = {};
+  for await (const event of registry.watch({ services: [agentService, 'pg'], initial: true, consul: true })) {
+    if (event.type !== 'current') break;
+    ids[event.record.name] = event.record.consul?.id;
+  }
+  expect(ids).toStrictEqual({ [agentService]: undefined, pg: 'pg' });
+});

@@ -1,12 +1,14 @@
 import type { Instance } from '../../../model/machine.ts';
+import { isNodeInstance } from '../../../model/nodes/nodes.ts';
 import type { CurrentRecord } from '../../../model/records.ts';
 
 /**
  * Adds what Consul's API shows of the instance to its record. The sync of another region copies this field, so that
- * Consul's clients find the copy there under the same name. The checks are omitted, because a copy has none.
+ * Consul's clients find the copy there under the same name. The checks are omitted, because a copy has none. A node's
+ * own instance gets no such field: it is no service in Consul's API, and a source would refuse its empty id.
  */
 export function withConsul<T extends object>(record: T, { registration }: Instance): T & Pick<CurrentRecord, 'consul'> {
-  if (!registration.compat) return record;
+  if (!registration.compat || isNodeInstance(registration)) return record;
   const { agent: _agent, checks: _checks, hosted: _hosted, ...consul } = registration.compat.consul;
   return { ...record, consul };
 }
