@@ -33,6 +33,7 @@ interface Group {
   /** It is absent if none of the candidates names an environment. */
   environment: string | undefined;
   readonly candidates: Instance[];
+  leader?: Instance;
   /** The last change of the leader up to that time. */
   last?: Change;
 }
@@ -108,6 +109,7 @@ function* groupingCandidates(
     groups.set(key, group);
     group.environment ??= environmentOf(candidate);
     group.candidates.push(candidate);
+    if (candidate.leaderToken !== undefined) group.leader = candidate;
   }
   return { byElection: groups, keyOf };
 }
@@ -118,7 +120,10 @@ function* notingLastChanges(groups: Groups, events: readonly RegistryEvent[], re
     if (slice.isOver()) yield;
     const change = event.revision <= revision ? changeIn(event) : undefined;
     const group = change && groups.byElection.get(groups.keyOf(change.instance));
-    if (change && group) group.last ??= change;
+    if (!change || !group) continue;
+    // An upgrade can merge two elections, so the changes of a second leader can follow the election of the present one.
+    const { id } = (group.leader ?? change.instance).registration;
+    if (id === change.instance.registration.id) group.last ??= change;
   }
 }
 
@@ -141,11 +146,10 @@ interface Circumstances {
 function* describing(group: Group, circumstances: Circumstances): Sliced<Leadership> {
   const { environment, candidates, last } = group;
   const { isPast, isPartial } = circumstances;
-  let leader = last?.isElection && isPartial ? last.instance : undefined;
+  const leader = group.leader ?? (last?.isElection && isPartial ? last.instance : undefined);
   const counts = { eligible: 0, draining: 0, unhealthy: 0, unknown: 0 };
   for (const candidate of candidates) {
     if (slice.isOver()) yield;
-    if (candidate.leaderToken !== undefined) leader = candidate;
     counts[candidate.status !== 'up' ? candidate.status : isServing(candidate) ? 'eligible' : 'draining']++;
   }
   const change = last?.isElection === (leader !== undefined) ? last : undefined;

@@ -23,11 +23,11 @@ export class Incidents extends MachineDriver {
   readonly history: History;
   readonly refusals = new RefusalRecord();
 
-  constructor(limits: Partial<HistoryLimits> = {}, archive?: EventArchive) {
+  constructor(limits: Partial<HistoryLimits> = {}, archive?: EventArchive, featureLevel: number = latestLevel) {
     super();
     this.history = new History({ revision: 0, wallMs: this.wallMs }, this.#scheduler, limits, archive);
     this.openTerm(1, false);
-    this.apply({ type: 'raise-level', featureLevel: latestLevel });
+    this.apply({ type: 'raise-level', featureLevel });
     this.history.reset(this.state.position);
   }
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { WhyQuery } from '../../../src/model/causes/explanation.ts';
+import { mergedElectionsLevel } from '../../../src/registry/levels.ts';
 import { Incidents } from './incidents.ts';
 
 const role = { candidate: true };
@@ -61,6 +62,16 @@ test('has one entry for each environment, and only one for a question about an e
   expect(await leadersOf()).toEqual(['production p', 'staging a']);
   expect(await leadersOf('staging')).toEqual(['staging a']);
   expect(await leadersOf('development')).toBeUndefined();
+});
+
+test('names the election of the leader that remains when an upgrade merges two elections', async () => {
+  const stage = new Incidents({}, undefined, mergedElectionsLevel - 1);
+  stage.start('billing/a', { role });
+  const since = stage.now;
+  stage.wait(5);
+  stage.start('billing/p', { role, environment: 'production' });
+  stage.apply({ type: 'raise-level', featureLevel: mergedElectionsLevel });
+  expect((await stage.why('billing')).leaders).toMatchObject([{ instance: 'a', since }]);
 });
 
 test('says that no candidate can be elected', async () => {
