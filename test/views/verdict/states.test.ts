@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { inOneGo } from '../../../src/base/slices.ts';
+import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../src/cli/commands/instances/drain.ts';
 import { verdictFor, verdictText } from '../../../src/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
@@ -145,4 +146,12 @@ test('needs attention below the greatest minimum of an environment, also if noth
   expect(verdictOf('mail').others).toEqual([expect.not.objectContaining({ min_up: expect.anything() })]);
   world.start('mail/b', { ...production, version: '2.0.0' });
   expect([said('mail'), problems()]).toEqual([['up', false], []]);
+});
+
+test('status does not attribute a problem to an environment if a member of 0.2.0 sends no verdict', () => {
+  world.start('mail/a', { environment: 'staging' });
+  world.lapse('mail/a');
+  const { overview } = readsOf(world);
+  const problems = overview.problems.map(({ verdict: _verdict, ...problem }) => problem);
+  expect(renderOverview({ ...overview, problems }, false, 'production')).toMatch(/ needs? attention\n/);
 });

@@ -161,7 +161,9 @@ function renderSources(sources: readonly SourceRecord[], colour: boolean): strin
 
 export function renderOverview(whole: Overview, colour: boolean, environment?: string): string {
   const overview = problemsIn(whole, environment);
-  const where = environment === undefined ? '' : ` in ${environment}`;
+  // A member or a gateway of 0.2.0 sends no verdicts, so its problems are those of all environments.
+  const isNarrowed = environment !== undefined && whole.problems.every(({ verdict }) => verdict);
+  const where = isNarrowed ? ` in ${environment}` : '';
   const { instances, instances_up, failed_regions, problems, problems_total } = overview;
   const up = `${instances_up} of ${instances} instances up`;
   const nodes = renderNodeProblems(whole, colour) + renderDrainedNodes(whole, colour);
