@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { existsSync, lstatSync, readlinkSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { Option } from 'commander';
 import type { OptionSources } from '../../config/given-options.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
@@ -60,7 +61,37 @@ export function optionsOfMembers({ config, clusterSecretFile }: MemberFlags): re
 
 /** @throws CommandError if the options are invalid */
 export function dataDirFrom(flags: ServeFlags): string {
-  return readWith(readDataDir, flags, process.env);
+  const given = withoutEmptiedConfig(flags);
+  return readWith(readDataDir, given.flags, given.environment);
+}
+
+/**
+ * Returns the flags and the variables of a restore, without a configuration file that is a broken link into
+ * `--data-dir`. A member that has joined or was restored has such a link, which breaks when the operator empties the
+ * directory for the restore.
+ */
+export function withoutEmptiedConfig(flags: ServeFlags): {
+  readonly flags: ServeFlags;
+  readonly environment: OptionSources['environment'];
+} {
+  const { config, ...others } = flags;
+  const file = config ?? process.env[configVariable];
+  const { 'data-dir': dataDir } = givenFlags(flags);
+  const isEmptied = file && dataDir && isBrokenLink(file) && directoryOfTarget(file) === resolve(dataDir);
+  if (!isEmptied) return { flags, environment: process.env };
+  return { flags: others, environment: { ...process.env, [configVariable]: '' } };
+}
+
+function isBrokenLink(path: string): boolean {
+  try {
+    return lstatSync(path).isSymbolicLink() && !existsSync(path);
+  } catch {
+    return false;
+  }
+}
+
+function directoryOfTarget(link: string): string {
+  return dirname(resolve(dirname(link), readlinkSync(link)));
 }
 
 function readWith<T>(

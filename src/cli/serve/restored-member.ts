@@ -15,7 +15,7 @@ import { restorePauseMs } from '../../registry/locks/locks.ts';
 import { publicAddress } from '../../server/inviter.ts';
 import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
 import { writeSecretFile } from '../../server/secret-file.ts';
-import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
+import { givenFlags, type ServeFlags, withoutEmptiedConfig } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { clientTokenVariables, ignoredTokenText, withoutClientToken } from './client-token.ts';
 import { chooseDnsPort } from './inherited-dns.ts';
@@ -50,15 +50,16 @@ export class RestoredMember {
    * @param oldDirectory the data directory to restore from, or `null` for a backup file
    * @throws CommandError
    */
-  constructor(dataDir: string, flags: ServeFlags, oldDirectory: string | null) {
+  constructor(dataDir: string, allFlags: ServeFlags, oldDirectory: string | null) {
+    const { flags, environment } = withoutEmptiedConfig(allFlags);
     this.#dataDir = resolve(dataDir);
     this.#oldDirectory = oldDirectory;
     const directories = [this.#dataDir, ...(oldDirectory === null ? [] : [oldDirectory])];
-    this.#config = flags.config ?? (process.env[configVariable] || directories.map(optionsFileIn).find(existsSync));
+    this.#config = flags.config ?? (environment[configVariable] || directories.map(optionsFileIn).find(existsSync));
     const problems: string[] = [];
     const sources = {
       flags: givenFlags(flags),
-      environment: withoutClientToken(process.env),
+      environment: withoutClientToken(environment),
       configFile: this.#config,
     };
     this.#given = gatherOptions(sources, problems);

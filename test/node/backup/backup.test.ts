@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RestoredMember } from '../../../src/cli/serve/restored-member.ts';
 import { problemTextOf } from '../../../src/model/advice/findings.ts';
 import type { WatchEvent } from '../../../src/model/records.ts';
@@ -184,6 +184,20 @@ test('a recovery from a data directory speaks of no backup, and says that locks 
   const steps = await new RestoredMember(data, {}, old).store(await readBackup(file));
   expect(steps).toContain(`The recovered data is in the new data directory ${data}. Now start the member`);
   expect(steps).toContain('ends all locks and sessions, and grants no lock for its first 30 s');
+});
+
+test('a restore ignores a configuration that links into the emptied data directory, and no other missing one', async () => {
+  await cluster.start();
+  await save(await cluster.member('a').backUp());
+  const [link, data] = [join(directory, 'manifest.json'), join(directory, 'data')];
+  symlinkSync(join(data, 'options.json'), link);
+  const recover = (into: string, ...more: string[]) => run(['recover', '--from', file, '--data-dir', into, ...more]);
+  expect((await recover(join(directory, 'other'), '--config', link)).err).toContain('the file cannot be read');
+  expect(await recover(data, '--config', link)).toMatchObject({ code: 0 });
+  rmSync(data, { recursive: true });
+  vi.stubEnv('MANIFEST_CONFIG', link);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await recover(data)).toMatchObject({ code: 0 });
 });
 
 test('the command prints how to start the member and to add the others', async () => {
