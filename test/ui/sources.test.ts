@@ -21,8 +21,11 @@ async function expectNodeIn(page: Awaited<ReturnType<typeof openUi>>, url: strin
   await page.locator('.service-instances').getByRole('link', { name: 'web-4' }).waitFor();
   await page.goto(`${url}/ui/#/`);
   await page.getByRole('link', { name: 'Node web-4' }).waitFor();
-  await page.getByRole('link', { name: 'Node web-4' }).click();
+  await call(url, 'PATCH', '/v1/nodes/web-4/maintenance', { draining: true, reason: 'new disk' });
+  await page.getByText(/^Node web-4: drained since .* with the reason "new disk"$/).waitFor();
+  await page.getByRole('link', { name: 'Node web-4' }).first().click();
   await shop.waitFor();
+  await page.getByRole('row', { name: 'web-4 10.0.0.4 unhealthy, draining: check disk' }).waitFor();
 }
 
 describeInBrowser('sources in the web UI', () => {

@@ -31,7 +31,9 @@ export function Nodes({ selected }: { readonly selected: string | undefined }) {
       const node = nodeOfRecord(record);
       return node ? { node, record } : [];
     })
-    .sort(({ node: one }, { node: other }) => rankOf(one) - rankOf(other) || compareNaturally(one.name, other.name));
+    .sort(
+      (one, other) => rankOf(one.record) - rankOf(other.record) || compareNaturally(one.node.name, other.node.name),
+    );
   const isFound = rows.some(({ node }) => node.name === selected);
   const section = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
@@ -72,8 +74,8 @@ export function Nodes({ selected }: { readonly selected: string | undefined }) {
   );
 }
 
-function rankOf({ status, maintenance }: NodeRecord): number {
-  return status === 'unhealthy' ? 0 : maintenance ? 1 : 2;
+function rankOf({ status, draining }: InstanceRecord): number {
+  return status === 'unhealthy' ? 0 : draining ? 1 : 2;
 }
 
 interface RowProps {
@@ -97,7 +99,7 @@ function Row({ node: { name, address, status, maintenance, version }, record, is
       <td class="wide mono">{address}</td>
       <td class="text">
         <span class={status === 'unhealthy' ? 'bad' : ''}>{status}</span>
-        {maintenance && <span class="warn">, in maintenance</span>}
+        {record.draining && <span class="warn">, {maintenance ? 'in maintenance' : 'draining'}</span>}
         {(check?.status === 'critical' || check?.status === 'warning') && (
           <>
             : <CheckText check={check} of={record} />

@@ -103,6 +103,7 @@ export function Problems({ status, overview }: ProblemsProps) {
           </a>
         </p>
       )}
+      <DrainedNodes overview={overview} />
       {overview.failures_known_since && <Forgotten before={overview.failures_known_since} />}
     </section>
   );
@@ -203,6 +204,23 @@ function NodeText({ problem }: { readonly problem: NodeProblem }) {
       <div class="since">
         <Since time={since} />
       </div>
+    </>
+  );
+}
+
+/** Lists the drained nodes below the problems. A drain needs no attention, but a forgotten one must be seen. */
+function DrainedNodes({ overview }: { readonly overview: Overview }) {
+  const { drained_nodes: shown = [], drained_nodes_total: total = 0 } = overview;
+  return (
+    <>
+      {shown.map(({ node, text }) => (
+        <p key={node} class="soft links more">
+          <a href={linkTo('cluster', null, { node })}>Node {node}</a>: <bdi>{text}</bdi>
+        </p>
+      ))}
+      {total > shown.length && (
+        <p class="soft more">Drained nodes that are not listed: {count(total - shown.length)}.</p>
+      )}
     </>
   );
 }
