@@ -2,7 +2,10 @@ import type { ManifestClient } from '../../src/client/index.ts';
 import { callAsAdmin } from '../../test/process/released-level-9.ts';
 import { registration } from '../../test/process/rest.ts';
 
-/** Causes a guarded drain, a refused drain and a forced drain, and leaves a drained node with a hosted instance behind. */
+/**
+ * Causes a guarded drain, a refused drain and a forced drain. Leaves behind the drain of a restart whose instance has
+ * deregistered, and a drained node with a hosted instance.
+ */
 export async function writeDrains(url: string, client: ManifestClient, prefix: string): Promise<void> {
   const name = `guarded-${prefix}`;
   const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
@@ -12,6 +15,11 @@ export async function writeDrains(url: string, client: ManifestClient, prefix: s
   const refusal = await client.setMaintenance({ name, id: 'forced', draining: true }).catch((error) => error);
   if (refusal.code !== 'too_few_instances') throw new Error('The guard has not refused a drain.', { cause: refusal });
   await client.setMaintenance({ name, id: 'forced', draining: true, force: true, reason: 'a broken rack' });
+
+  const restarting = { name: `restarting-${prefix}`, id: 'one' };
+  await client.register(registration(restarting.name, restarting.id));
+  await client.setMaintenance({ ...restarting, draining: true, restart: true });
+  await client.deregister(restarting);
 
   const node = { name: `node-${prefix}`, address: '192.0.2.7', meta: { rack: 'r1' }, version: '1.0.0' };
   const check = {

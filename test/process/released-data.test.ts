@@ -50,6 +50,11 @@ test.each(archives)('members continue with the data directories and the backup i
     }
     expect(await contentOf(cluster.url(0))).toMatchObject(expected);
     expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'new'))).status).toBe(201);
+    // No read shows the drain of an instance that has deregistered during its restart, until it registers again.
+    for (const name of level >= 10 ? ['restarting-in-snapshot', 'restarting-in-log'] : []) {
+      await call(cluster.url(0), 'POST', '/v1/services', registration(name, 'one'));
+      expect((await call(cluster.url(0), 'GET', `/v1/services/${name}/one`)).body).toMatchObject({ draining: true });
+    }
     await waitFor(async () => (await cluster.status(0)).feature_level === latestLevel || undefined, {
       timeoutMs: 60_000,
       what: 'the latest feature level',
