@@ -6,6 +6,7 @@ import { basename, dirname, join } from 'node:path';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { decodeMembership } from '../../raft/membership.ts';
 import { revisionAtFounding } from '../../registry/founding-numbers.ts';
+import { latestLevel } from '../../registry/levels.ts';
 import { headerOf, type SnapshotHeader, withHeader } from '../../registry/snapshot.ts';
 import { DurableStorage } from '../../storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../storage/failures.ts';
@@ -76,7 +77,11 @@ export function beginsLikeBackup(path: string): Promise<boolean> {
   return withFile(path, async ({ read }) => Buffer.from(await read(0, 32)).includes('{"format":', 1));
 }
 
-/** @param take gets each chunk @throws BackupError */
+/**
+ * Accepts a backup of any feature level, so that a job keeps saving backups when its cluster is upgraded before it.
+ * @param take gets each chunk
+ * @throws BackupError
+ */
 export async function readBackupFile(
   file: BackupFile,
   take?: (chunk: Buffer) => Promise<void> | void,
@@ -84,7 +89,7 @@ export async function readBackupFile(
   const headers: SnapshotHeader[] = [];
   try {
     const description = await readSnapshotFile(file, file.path, async (chunk) => {
-      if (headers.length === 0) headers.push(headerOf(chunk));
+      if (headers.length === 0) headers.push(headerOf(chunk, Number.POSITIVE_INFINITY));
       await take?.(chunk);
     });
     const [header] = headers;
@@ -174,6 +179,11 @@ async function openUnused(files: Files): Promise<DurableStorage> {
 
 export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
   const backup = await readBackupFile(file);
+  if (backup.header.format > latestLevel) {
+    throw new BackupError(
+      `The backup has feature level ${backup.header.format}, and this release supports levels up to ${latestLevel}. Restore it with the release that the cluster ran, or with a later one.`,
+    );
+  }
   const revision = revisionAfter(backup.header, wallMs);
   const numbers = { term: 0, revision, foundingRevision: revision, nextLeaseId: revision + 1 };
   const storage = await openUnused(files);
