@@ -139,7 +139,7 @@ test('a container is healthy, belongs to nobody special, and holds only what a m
     look,
   ]);
   expect(JSON.parse(found)).toEqual({
-    app: ['LICENSE', 'bin', 'dist', 'node_modules', 'package.json', 'proto'],
+    app: ['LICENSE', 'bin', 'dist', 'docs', 'node_modules', 'package.json', 'proto'],
     tools: [],
     tests: [],
     npmrc: false,
