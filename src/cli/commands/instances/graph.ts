@@ -44,11 +44,18 @@ async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo):
   const environment =
     flags.environment === undefined ? undefined : checkedEnvironment(flags.environment, '--environment');
   const client = await clientFor(flags);
-  const whole = graphIn(await client.dependencies(), environment);
+  const received = await client.dependencies();
+  // A member or a gateway of 0.2.0 sends no verdicts, and nothing else in its graph names an environment.
+  const isNarrowed = environment !== undefined && received.services.every(({ verdict }) => verdict);
+  if (environment !== undefined && !isNarrowed)
+    io.writeError(
+      'warning: the graph shows all environments, because the member or gateway runs an earlier release. Upgrade it to use --environment.\n',
+    );
+  const whole = graphIn(received, environment);
   const direction = flags.dependents ? 'dependents' : 'dependencies';
   const graph = name === null ? whole : partOf(whole, name, direction);
   if (name !== null && graph.services.length === 0 && graph.missing.length === 0) {
-    const where = environment === undefined ? '' : ` in ${environment}`;
+    const where = isNarrowed ? ` in ${environment}` : '';
     throw new CommandError(
       `service "${name}" is not registered${where}, and no service depends on it`,
       exitCodes.notFound,
