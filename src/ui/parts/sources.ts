@@ -1,10 +1,15 @@
 import type { SourceRecord } from '../../model/sources/sources.ts';
+import { nowMs } from '../live/clock.ts';
+import { hasLeader, knownAtMs } from '../live/freshness.ts';
+import { type ShownSource, shownSource } from '../live/shown-source.ts';
 import { useView } from '../live/use-view.ts';
 
 /** The age of a source changes without a new revision, so a page reads the sources again at this interval. */
 const sourcesEveryMs = 2_000;
 
-export const stateClasses = { current: '', behind: 'warn', stale: 'bad' } as const;
+export function sourceNow(source: SourceRecord): ShownSource {
+  return shownSource(source, hasLeader.value ? null : nowMs.value - knownAtMs.value);
+}
 
 /** Returns the sources, including the peer regions. The list is empty if the member's release does not know sources. */
 export function useSources(): readonly SourceRecord[] {

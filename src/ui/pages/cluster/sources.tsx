@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
-import { byDistance, stateClasses, useSources } from '../../parts/sources.ts';
+import { byDistance, sourceNow, useSources } from '../../parts/sources.ts';
 import { count, duration } from '../../parts/time.tsx';
 
 const regionWords = { title: 'Peer regions', name: 'Region', detail: 'Distance', holder: 'Follower', age: 'Lag' };
@@ -27,6 +27,7 @@ interface SourceTableProps {
 
 function SourceTable({ words, sources, children }: SourceTableProps) {
   if (sources.length === 0) return null;
+  const rows = sources.map((source) => ({ ...source, ...sourceNow(source) }));
   return (
     <section class="sources">
       <div class="heading">
@@ -45,13 +46,13 @@ function SourceTable({ words, sources, children }: SourceTableProps) {
           </tr>
         </thead>
         <tbody>
-          {sources.map(({ name, kind, remote, distance, state, holder, instances, omitted, synced_at, age }) => (
+          {rows.map(({ name, kind, remote, distance, state, colour, holder, instances, omitted, synced_at, age }) => (
             <tr key={name}>
               <td class="text">
                 <b>{name}</b>
               </td>
               <td class="wide">{remote ? distance : kind}</td>
-              <td class={stateClasses[state]}>{state}</td>
+              <td class={colour}>{state}</td>
               <td class="text">{holder === undefined ? <span class="warn">none</span> : <bdi>{holder}</bdi>}</td>
               <td class={omitted ? 'number warn' : 'number'}>
                 {count(instances)}

@@ -6,7 +6,7 @@ import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
-import { stateClasses } from '../../parts/sources.ts';
+import { sourceNow } from '../../parts/sources.ts';
 import { count, duration } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import './sections.css';
@@ -35,7 +35,8 @@ export function CopiesIn({ name, regions }: { readonly name: string; readonly re
 }
 
 function Region({ region, copies }: { readonly region: SourceRecord; readonly copies: readonly InstanceRecord[] }) {
-  const { name, state, age, synced_at } = region;
+  const { name, synced_at } = region;
+  const { state, colour, age } = sourceNow(region);
   const list = useRef<HTMLUListElement>(null);
   const [isWhole, showWhole] = useWholeList(list, shownCopies);
   const shown = isWhole ? copies : copies.slice(0, shownCopies);
@@ -44,7 +45,7 @@ function Region({ region, copies }: { readonly region: SourceRecord; readonly co
     <>
       <h3>
         <b>{name}</b>{' '}
-        <span class={stateClasses[state] || 'soft'}>
+        <span class={colour || 'soft'}>
           {count(up)} of {count(copies.length)} up · {state !== 'current' && `${state}, `}
           {synced_at === null ? 'never in sync' : `the copy is ${duration(age)} old`}
         </span>
