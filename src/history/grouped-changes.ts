@@ -27,8 +27,9 @@ export interface ChangeGroup {
 }
 
 /**
- * Groups equal changes that are close in time, even with other changes between them, but not across a rollback. It
- * stops at the first change that would exceed `maxGroups`, so each change belongs to exactly one page.
+ * Groups equal changes that are close in time, even with other changes between them, but not across a rollback or
+ * across the steps of a rolling restart. It stops at the first change that would exceed `maxGroups`, so each change
+ * belongs to exactly one page.
  * @param events the events, latest first
  * @param combines if false, each change is a group of its own
  */
@@ -40,11 +41,17 @@ export function* groupingChanges(
   const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { ids: Set<string> })[] = [];
   const byKind = new Map<string, (typeof groups)[number]>();
   const rollouts = new Rollouts();
+  const restarts = new RestartSteps();
   const nodeDrains = combines ? yield* findingNodeDrains(events) : undefined;
   for (const event of events) {
     if (combines && slice.isOver(longStep)) yield;
     const ofNode = nodeDrains?.size ? nodeDrains.get(drainKeyOf(event)) : undefined;
-    const kind = ofNode ? String(ofNode.revision) : combines ? kindOf(event) + rollouts.numberOf(event) : '';
+    const step = combines ? restarts.numberOf(event) : 0;
+    const kind = ofNode
+      ? String(ofNode.revision)
+      : combines
+        ? `${kindOf(event)}${rollouts.numberOf(event)} ${step}`
+        : '';
     const { name, id } = event.instance.registration;
     const key = ofNode ? `${name}/${id}` : id;
     const group = byKind.get(kind);
@@ -123,6 +130,31 @@ class Rollouts {
     this.#started.set(name, after);
     this.#numbers.set(key, number);
     return number;
+  }
+}
+
+/**
+ * Numbers the steps of a rolling restart. A step is over if its drain ends before another instance is drained. One group
+ * for both steps would read as if both instances had been out of use at once.
+ */
+class RestartSteps {
+  /** The current step of each service, with the id of the earliest drain that was seen in that step. */
+  readonly #steps = new Map<string, { readonly number: number; readonly drained?: string }>();
+
+  /**
+   * Returns the number of the step if an event begins or ends a drain, or changes the status during a drain, and
+   * otherwise 0. Pass each event once, latest first.
+   */
+  numberOf({ type, instance, previous }: RegistryEvent): number {
+    const [drained, drains] = [previous?.maintenance?.draining === true, instance.maintenance?.draining === true];
+    if (!previous || (drained === drains && !(drains && type === 'status'))) return 0;
+    const { id } = instance.registration;
+    const service = serviceKeyOf(instance.registration);
+    let step = this.#steps.get(service) ?? { number: 1 };
+    if (!drained) step = { number: step.number, drained: id };
+    else if (!drains && (step.drained ?? id) !== id) step = { number: step.number + 1 };
+    this.#steps.set(service, step);
+    return step.number;
   }
 }
 

@@ -84,6 +84,18 @@ test('groups drains of one service that began at different times', () => {
   expect(groupsOf(events)).toMatchObject([{ instances: 2 }]);
 });
 
+test('groups the drains of a rolling restart only if they overlapped', () => {
+  stage.start('api/d');
+  const from = stage.state.position.revision;
+  for (const ids of ['a', 'bc']) {
+    for (const id of ids) stage.drain(`api/${id}`);
+    for (const status of ['critical', 'passing'] as const) for (const id of ids) stage.report(`api/${id}`, status);
+    for (const id of ids) stage.drain(`api/${id}`, false);
+  }
+  const events = [...stage.history.recent.ofService('api')].filter(({ revision }) => revision > from).reverse();
+  expect(groupsOf(events).map(({ instances }) => instances)).toEqual([2, 2, 2, 2, 1, 1, 1, 1]);
+});
+
 test('shows the drain of a node as one action, and a forced service beside it', async () => {
   const node = { name: 'db-1', address: '10.0.0.1', meta: {}, version: '0.3.0' };
   for (const Name of [null, 'db', 'mail', 'queue']) {
