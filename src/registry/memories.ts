@@ -182,6 +182,10 @@ export class Tombstones {
     return [...this.#tombstones.values(), ...this.#drained.values()];
   }
 
+  drainedOf(service: string): Tombstone[] {
+    return this.#drained.values().filter(({ name }) => name === service);
+  }
+
   forget(leaseMs: number): void {
     this.#tombstones.forget(leaseMs);
     this.#drained.forget(leaseMs);

@@ -227,6 +227,11 @@ export class RegistryState {
     return this.#tombstones.find(name, id);
   }
 
+  /** Returns the tombstones of a service that keep the drain of a restart, with the oldest first. */
+  drainedTombstones(service: string): readonly Tombstone[] {
+    return this.#tombstones.drainedOf(service);
+  }
+
   /** The estimated heap memory of the remembered request results and of the tombstones. */
   get rememberedBytes(): { readonly requests: number; readonly tombstones: number } {
     return { requests: this.#requests.bytes, tombstones: this.#tombstones.bytes };

@@ -4,10 +4,11 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { environmentOf, whyNotCounted } from '../model/drains/guard.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
+import type { Instance, RegistryEvent, Tombstone } from '../model/machine.ts';
 import type { MinimumNote, Overview } from '../model/overview.ts';
 import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
+import type { Surroundings } from './verdict/index.ts';
 import { isCrash, isRemoval } from './why/losses.ts';
 import { clauseOf, counted, listOf, removalClauseOf, sentence, timeOf } from './why/sentences.ts';
 
@@ -21,6 +22,9 @@ interface Noted {
   readonly service: ListedService;
   readonly verdict: EnvironmentVerdict;
 }
+
+/** The removal of a draining instance. */
+type Absence = Pick<Tombstone, 'id' | 'atWallMs'>;
 
 /** Collects the overview's notes on minimums. Only the notes that the overview shows are put into words. */
 export class MinimumNotes {
@@ -36,10 +40,14 @@ export class MinimumNotes {
     }
   }
 
-  *describing(history: LocalEvents): Sliced<Pick<Overview, 'minimum_notes' | 'minimum_notes_total'>> {
+  *describing(
+    history: LocalEvents,
+    { removed }: Surroundings,
+  ): Sliced<Pick<Overview, 'minimum_notes' | 'minimum_notes_total'>> {
     const notes: MinimumNote[] = [];
     for (const { service, verdict } of this.#first.items) {
-      const text = (yield* describingMinimum(service, verdict, history.ofService(service.name))).join(' ');
+      const tombstones = removed?.drainedTombstones(service.name) ?? [];
+      const text = (yield* describingMinimum(service, verdict, history.ofService(service.name), tombstones)).join(' ');
       const { environment } = verdict;
       // The service can have got another instance between two slices.
       if (text !== '') notes.push({ service: service.name, ...(environment && { environment }), text });
@@ -62,11 +70,13 @@ function filterFor({ environment = 'production' }: EnvironmentVerdict): (instanc
  * Returns no sentence if the service has no minimum, or has a spare instance. The causes are the drains and the latest
  * removal. Failed instances are omitted, because the verdict names them.
  * @param events the events of the service, latest first
+ * @param tombstones the tombstones of the service that keep a drain, oldest first
  */
 export function* describingMinimum(
   service: ListedService | undefined,
   verdict: EnvironmentVerdict,
   events: Iterable<RegistryEvent>,
+  tombstones: readonly Tombstone[],
 ): Sliced<readonly string[]> {
   const { min_up: minimum, serving, environment } = verdict;
   if (!service || !minimum) return [];
@@ -75,24 +85,25 @@ export function* describingMinimum(
   const needs = `${service.name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}`;
   if (serving >= minimum && size > minimum) return [];
   const latest = yield* takingLatest(events, isThere);
-  const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(latest));
+  const left = yield* findingUnreplaced(service, verdict, tombstones);
+  const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(latest, left));
   if (serving >= minimum) return [`${needs}.`, ...blocks];
   const causes = serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
   return [`${needs}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}.`, ...causes, ...blocks];
 }
 
 /** A lower minimum would let a broken release continue, so it is not advised while a drained instance is absent. */
-function sentencesOnBlock(size: number, absent: readonly RegistryEvent[]): readonly string[] {
+function sentencesOnBlock(size: number, absent: readonly Absence[]): readonly string[] {
   const last = absent.at(-1);
   if (!last)
     return [
       `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}. Add an instance or lower min_up.`,
     ];
-  const ids = listOf(absent.map(({ instance }) => instance.registration.id));
+  const ids = listOf(absent.map(({ id }) => id));
   return [
     absent.length === 1
-      ? `Instance ${ids} left at ${timeOf(last.atMs)} while it was drained, and has not returned.`
-      : `Instances ${ids} left while they were drained, the last at ${timeOf(last.atMs)}, and have not returned.`,
+      ? `Instance ${ids} left at ${timeOf(last.atWallMs)} while it was drained, and has not returned.`
+      : `Instances ${ids} left while they were drained, the last at ${timeOf(last.atWallMs)}, and have not returned.`,
     'Further drains wait until an instance returns or is added.',
   ];
 }
@@ -111,16 +122,41 @@ function* takingLatest(
   return latest;
 }
 
-/** Returns the removals of draining instances that have not returned, and that no new id has replaced, oldest first. */
-function* findingAbsent(latestFirst: readonly RegistryEvent[]): Sliced<readonly RegistryEvent[]> {
-  const absent = new Map<string, RegistryEvent>();
+/** Returns the tombstones of the verdict's environment after which no instance was added there. */
+function* findingUnreplaced(
+  service: ListedService,
+  verdict: EnvironmentVerdict,
+  tombstones: readonly Tombstone[],
+): Sliced<readonly Tombstone[]> {
+  const { environment = 'production' } = verdict;
+  let addedMs = 0;
+  for (const { instance } of tombstones.length > 0 ? service.entries() : []) {
+    if (environmentOf(instance) === environment) addedMs = Math.max(addedMs, instance.registeredAtMs);
+    if (slice.isOver()) yield;
+  }
+  return tombstones.filter(
+    ({ drain, atWallMs }) => (drain?.metadata.environment ?? 'production') === environment && atWallMs >= addedMs,
+  );
+}
+
+/**
+ * Returns the removals of draining instances that have not returned, and that no new id has replaced, oldest first. Only
+ * the drain of a restart leaves a tombstone, so the events come first. The tombstones add the restarts from before the
+ * events, such as those in a restored backup.
+ */
+function* findingAbsent(
+  latestFirst: readonly RegistryEvent[],
+  tombstones: readonly Tombstone[],
+): Sliced<readonly Absence[]> {
+  const absent = new Map<string, Absence>(tombstones.map((each) => [each.id, each]));
+  for (const { instance } of latestFirst) absent.delete(instance.registration.id);
   const known = new Set<string>();
   for (const event of latestFirst.toReversed()) {
     if (slice.isOver()) yield;
     const { id } = event.instance.registration;
     const [oldest = id] = absent.keys();
     if (event.previous === null) absent.delete(known.has(id) ? id : oldest);
-    else if (isRemoval(event) && event.previous.maintenance?.draining) absent.set(id, event);
+    else if (isRemoval(event) && event.previous.maintenance?.draining) absent.set(id, { id, atWallMs: event.atMs });
     known.add(id);
   }
   return [...absent.values()];

@@ -127,7 +127,7 @@ export function* makingOverview(
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
-  const notes = yield* minimums.describing(history);
+  const notes = yield* minimums.describing(history, surroundings);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];

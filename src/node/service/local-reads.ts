@@ -211,8 +211,10 @@ export class LocalReads {
   }
 
   #records(): Records {
-    const { catalog, copies, position } = this.#context.state;
-    return { catalog, copies, refusals: this.refusals, history: this.#history.recent, nowMs: position.wallMs };
+    const { state } = this.#context;
+    const { catalog, copies, position } = state;
+    const history = this.#history.recent;
+    return { catalog, copies, refusals: this.refusals, removed: state, history, nowMs: position.wallMs };
   }
 
   #memoryOfSearch(): number {

@@ -12,6 +12,7 @@ import type { Environment } from '../../model/records.ts';
 import { type EnvironmentVerdict, type Failure, type Verdict, verdictIn, verdictStates } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
 import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
 import { failedNodeOf } from '../nodes.ts';
@@ -27,6 +28,7 @@ import { emptyTally, environmentOf, type Tallies, tallying } from './tally.ts';
 export interface Surroundings {
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
   readonly refusals?: Refusals | undefined;
+  readonly removed?: Pick<RegistryState, 'drainedTombstones'> | undefined;
 }
 
 /** Everything that a verdict rests on. */

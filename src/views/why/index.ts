@@ -41,7 +41,7 @@ const clockLagMs = 60_000;
 /** The explanations of a member run one at a time, because each keeps pages of the archive in memory. */
 const queues = new WeakMap<History, OneAtATime>();
 
-type State = Pick<RegistryState, 'catalog' | 'position' | 'clusterEvents' | 'copies'>;
+type State = Pick<RegistryState, 'catalog' | 'position' | 'clusterEvents' | 'copies' | 'drainedTombstones'>;
 
 interface Means {
   readonly state: State;

@@ -30,12 +30,13 @@ export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage):
  * @param isExplained true if other sentences explain a current outage
  */
 export function* describingPresent(
-  { catalog, copies }: Pick<RegistryState, 'catalog' | 'copies'>,
+  registry: Pick<RegistryState, 'catalog' | 'copies' | 'drainedTombstones'>,
   { service, nowMs, environment }: Inquiry,
   { past }: Investigation,
   verdict: Verdict,
   isExplained: boolean,
 ): Sliced<readonly string[]> {
+  const { catalog, copies } = registry;
   const { state, region, failure, unserved } = verdict;
   const sentences: string[] = [];
   if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, verdict, nowMs));
@@ -55,7 +56,10 @@ export function* describingPresent(
     sentences.push(...(yield* describingDrains(catalog, isExplained ? drained.filter(hasFailed) : drained)));
   // If other instances serve, a lasting outage is about the failure, and has named it.
   if (!isExplained || verdict.serving === 0) sentences.push(...sentencesOnFailures(drained));
-  sentences.push(...(yield* describingMinimum(catalog.service(service), verdict, past.events.toReversed())));
+  const tombstones = registry.drainedTombstones(service);
+  sentences.push(
+    ...(yield* describingMinimum(catalog.service(service), verdict, past.events.toReversed(), tombstones)),
+  );
   for (const other of verdictsOf(verdict).slice(1)) {
     if (other.needs_attention) sentences.push(`In ${other.environment}, it is ${verdictText(other)}.`);
   }

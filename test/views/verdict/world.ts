@@ -32,8 +32,9 @@ export class World extends Incidents {
   }
 
   get records(): Records {
-    const { catalog, copies, position } = this.state;
-    return { catalog, copies, refusals: this.refusals, history: this.history.recent, nowMs: position.wallMs };
+    const { state, refusals } = this;
+    const { catalog, copies, position } = state;
+    return { catalog, copies, refusals, removed: state, history: this.history.recent, nowMs: position.wallMs };
   }
 
   instancesAt({ service, environment }: Place): readonly Instance[] {

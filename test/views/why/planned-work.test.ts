@@ -22,7 +22,7 @@ const summaryOf = async (service = 'api') => (await stage.why(service)).summary;
 
 function status(): string {
   const { catalog, position } = stage.state;
-  return renderOverview(inOneGo(makingOverview(catalog, position, stage.history.recent)).value, false);
+  return renderOverview(inOneGo(makingOverview(catalog, position, stage.history.recent, stage.records)).value, false);
 }
 
 /** Returns the verdict in the metrics, and the counts that are not 0. */
@@ -71,6 +71,23 @@ describe('an instance that left while it was drained', () => {
     }
     stage.start('api/d');
     stage.stop('api/b');
+    expect(status()).toContain('lower min_up');
+  });
+
+  test('is still named when the history of its restart is lost, as after a restore', async () => {
+    stage.start('api/s', { environment: 'staging' });
+    for (const id of 'sc') {
+      stage.apply({ type: 'set-maintenance', name: 'api', id, draining: true, restart: true });
+      stage.stop(`api/${id}`, 'stopped by SIGTERM');
+    }
+    const named = /Instance c left at \S+ while it was drained, and has not returned\. Further/;
+    const [before] = named.exec(status()) ?? [];
+    stage.wait(60);
+    stage.history.reset(stage.state.position);
+    for (const text of [await summaryOf(), status()]) expect.soft(text).toContain(before);
+    stage.start('api/d');
+    stage.stop('api/b');
+    stage.history.reset(stage.state.position);
     expect(status()).toContain('lower min_up');
   });
 
