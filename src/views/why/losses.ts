@@ -38,7 +38,7 @@ export interface Loss {
   readonly event: RegistryEvent | undefined;
   /** The release of the instance's version, if the instance failed soon after it. */
   readonly release: Release | undefined;
-  /** True if the instance was new and had not been ready yet, or if a safe restart had stopped it. */
+  /** True if the instance was new and had not been ready yet, or if a safe restart or a planned reboot had stopped it. */
   readonly isStart?: boolean;
   /** When the instance first stopped during its current drain. */
   readonly stoppedMs?: number | undefined;

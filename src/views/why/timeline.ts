@@ -1,5 +1,6 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { holdersOf } from '../../model/maintenance.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { mayRestart, stopsInDrain } from '../verdict/rollouts.ts';
 import {
@@ -170,7 +171,9 @@ export class Timeline {
     const isNew = (kind === 'check' || kind === 'reported') && this.#starting.has(instance.registration.id);
     const stoppedMs = this.#stoppedMs.get(instance.registration.id);
     const restarts = isFailureKind(kind) && this.#serving > 0 && stoppedMs !== undefined && mayRestart(instance);
-    const isStart = (isNew || restarts) && !(event && isRemoval(event));
+    // The boot ends the drain of a reboot, and does not wait until the checks pass.
+    const reboots = isFailureKind(kind) && holdersOf(event?.previous?.maintenance).includes('node-restart');
+    const isStart = (isNew || restarts || reboots) && !(event && isRemoval(event));
     const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart, stoppedMs };
     this.losses.push(loss);
     this.#open.set(instance.registration.id, loss);

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
+import type { HostedCheck } from '../../../src/model/nodes/hosted.ts';
 import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
@@ -137,19 +138,26 @@ test('restarts of a drained instance are no flapping', () => {
 
 describe('a drained node', () => {
   const onNode = [`${agentService}/n1`, 'front/f1', 'front/f2', 'shop/s1', 'shop/s2'];
-  const host = () => {
+  const host = (checks: readonly HostedCheck[] = [], boot = 'first') => {
     for (const [Name = '', id = '', at = 1] of [...onNode, 'shop/s3/2'].map((each) => each.split('/'))) {
       const node = { name: `n${at}`, address: `10.0.0.${at}`, meta: {}, version: '0.3.0' };
       const service = Name === agentService ? null : { Name, Port: 80 };
-      const { body, own } = toHostedRegistration({ node, service, checks: [], maintenance: null });
+      const claim = { id: at === 1 ? boot : 'first' };
+      const { body, own } = toHostedRegistration({
+        node,
+        service,
+        checks: service && at === 1 ? checks : [],
+        maintenance: null,
+        claim,
+      });
       const hosted = { ...registration(Name, id, body.metadata), ...own };
       stage.apply({ type: 'register', registration: hosted, validateDependencies: false });
     }
     stage.wait(60);
   };
-  const drain = (draining = true) => {
+  const drain = (draining = true, restart = false) => {
     const services = [agentService, 'front', 'shop'].map((name) => ({ name }));
-    stage.apply({ type: 'set-node-maintenance', node: 'n1', draining, note: 'kernel', services });
+    stage.apply({ type: 'set-node-maintenance', node: 'n1', draining, restart, note: 'kernel', services });
   };
 
   test('is explained with all its instances, and without a copy that was removed before', async () => {
@@ -171,6 +179,30 @@ describe('a drained node', () => {
     drain(false);
     expect(status()).not.toContain('node n1');
   });
+
+  test.each([
+    [20, { cause: 'drain', summary: expect.stringContaining('because the node n1 was drained') }, /no outage/],
+    [601, { cause: 'check' }, /was partly down/],
+  ])(
+    'is explained after its reboot, if the checks fail for a further %i s after the boot',
+    async (seconds, ofFront, ofShop) => {
+      const report = (status: 'passing' | 'critical') => {
+        for (const [name = '', id = ''] of onNode.slice(1).map((each) => each.split('/')))
+          stage.apply({ type: 'set-check', name, id, check: 'own', status, output: '' });
+      };
+      const check = { id: 'own', name: '', notes: '', kind: 'script', output: '', of_node: false } as const;
+      host([{ ...check, status: 'passing' }]);
+      drain(true, true);
+      report('critical');
+      stage.wait(20);
+      expect(await stage.why('front')).toMatchObject({ cause: 'drain' });
+      host([{ ...check, status: 'critical' }], 'second');
+      stage.wait(seconds);
+      report('passing');
+      expect.soft(await stage.why('front')).toMatchObject(ofFront);
+      expect(await summaryOf('shop')).toMatch(ofShop);
+    },
+  );
 
   test('has 10 minutes for its reboot', async () => {
     host();
