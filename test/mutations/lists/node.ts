@@ -273,6 +273,15 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/registry/commands.ts',
     search: 'if (check === null) throw',
     replacement: 'if (check === null) return command as ClientCommand;\n  if (check === null) throw',
+    // The simulator cannot see this bug. The leader still refuses such a command, because `command-rules.ts` has no row for it.
+    caughtBy: [{ test: 'test/registry/commands.test.ts', named: "a client's command" }],
+  },
+  {
+    problem: null,
+    title: 'The leader does not check the content of a forwarded command',
+    file: 'src/registry/commands.ts',
+    search: '  check(command);\n  return command as ClientCommand;',
+    replacement: '  return command as ClientCommand;',
     caughtBy: [
       { test: 'test/registry/commands.test.ts', named: "a client's command" },
       { simulatorSeeds: 30, from: laterClientsFrom },

@@ -162,7 +162,7 @@ export const raftMutations: readonly Mutation[] = [
     replacement: 'if (prevLogIndex > log.lastIndex) return refusal',
     caughtBy: [
       { test: 'test/raft/problems/log.test.ts', named: 'prevLogTerm check:' },
-      { simulatorSeeds: 60, from: 31, world: 'faults' },
+      { simulatorSeeds: 60, from: 91, world: 'faults' },
     ],
   },
   {
