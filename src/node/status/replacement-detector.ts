@@ -1,3 +1,4 @@
+import { hashOf } from '../../history/event-index.ts';
 import type { Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
 import type { ConsulService } from '../../model/compat.ts';
@@ -14,15 +15,21 @@ const maxIds = 1_000;
 const maxReplacementsPerId = 64;
 const maxFindings = 3;
 
+/** A longer address is no host name (RFC 1035, section 2.3.4), although Consul's API accepts it. */
+const maxAddressCharacters = 253;
+
+/** The endpoints are hashed, because their texts would take most of the detector's memory. */
 interface Replacement {
   readonly atMs: number;
   /** The endpoint that was replaced. */
-  readonly from: string;
-  readonly to: string;
+  readonly from: number;
+  readonly to: number;
 }
 
 interface Replaced extends Pick<ConsulService, 'agent' | 'id'> {
   readonly replacements: readonly Replacement[];
+  /** The two endpoints of the latest return to an earlier endpoint. */
+  readonly endpoints: readonly string[];
 }
 
 /**
@@ -44,10 +51,15 @@ export class ReplacementDetector {
     if (type === 'deregistered' || type === 'expired') this.#byInstance.delete(key);
     const before = previous?.registration.compat?.consul;
     if (!before || (before.address === now.address && before.port === now.port)) return;
-    const earlier = this.#byInstance.get(key)?.replacements.slice(1 - maxReplacementsPerId) ?? [];
-    const replacements = [...earlier, { atMs, from: endpointOf(before), to: endpointOf(now) }];
+    if (Math.max(before.address.length, now.address.length) > maxAddressCharacters) return;
+    const known = this.#byInstance.get(key);
+    const earlier = known?.replacements.slice(1 - maxReplacementsPerId) ?? [];
+    const [from, to] = [endpointOf(before), endpointOf(now)];
+    const replacement = { atMs, from: hashOf(from), to: hashOf(to) };
+    const isReturn = earlier.some((each) => each.from === replacement.to);
+    const endpoints = isReturn ? [from, to].sort() : (known?.endpoints ?? []);
     this.#byInstance.delete(key);
-    this.#byInstance.set(key, { agent: now.agent, id: now.id, replacements });
+    this.#byInstance.set(key, { agent: now.agent, id: now.id, replacements: [...earlier, replacement], endpoints });
     const [oldest = ''] = this.#byInstance.keys();
     if (this.#byInstance.size > maxIds) this.#byInstance.delete(oldest);
   }
@@ -55,11 +67,9 @@ export class ReplacementDetector {
   /** Returns a finding for each of the first few ids whose registrations keep replacing each other. */
   findingsAt(wallMs: number): readonly Finding[] {
     const findings: Finding[] = [];
-    for (const { agent, id, replacements } of this.#byInstance.values()) {
+    for (const { agent, id, replacements, endpoints } of this.#byInstance.values()) {
       const returns = returnsIn(replacements.filter(({ atMs }) => wallMs - atMs <= countedMs));
-      const last = returns.at(-1);
-      if (!last || returns.length <= usualReturns) continue;
-      const endpoints = [last.from, last.to].sort();
+      if (returns.length <= usualReturns) continue;
       findings.push(
         agent === ''
           ? finding('consul-id-reused', [], id, endpoints)
@@ -73,7 +83,7 @@ export class ReplacementDetector {
 
 /** Returns the replacements that brought back an endpoint which an earlier one had replaced. */
 function returnsIn(replacements: readonly Replacement[]): readonly Replacement[] {
-  const replaced = new Set<string>();
+  const replaced = new Set<number>();
   return replacements.filter(({ from, to }) => replaced.add(from).has(to));
 }
 

@@ -1,6 +1,9 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { parseService } from '../../../src/model/consul/definitions.ts';
 import { toRegistration } from '../../../src/model/consul/mapping.ts';
+import type { Instance } from '../../../src/model/machine.ts';
+import { ReplacementDetector } from '../../../src/node/status/replacement-detector.ts';
+import { heapUsed } from '../../garbage.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 
@@ -44,4 +47,27 @@ test.each([
 ])('an instance that %s is not reported', async (_, addresses) => {
   const { findings } = await afterRegistrations('10.0.0.9', addresses);
   expect(await findings()).toEqual([]);
+});
+
+test.each([
+  { services: 10, characters: 25_000 },
+  { services: 200, characters: 253 },
+])('$services ids with ever new addresses of $characters characters take little memory', ({ services, characters }) => {
+  const { body, compat } = toRegistration(parseService({ Name: 'billing', Port: 80 }, '10.0.0.9', '10.0.0.9'));
+  const listed = (service: number, round: number) => {
+    // As in a parsed request, the address shares no memory with other strings.
+    const address = Buffer.from(`€${round}`.padEnd(characters, 'x')).toString();
+    const registration = { ...body, id: `billing-${service}`, compat: { consul: { ...compat.consul, address } } };
+    return { registration } as unknown as Instance;
+  };
+  const detector = new ReplacementDetector();
+  const before = heapUsed();
+  for (let service = 0; service < services; service++) {
+    for (let round = 0; round < 64; round++) {
+      const [previous, instance] = [listed(service, round), listed(service, round + 1)];
+      detector.applied({ type: 'updated', revision: round, atMs: 0, previous, instance });
+    }
+  }
+  expect(heapUsed() - before).toBeLessThan(4 * 2 ** 20);
+  expect(detector.findingsAt(0)).toEqual([]);
 });
