@@ -246,3 +246,18 @@ test('the drain of a restart outlasts a deregistration and a cold start, until i
   for (const id of all) await drain(id, { ...undo, restart: true });
   expect(await drained()).toMatchObject([{ id: 'parked' }]);
 });
+
+test('another write does not wait for a flood of drains of a node', async () => {
+  const { done, at, register, host } = await started();
+  await host('db-1', null);
+  let finished = 0;
+  const drains = Array.from({ length: 40 }, () =>
+    at()
+      .setNodeMaintenance({ node: 'db-1', draining: true })
+      .then(() => finished++),
+  );
+  await done(Promise.race(drains));
+  await register('other');
+  expect(finished).toBeLessThan(20);
+  await done(Promise.all(drains));
+});

@@ -1,3 +1,4 @@
+import { OneAtATime } from '../../../base/runtime/one-at-a-time.ts';
 import { crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
 import { asOutput } from '../../../model/checks/checks.ts';
 import { environmentOf, isGuarded, minimumOf } from '../../../model/drains/guard.ts';
@@ -24,6 +25,11 @@ export const endOfAgentsMaintenance = 'the maintenance has ended';
 export class GuardedDrains {
   readonly #context: MemberContext;
   readonly #writes: Writes;
+  /**
+   * The drain of a node is a short command that can take long to apply. If hundreds of them entered the log together,
+   * the heartbeats behind them would time out.
+   */
+  readonly #nodeDrains = new OneAtATime();
 
   constructor(context: MemberContext, writes: Writes) {
     this.#context = context;
@@ -80,13 +86,17 @@ export class GuardedDrains {
     } as const;
     await this.#writes.readiness.catchUp(options);
     await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
-    const services = this.#servicesOf(node, options);
-    const result = await this.#writes.send(
-      { ...write, services, actor },
-      ['node-maintenance', 'refused'],
-      options,
-      instanceRequestId(write, options),
-    );
+    const untilMs = this.#context.nowMs() + this.#writes.readiness.timeoutMs(options);
+    const result = await this.#nodeDrains.run(options.client, () => {
+      const timeoutMs = untilMs - this.#context.nowMs();
+      if (timeoutMs <= 0) throw waitedTooLong();
+      return this.#writes.send(
+        { ...write, services: this.#servicesOf(node, options), actor },
+        ['node-maintenance', 'refused'],
+        { ...options, timeoutMs },
+        instanceRequestId(write, options),
+      );
+    });
     if (result.type !== 'refused') return { node, draining, instances: result.instances, revision: result.revision };
     if (result.code === 'too_few_instances') throw tooFewInstances(result.details);
     if (result.code !== 'forbidden') throw unknownNode(node);
@@ -110,6 +120,11 @@ export class GuardedDrains {
     }
     return [...services].map(([name, environments]) => ({ name, environments }));
   }
+}
+
+function waitedTooLong(): RegistryError {
+  const message = 'This request waited too long behind other drains of nodes. It was not carried out. Send it again.';
+  return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
 }
 
 function unknownNode(node: string): RegistryError {
