@@ -1,10 +1,9 @@
 /** This file fills a member with the keys of Consul's API, and has the requests about them. */
-import { maxValueBytes } from '../../src/model/keys/keys.ts';
+import { maxOperationsPerTransaction, maxValueBytes } from '../../src/model/keys/keys.ts';
 import { call } from '../../test/process/rest.ts';
 import { jsonRequest, type Topic, times } from './requests.ts';
 
 const largeKeys = 4;
-const operationsPerTransaction = 64;
 
 /** The value is sent as a JSON string, whose quotes take two bytes. */
 const largeValue = (i: number) => String(i).padEnd(maxValueBytes - 2, 'x');
@@ -30,14 +29,14 @@ export async function fillWithKeys(url: string): Promise<number> {
   return accepted;
 }
 
-const transaction = (step: (i: number) => object) =>
+const transaction = (step: (i: number) => object, query = '') =>
   jsonRequest(
     'PUT',
-    '/v1/txn',
-    times(operationsPerTransaction, (i) => ({ KV: step(i) })),
+    `/v1/txn${query}`,
+    times(maxOperationsPerTransaction, (i) => ({ KV: step(i) })),
   );
 
-const encodedValue = Buffer.alloc(maxValueBytes / operationsPerTransaction, 'x').toString('base64');
+const encodedValue = Buffer.alloc(maxValueBytes / maxOperationsPerTransaction, 'x').toString('base64');
 
 export const keyTopics: Record<string, Topic> = {
   'key-reads': {
@@ -53,6 +52,7 @@ export const keyTopics: Record<string, Topic> = {
     rest: () => [
       transaction(() => ({ Verb: 'get-tree', Key: '' })),
       transaction(() => ({ Verb: 'get', Key: 'large/0' })),
+      transaction((i) => ({ Verb: 'get-or-empty', Key: `large/${i}` }), '?stale'),
       transaction(() => ({ Verb: 'set', Key: 'large/1', Value: encodedValue })),
     ],
   },

@@ -1,6 +1,6 @@
 /**
  * Most cases mix all operations of the REST API or of the gRPC services for clients. Some first fill the member up to a
- * quota with services, claims, sessions, keys, the instances of sources, or copies from other regions.
+ * quota with services, claims, sessions, keys, nodes, the instances of sources, or copies from other regions.
  *
  * These patterns select the cases for single interfaces:
  * - `xds`: xDS streams that are never read, or that ask for too many names
@@ -10,6 +10,12 @@
  * - `mcp-`: calls of every MCP tool, batches, waits, subscriptions, and lists of the MCP registry
  * - `batch-lookups`: the batches of lookups that a gateway sends
  * - `sign-in-steps`: sign-ins at a provider on loopback that responds slowly and with long tokens
+ * - `node-`: registrations and check results of host agents, drains of a node, and Consul's reads of nodes
+ * - `guarded-drains`: drains with a minimum and several holders, while the member remembers the drains of removed instances
+ * - `replaced-endpoints`: registrations of Consul ids that keep changing their long addresses
+ * - `collected-heartbeats`, `refused-heartbeats`: heartbeats of registered instances, and heartbeats with an invalid token
+ * - `resumed-watches`: watches by service, tag or dependency that begin at earlier revisions
+ * - `service-metrics`, `dns-over-http`, `manual-pages`: `/v1/metrics/services`, `/v1/dns-query` and `/manual/`
  */
 
 import { parseArgs } from 'node:util';

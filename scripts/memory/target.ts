@@ -3,8 +3,10 @@ import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { type Cluster, startCluster } from '../../test/process/cluster.ts';
 import { call, registration } from '../../test/process/rest.ts';
+import { fillWithDrains } from './drains.ts';
 import { fillWithKeys } from './keys.ts';
 import { fillWithLeases, leaseConditions } from './leases.ts';
+import { fillWithNodes } from './nodes.ts';
 import { largeService, type Prepared } from './requests.ts';
 import { type Provider, startProvider } from './sign-in.ts';
 import { fillWithSources } from './sources.ts';
@@ -13,7 +15,8 @@ import { fillWithSources } from './sources.ts';
  * `changing`: all records are replaced again and again. `connected`: few services with many dependencies, and `numerous`: many
  * small services. Both fill the quota, and one of their services changes all the time. The conditions of `leases.ts` fill the quota
  * of claims or sessions, in addition to the instances. `keys`, `sources` and `copies` do the same for their quotas. With
- * `sign-in`, the member has an OpenID provider.
+ * `sign-in`, the member has an OpenID provider. `nodes` fills the quota with the instances of host agents. With `drained`,
+ * the member remembers as many drains of removed instances as it can.
  */
 export const conditions = [
   'steady',
@@ -26,6 +29,8 @@ export const conditions = [
   'sources',
   'copies',
   'sign-in',
+  'nodes',
+  'drained',
 ] as const;
 export type Condition = (typeof conditions)[number];
 
@@ -65,8 +70,11 @@ export class Target {
     if (isLeaderless) cluster.startMember(1);
     await cluster.ready();
     await call(target.url, 'POST', '/v1/services', registration('other', 'one', { ttl }));
+    // This comes first, because the large service leaves this client no room for further instances.
+    if (condition === 'drained') console.log(`drained: the member removed ${await fillWithDrains(target.url)}`);
     if (condition === 'connected') await target.#fillWithServices(255);
     else if (condition === 'numerous') await target.#fillWithServices(1);
+    else if (condition === 'nodes') console.log(`nodes: the member accepted ${await fillWithNodes(target.url)}`);
     else await target.change(() => target.#writes < instances);
     const leases = leaseConditions.find((each) => each === condition);
     if (leases) console.log(`${leases}: the member accepted ${await fillWithLeases(target.url, leases)}`);
