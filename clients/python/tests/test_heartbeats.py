@@ -228,11 +228,10 @@ class Threaded(Base):
     def test_leaves_the_instance_to_the_process_that_registered_it_last(self) -> None:
         errors: List[Exception] = []
         manager = self.start(self.register(instance_id="s-1"), on_failure=lambda error, _: errors.append(error))
-        with ManifestClient(self.registry.url) as other:
-            other.register("s", "2.0.0", {"CLI": "s"}, instance_id="s-1")
-        attempts = self.registry.count("POST")
         with self.assertLogs("chora_manifest_client") as logged:
-            self.registry.await_count("POST", attempts + 3)
+            with ManifestClient(self.registry.url) as other:
+                other.register("s", "2.0.0", {"CLI": "s"}, instance_id="s-1")
+            self.registry.await_count("POST", self.registry.count("POST") + 3)
         self.assertEqual((manager.is_superseded, manager.is_running, manager.failures), (True, True, 1))
         self.assertIsInstance(errors.pop(), LeaseMismatchError)
         self.assertEqual((errors, len(logged.output)), ([], 1))
