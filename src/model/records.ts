@@ -18,6 +18,9 @@ export type QueryableStatus = Status | 'down';
 
 export type Environment = 'development' | 'staging' | 'production';
 
+/** An instance without an environment may serve production, so verdicts, minimums and elections count it as production. */
+export const assumedEnvironment = 'production' satisfies Environment;
+
 /** Metadata can be any JSON object. The registry interprets only the keys that are declared here. */
 export interface Metadata {
   readonly description?: string;

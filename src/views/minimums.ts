@@ -6,6 +6,7 @@ import type { LocalEvents } from '../history/local-events.ts';
 import { environmentOf, whyNotCounted } from '../model/drains/guard.ts';
 import type { Instance, RegistryEvent, Tombstone } from '../model/machine.ts';
 import type { MinimumNote, Overview } from '../model/overview.ts';
+import { assumedEnvironment } from '../model/records.ts';
 import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import type { Surroundings } from './verdict/index.ts';
@@ -62,7 +63,7 @@ function comesFirst(one: Noted, other: Noted): boolean {
   return keyOf(one) < keyOf(other);
 }
 
-function filterFor({ environment = 'production' }: EnvironmentVerdict): (instance: Instance) => boolean {
+function filterFor({ environment = assumedEnvironment }: EnvironmentVerdict): (instance: Instance) => boolean {
   return (instance) => environmentOf(instance) === environment;
 }
 
@@ -128,14 +129,14 @@ function* findingUnreplaced(
   verdict: EnvironmentVerdict,
   tombstones: readonly Tombstone[],
 ): Sliced<readonly Tombstone[]> {
-  const { environment = 'production' } = verdict;
+  const { environment = assumedEnvironment } = verdict;
   let addedMs = 0;
   for (const { instance } of tombstones.length > 0 ? service.entries() : []) {
     if (environmentOf(instance) === environment) addedMs = Math.max(addedMs, instance.registeredAtMs);
     if (slice.isOver()) yield;
   }
   return tombstones.filter(
-    ({ drain, atWallMs }) => (drain?.metadata.environment ?? 'production') === environment && atWallMs >= addedMs,
+    ({ drain, atWallMs }) => (drain?.metadata.environment ?? assumedEnvironment) === environment && atWallMs >= addedMs,
   );
 }
 

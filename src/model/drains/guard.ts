@@ -4,7 +4,7 @@
  */
 
 import type { Instance } from '../machine.ts';
-import type { Environment, InstanceRecord } from '../records.ts';
+import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { type Condition, conditionOf, conditionOfRecord } from '../traffic.ts';
 import { minUpOf } from './min-up.ts';
 
@@ -41,9 +41,9 @@ export interface Shortfall {
   readonly impossible: boolean;
 }
 
-/** As in the verdict, an instance without an environment counts as production. */
+/** Returns the environment for which an instance counts in minimums and verdicts. */
 export function environmentOf(instance: AnyInstance): Environment {
-  return registrationOf(instance).metadata.environment ?? 'production';
+  return registrationOf(instance).metadata.environment ?? assumedEnvironment;
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { Registration } from '../records.ts';
+import { assumedEnvironment, type Registration } from '../records.ts';
 import { type Condition, choiceOf } from '../traffic.ts';
 
 /**
@@ -8,7 +8,7 @@ import { type Condition, choiceOf } from '../traffic.ts';
  */
 export function rankForAgents(
   condition: Condition,
-  { version, metadata: { environment = 'production' } }: Pick<Registration, 'version' | 'metadata'>,
+  { version, metadata: { environment = assumedEnvironment } }: Pick<Registration, 'version' | 'metadata'>,
 ): number {
   return 10 * choiceOf(condition, 'mcp') + (environment === 'production' ? 0 : 2) + (isPreRelease(version) ? 1 : 0);
 }

@@ -7,8 +7,9 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
+import { environmentOf } from '../../model/drains/guard.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import type { Environment } from '../../model/records.ts';
+import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import { type EnvironmentVerdict, type Failure, type Verdict, verdictIn, verdictStates } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
@@ -22,7 +23,7 @@ import { type FailingServices, findingFailures } from './failing-services.ts';
 import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds, productionFirst } from './needs.ts';
 import { findingStarting } from './rollouts.ts';
 import { type Abroad, stateOf } from './states.ts';
-import { emptyTally, environmentOf, type Tallies, tallying } from './tally.ts';
+import { emptyTally, type Tallies, tallying } from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
 export interface Surroundings {
@@ -129,7 +130,7 @@ export class Verdicts {
     const isNamed = present.size > Number(present.has(undefined));
     const verdicts: EnvironmentVerdict[] = [];
     for (const environment of productionFirst) {
-      const covers = (each: Environment | undefined) => (each ?? 'production') === environment;
+      const covers = (each: Environment | undefined) => (each ?? assumedEnvironment) === environment;
       if (![...present].some(covers)) continue;
       const tally = tallies.get(environment) ?? emptyTally();
       const lost = failures.expired.filter(({ instance }) => environmentOf(instance) === environment);

@@ -3,6 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../model/overview.ts';
+import { assumedEnvironment } from '../../model/records.ts';
 import { conditionOf, isTakenAsUp } from '../../model/traffic.ts';
 import { verdictsOf } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -29,7 +30,7 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
     if (!listed && verdict.state === 'stopped') continue;
     const tallies = listed && (yield* tallying(listed));
     const excused = listed?.counts.unhealthy ? yield* findingStarting(listed, history, nowMs) : undefined;
-    for (const { environment = 'production', state, serving, failed, min_up } of verdictsOf(verdict)) {
+    for (const { environment = assumedEnvironment, state, serving, failed, min_up } of verdictsOf(verdict)) {
       const { draining, terminating, unknown, unhealthy } = tallies?.get(environment) ?? none;
       const instances = { serving, draining: draining + terminating, starting: 0, unknown, failed };
       // The verdict counts these instances neither as serving nor as failed.

@@ -1,7 +1,7 @@
 /** Counts the listed instances of a service by environment, and by what the traffic table says about them. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { minUpOf } from '../../model/drains/guard.ts';
+import { environmentOf, minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
@@ -51,11 +51,6 @@ export function emptyTally(): Tally {
     unhealthy: [],
     unserved: null,
   };
-}
-
-/** An instance without an environment may serve production, so it counts as production. */
-export function environmentOf({ registration }: Instance): Environment {
-  return registration.metadata.environment ?? 'production';
 }
 
 /**

@@ -1,10 +1,10 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import { environmentOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import { serves, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { Copies } from '../../registry/sources/copies.ts';
 import type { Verdicts } from '../verdict/index.ts';
-import { environmentOf } from '../verdict/tally.ts';
 import type { Budget } from './event-reader.ts';
 import { investigate, noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf } from './losses.ts';

@@ -1,11 +1,11 @@
 /** Describes the instances that drain now. The verdict excuses a restart for a while, but `why` names its failure at once. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
+import { environmentOf } from '../../model/drains/guard.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
-import { environmentOf } from '../verdict/tally.ts';
 import { isFailureKind, kindOfState, type Loss } from './losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from './node-cause.ts';
 import { clauseOf, counted, listOf, sentence } from './sentences.ts';

@@ -3,6 +3,7 @@ import { nearestName } from '../../base/text/nearest-name.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Explanation } from '../../model/causes/explanation.ts';
 import type { Instance } from '../../model/machine.ts';
+import { assumedEnvironment } from '../../model/records.ts';
 import { conditionOf } from '../../model/traffic.ts';
 import { type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -49,7 +50,7 @@ export function* explainingNoOutage(
     return answer(similar ? `${unknown} Did you mean ${similar}?` : unknown);
   }
   const isThere = ({ registration }: Instance) =>
-    !environment || (registration.metadata.environment ?? 'production') === environment;
+    !environment || (registration.metadata.environment ?? assumedEnvironment) === environment;
   if (atMs === undefined) {
     const words = verdict ? verdictText(verdict) : '';
     const state = `${service} is ${words}${words.endsWith(where) ? '' : where}`;

@@ -1,6 +1,6 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import type { Environment } from '../../model/records.ts';
+import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import { expiredMs } from '../service-past.ts';
 import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
@@ -90,7 +90,7 @@ function isMoreTelling(outage: Outage, best: Outage | undefined): boolean {
 function* findingIn(past: ServicePast, question: Question, environment: Environment | undefined): Sliced<Finding> {
   const isIncluded = (instance: Instance) =>
     environment === undefined ||
-    (environmentOf(instance) ?? (question.isForDependent ? environment : 'production')) === environment;
+    (environmentOf(instance) ?? (question.isForDependent ? environment : assumedEnvironment)) === environment;
   const timeline = yield* new Timeline(isIncluded).replaying(past);
   const { atMs, nowMs } = question;
   const found = yield* atMs === undefined ? findingLatest(timeline, nowMs) : findingAt(timeline, atMs);

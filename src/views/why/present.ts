@@ -3,14 +3,16 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
+import { environmentOf } from '../../model/drains/guard.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Unserved } from '../../model/overview.ts';
+import { assumedEnvironment } from '../../model/records.ts';
 import { interfaceNames, isTakenAsUp, type TrafficInterface } from '../../model/traffic.ts';
 import { failureText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { describingMinimum } from '../minimums.ts';
-import { environmentOf, tallying } from '../verdict/tally.ts';
+import { tallying } from '../verdict/tally.ts';
 import { describingDrains, findingDrained, hasFailed, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { isRemoval } from './losses.ts';
@@ -86,7 +88,7 @@ function* describingRegions(
   const regions = new Set([region]);
   for (const [name, catalog] of copies.all()) {
     const copied = catalog.service(service);
-    if (copied && (yield* tallying(copied)).get(environment ?? 'production')?.serving) regions.add(name);
+    if (copied && (yield* tallying(copied)).get(environment ?? assumedEnvironment)?.serving) regions.add(name);
   }
   const where = `the ${regions.size > 1 ? 'regions' : 'region'} ${listOf([...regions].sort())}`;
   return `${service} is up in ${where}, where clients find it if they ask for the nearest region.`;
@@ -109,7 +111,7 @@ function* describingFlapping(events: readonly RegistryEvent[], verdict: Verdict,
   for (const event of events) {
     if (slice.isOver(longStep / 4)) yield;
     const { instance, previous, atMs } = event;
-    if (atMs < sinceMs || environmentOf(instance) !== (verdict.environment ?? 'production')) continue;
+    if (atMs < sinceMs || environmentOf(instance) !== (verdict.environment ?? assumedEnvironment)) continue;
     if (previous?.maintenance?.draining) continue;
     if (previous?.status === 'up' && (isRemoval(event) || instance.status === 'unhealthy')) failures++;
     if (instance.leaseId === previous?.leaseId) continue;

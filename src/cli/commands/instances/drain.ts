@@ -6,7 +6,7 @@ import { shortfallIn } from '../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { defaultWeight } from '../../../model/maintenance.ts';
 import { agentService } from '../../../model/nodes/nodes.ts';
-import type { MaintenanceResult } from '../../../model/records.ts';
+import { assumedEnvironment, type MaintenanceResult } from '../../../model/records.ts';
 import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
 import type { InstanceKey } from '../../../model/service.ts';
 import { chosenRecords } from '../../../model/traffic.ts';
@@ -191,7 +191,11 @@ async function warnIfLast(client: ManifestClient, name: string, id: string, io: 
 }
 
 /** Returns the warning for a drain that has left an environment with only draining instances, and otherwise `null`. */
-export function drainWarningOf(name: string, verdict: Verdict, environment = 'production'): string | null {
+export function drainWarningOf(
+  name: string,
+  verdict: Verdict,
+  environment: string = assumedEnvironment,
+): string | null {
   const own = verdictIn(verdict, environment);
   if (own.state !== 'draining') return null;
   if (own.serving > 0)

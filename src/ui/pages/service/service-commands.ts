@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../../model/records.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../../model/records.ts';
 import { imports } from '../../parts/client-imports.ts';
 import { cliProgram, command } from '../cli-program.ts';
 
@@ -12,7 +12,8 @@ export function commandsFor(
     ({ status, interfaces }) => status === 'up' && /^https?:/.test(interfaces.MCP ?? ''),
   );
   // The MCP configuration contains one fixed address, so prefer an instance in production to one in staging.
-  const server = servers.find(({ metadata }) => (metadata.environment ?? 'production') === 'production') ?? servers[0];
+  const server =
+    servers.find(({ metadata }) => (metadata.environment ?? assumedEnvironment) === 'production') ?? servers[0];
   const mcp = server?.interfaces.MCP;
   return {
     curl: `# instances, with the healthy ones first
