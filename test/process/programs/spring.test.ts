@@ -46,6 +46,20 @@ async function expectToWork(greeter: Greeter): Promise<void> {
   expect((await call(greeter.url, 'GET', '/actuator/health', undefined, { timeoutMs })).status).toBe(200);
 }
 
+/**
+ * Spring shows a new value before it has finished its refresh. During the refresh, it resets its own settings, including
+ * its token. If it stopped then, it would deregister without the token, and ignore the refusal.
+ */
+async function expectToRefresh(registry: Registry, greeter: Greeter, key: string): Promise<void> {
+  let output = '';
+  greeter.child.stdout?.on('data', (text) => {
+    output += text;
+  });
+  await setKey(registry, key, 'Good morning');
+  await until('the end of the refresh', () => /Refresh keys changed: .*greeting/.test(output));
+  expect(await greeter.get('/greet/Ada')).toBe('Good morning Ada\n');
+}
+
 test.for(['HAProxy', 'a host agent'])(
   'Spring Cloud Consul registers, balances its calls, and follows its configuration in keys through %s',
   options,
@@ -63,8 +77,7 @@ test.for(['HAProxy', 'a host agent'])(
 
     await crashing.becomes('unhealthy');
 
-    await setKey(registry, 'config/greeter,default/greeting', 'Good morning');
-    await until('the new greeting', async () => (await greeter.get('/greet/Ada')) === 'Good morning Ada\n');
+    await expectToRefresh(registry, greeter, 'config/greeter,default/greeting');
     await greeter.becomes('up');
     await greeter.stop();
   },
@@ -97,9 +110,8 @@ test(
     expect(checks.map(({ Type }) => Type).sort()).toEqual(['http', 'ttl']);
 
     await registry.killLeader();
-    await setKey(registry, 'config/greeter/greeting', 'Good morning');
+    await expectToRefresh(registry, withHttp, 'config/greeter/greeting');
     for (const each of [withHttp, withTtl]) await each.reaches('a');
-    await until('the new greeting', async () => (await withHttp.get('/greet/Ada')) === 'Good morning Ada\n');
 
     withTtl.child.kill('SIGKILL');
     await withTtl.becomes('unhealthy');
