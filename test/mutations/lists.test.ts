@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { parseSync } from 'vite';
 import { describe, expect, test } from 'vitest';
 import { readArguments } from './command.ts';
 import { allMutations } from './lists/all.ts';
@@ -16,7 +17,11 @@ function readWithSuites(file: string): string {
 
 describe('the bugs that the tests are tried with', () => {
   test.each(allMutations)('problem $problem: $title', (mutation) => {
-    expect(mutated(read(mutation.file), mutation)).not.toBe(read(mutation.file));
+    const { file } = mutation;
+    const withBug = mutated(read(file), mutation);
+    expect(withBug).not.toBe(read(file));
+    // A syntax error would fail every test, and so would not show that a test notices the bug.
+    if (file.endsWith('.ts')) expect(parseSync(file, withBug).errors).toEqual([]);
   });
 
   test('are each caught by something, and every test that is named exists', () => {

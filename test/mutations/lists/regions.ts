@@ -24,7 +24,7 @@ export const regionMutations: readonly Mutation[] = [
     problem: null,
     title: 'A follower copies the members of its peer region',
     file: 'src/sync/regions/region-follower.ts',
-    search: 'name !== membersService && ',
+    search: 'record.name !== membersService && ',
     replacement: '',
     caughtBy: [simulator],
   },
