@@ -26,10 +26,13 @@ export function writeInto(root: string, path: string, content: string | Buffer, 
   chmodSync(file, mode);
 }
 
+/** Lists the regular files. It does not use the option `recursive`, with which Node.js 24 also follows links to folders. */
 export function filesBelow(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(folder, entry.name);
+    if (entry.isDirectory()) return filesBelow(path);
+    return entry.isFile() ? [path] : [];
+  });
 }
 
 /** Fills `prefix` with the program of `npmPackage`, and with everything that the program needs to run. */
