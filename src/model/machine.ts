@@ -101,7 +101,10 @@ export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded {
 export interface SetNodeMaintenanceCommand extends NodeMaintenanceUpdate, Requested {
   readonly type: 'set-node-maintenance';
   readonly note?: string | undefined;
-  /** The services of the node, each with the environments to which the caller is limited. Other services stay as they are. */
+  /**
+   * The services of the node, each with the environments to which the caller is limited. If the node has a further
+   * service, the command changes nothing, and its result is `done`.
+   */
   readonly services: readonly { readonly name: string; readonly environments?: readonly string[] | undefined }[];
 }
 

@@ -48,9 +48,10 @@ export class Drains {
     if (this.#position.featureLevel < guardLevel) return { type: 'done' };
     const { draining, reason, note, restart } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
-    // A service that has come to the node since the member checked the caller's rights counts as later than the drain.
-    const instances = instancesOfNode(this.#catalog, command.node).filter(({ name }) => limits.has(name));
+    const instances = instancesOfNode(this.#catalog, command.node);
     if (instances.length === 0) return notListed;
+    // A service has come to the node since the member checked the caller's rights. The member checks again, and retries.
+    if (instances.some(({ name }) => !limits.has(name))) return { type: 'done' };
     const idsByService = new Map<string, string[]>();
     for (const registration of instances) {
       const { name, id } = registration;

@@ -155,6 +155,23 @@ test('a node drains all its instances or none', async () => {
   await expect(drainNode('db-3')).rejects.toMatchObject({ code: 'service_not_found', field: 'node' });
 });
 
+test.each([true, false])(
+  'a service that comes to a node during the request changes with the node (draining: %s)',
+  async (draining) => {
+    const { host, drainNode, drained } = await started();
+    // At one of these steps, the registration enters the log before the drain, but the member has not applied it yet.
+    for (let steps = 0; steps < 8; steps++) {
+      const node = `db-${steps}`;
+      await host(node, null);
+      await drainNode(node, { draining: !draining });
+      const changing = drainNode(node, { draining }, { idempotencyKey: node });
+      for (let step = 0; step < steps; step++) await new Promise((resolve) => setImmediate(resolve));
+      await Promise.all([host(node, service('postgres')), changing]);
+    }
+    expect(await drained()).toHaveLength(draining ? 16 : 0);
+  },
+);
+
 test('a caller who must not change one instance of a node changes none', async () => {
   const { host, drainNode, drained } = await started();
   await host('db-1', service('cache', { environment: 'staging' }));

@@ -87,16 +87,19 @@ export class GuardedDrains {
     await this.#writes.readiness.catchUp(options);
     await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
     const untilMs = this.#context.nowMs() + this.#writes.readiness.timeoutMs(options);
-    const result = await this.#nodeDrains.run(options.client, () => {
+    const attempt = () => {
       const timeoutMs = untilMs - this.#context.nowMs();
       if (timeoutMs <= 0) throw waitedTooLong();
       return this.#writes.send(
         { ...write, services: this.#servicesOf(node, options), actor },
-        ['node-maintenance', 'refused'],
+        ['node-maintenance', 'refused', 'done'],
         { ...options, timeoutMs },
         instanceRequestId(write, options),
       );
-    });
+    };
+    let result = await this.#nodeDrains.run(options.client, attempt);
+    // The node has got another service. This member has applied that registration, so the next attempt names the service.
+    while (result.type === 'done') result = await this.#nodeDrains.run(options.client, attempt);
     if (result.type !== 'refused') return { node, draining, instances: result.instances, revision: result.revision };
     if (result.code === 'too_few_instances') throw tooFewInstances(result.details);
     if (result.code !== 'forbidden') throw unknownNode(node);
