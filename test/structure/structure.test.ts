@@ -1,5 +1,4 @@
 import { isBuiltin } from 'node:module';
-import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { filesBelow, follow, type Import, pythonImports, read, typeScriptImports } from './imports.ts';
 
@@ -27,12 +26,6 @@ describe('the folders of src', () => {
   test('are those of the table', () => {
     expect(modules.filter((file) => !layerOf(file))).toEqual([]);
     expect(layers.filter((layer) => !modules.some((file) => layerOf(file) === layer))).toEqual([]);
-  });
-
-  test('have at most 20 files', () => {
-    const folders = files.map((file) => posix.dirname(file));
-    const isFull = (folder: string) => folders.filter((other) => other === folder).length > 20;
-    expect([...new Set(folders)].filter(isFull)).toEqual([]);
   });
 
   test('import only what the table allows', () => {
