@@ -36,6 +36,7 @@ export interface Files {
    * written.
    */
   note(path: string, bytes: Uint8Array): void;
+  /** Closes the files that are still open, as after a failed write, and releases the lock of the directory. */
   unlock(): Promise<void>;
 }
 
@@ -73,11 +74,13 @@ class OpenFile implements DataFile {
   readonly #descriptor: number;
   readonly #checkDirectory: () => Promise<void>;
   readonly #underWay = new Set<Promise<unknown>>();
-  #isOpen = true;
+  readonly #onClosed: () => void;
+  #closing: Promise<void> | null = null;
 
-  constructor(descriptor: number, checkDirectory: () => Promise<void>) {
+  constructor(descriptor: number, checkDirectory: () => Promise<void>, onClosed: () => void) {
     this.#descriptor = descriptor;
     this.#checkDirectory = checkDirectory;
+    this.#onClosed = onClosed;
   }
 
   write(bytes: Uint8Array, offset: number): Promise<void> {
@@ -99,7 +102,7 @@ class OpenFile implements DataFile {
   }
 
   async #use<T>(work: () => Promise<T>): Promise<T> {
-    if (!this.#isOpen) throw new Error('This file is closed.');
+    if (this.#closing) throw new Error('This file is closed.');
     const result = work();
     this.#underWay.add(result);
     try {
@@ -110,10 +113,11 @@ class OpenFile implements DataFile {
   }
 
   /** Waits for running reads and writes first, because the system may reuse the descriptor for another file. */
-  async close(): Promise<void> {
-    this.#isOpen = false;
-    await Promise.allSettled(this.#underWay);
-    await fs.close(this.#descriptor);
+  close(): Promise<void> {
+    this.#closing ??= Promise.allSettled(this.#underWay)
+      .then(() => fs.close(this.#descriptor))
+      .finally(this.#onClosed);
+    return this.#closing;
   }
 }
 
@@ -127,6 +131,7 @@ export class DiskFiles implements Files {
   readonly #folderInodes = new Map<string, number>();
   /** The files that this process has read or completed, and not removed. The next start needs them. */
   readonly #needed = new Map<string, FileFacts>();
+  readonly #openFiles = new Set<OpenFile>();
   #directoryCheckedMs = Number.NEGATIVE_INFINITY;
   #note: { readonly path: string; readonly bytes: Uint8Array } | null = null;
   #noteTimer: NodeJS.Timeout | null = null;
@@ -268,7 +273,7 @@ export class DiskFiles implements Files {
   async create(path: string, sizeBytes: number): Promise<DataFile> {
     await this.#refuseIfReplaced();
     const descriptor = await fs.open(this.#at(path), readAndWrite | constants.O_CREAT | constants.O_TRUNC);
-    const file = new OpenFile(descriptor, this.#checkDirectory);
+    const file = this.#track(descriptor);
     try {
       for (let offset = 0; offset < sizeBytes; offset += zeros.length) {
         await file.write(zeros.subarray(0, sizeBytes - offset), offset);
@@ -282,9 +287,16 @@ export class DiskFiles implements Files {
 
   async open(path: string): Promise<DataFile> {
     const descriptor = await fs.open(this.#at(path), readAndWrite);
+    const file = this.#track(descriptor);
     this.#needed.set(path, await fs.stat(this.#at(path)));
     await fs.fdatasync(descriptor);
-    return new OpenFile(descriptor, this.#checkDirectory);
+    return file;
+  }
+
+  #track(descriptor: number): OpenFile {
+    const file: OpenFile = new OpenFile(descriptor, this.#checkDirectory, () => this.#openFiles.delete(file));
+    this.#openFiles.add(file);
+    return file;
   }
 
   async rename(from: string, to: string): Promise<void> {
@@ -326,8 +338,7 @@ export class DiskFiles implements Files {
     this.#writingNote = this.#writingNote.then(async () => {
       await this.#refuseIfReplaced();
       const descriptor = await fs.open(this.#at(note.path), constants.O_WRONLY | constants.O_CREAT);
-      await fs.write(descriptor, note.bytes, 0, note.bytes.length, 0);
-      await fs.close(descriptor);
+      await fs.write(descriptor, note.bytes, 0, note.bytes.length, 0).finally(() => fs.close(descriptor));
     });
     // The error is ignored: a disk that fails this write also fails the next write to the log, which is reported.
     this.#writingNote = this.#writingNote.catch(() => {});
@@ -337,6 +348,7 @@ export class DiskFiles implements Files {
     if (this.#noteTimer) clearTimeout(this.#noteTimer);
     this.#writeNote();
     await this.#writingNote;
+    await Promise.allSettled([...this.#openFiles].map((file) => file.close()));
     await this.#database?.close();
     this.#database = null;
   }

@@ -127,6 +127,7 @@ export interface Storage {
    */
   condemn(reason: string): Promise<StorageDamagedError>;
 
+  /** Resolves when no file is open any more. Readers of snapshots cannot be used afterwards. */
   close(): Promise<void>;
 }
 
