@@ -16,7 +16,7 @@ import { memberInstance } from './context/members-service.ts';
 import type { MemberSettings } from './context/settings.ts';
 import type { Quotas } from './log/quotas.ts';
 import { raftConfig } from './log/raft-config.ts';
-import { isUpToDate } from './log/replicated-log.ts';
+import { hasUsableState, isUpToDate } from './log/replicated-log.ts';
 import { Parts } from './parts.ts';
 import { receive, receiveOwn } from './peer-inbox.ts';
 import type { LocalKeys } from './service/local-keys.ts';
@@ -296,8 +296,7 @@ export class Member {
     if (nowMs - this.#lastReportMs >= reportEveryMs) {
       this.#lastReportMs = nowMs;
       this.#report();
-      const hasUsableState = this.#hasCaughtUp || this.#parts.replica.stored.isUsable;
-      if (!this.#parts.founding.isServing || !hasUsableState) this.#parts.cutOffReaders(true);
+      if (!this.#parts.founding.isServing || !hasUsableState(this.#parts.replica)) this.#parts.cutOffReaders(true);
       this.#parts.membership.tick();
       this.#parts.levels.tick();
       this.#parts.notes.tick();

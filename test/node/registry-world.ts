@@ -36,6 +36,7 @@ export class RegistryWorld implements ReplicatedLog {
   readonly registry: LocalRegistry;
   readonly term = 1;
   readonly hasLeft = false;
+  readonly isFarBehind = false;
   readonly stored = { isUsable: false, maxAgeMs: 0, refusal: 'This member has not caught up.' };
   readonly #calls: PendingCalls;
   #turnScheduled = false;

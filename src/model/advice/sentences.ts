@@ -219,6 +219,8 @@ const describe = {
     `${id} has not caught up with a leader since it started, and does not serve its data of ${time}, because that time is in the future. Check the clock of ${id}.`,
   'reads-unconfirmed': ([id], leader: string, leaderOfOthers: string | null) =>
     `the leader ${leader} does not confirm reads${leaderOfOthers ? `, although ${checkNetwork(id, leaderOfOthers)}` : ''}`,
+  'far-behind': ([id]) =>
+    `${id} is far behind the other members, so it refuses DNS, xDS and stale reads until it has caught up. Ask another member, and check the disk, the load and the network of ${id}.`,
   'writes-blocked': (ids) =>
     `Writes fail, because fewer than a majority of the members can store them. The ${ids.length === 1 ? 'disk' : 'disks'} of ${namesWith(ids, 'does', 'do')} not respond. Failed instances stay listed as up.`,
 

@@ -7,6 +7,7 @@ import type { Entry, LogWrite, NodeId, RaftCore, Ready, SnapshotMeta } from '../
 import type { ClientCommand } from '../../registry/commands.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Position } from './call-types.ts';
+import { LagDetector } from './lag-detector.ts';
 import { PendingCalls } from './pending-calls.ts';
 import type { Proposals } from './proposals.ts';
 import type { AppliedWrite, ReplicatedLog, StateMachine } from './replicated-log.ts';
@@ -36,6 +37,7 @@ interface ReplicaParts {
 export class Replica implements ReplicatedLog, Position {
   readonly calls: PendingCalls;
   readonly stored: StoredState;
+  readonly lag = new LagDetector();
   readonly #context: MemberContext;
   readonly #parts: ReplicaParts;
   readonly #raft: RaftCore;
@@ -224,6 +226,10 @@ export class Replica implements ReplicatedLog, Position {
 
   get caughtUpAtMs(): number | null {
     return this.calls.caughtUpAtMs;
+  }
+
+  get isFarBehind(): boolean {
+    return this.lag.isFarBehind(this.appliedIndex, this.#context.nowMs());
   }
 
   /** How long the current write to the disk has taken so far, or 0 if no write is in progress. */

@@ -38,6 +38,8 @@ export interface ReplicatedLog {
    * shown this since the process started (reads before catch-up).
    */
   readonly caughtUpAtMs: number | null;
+  /** See `LagDetector`. */
+  readonly isFarBehind: boolean;
   /** The state from this member's disk. It matters only while `caughtUpAtMs` is `null`. */
   readonly stored: Pick<StoredState, 'isUsable' | 'maxAgeMs' | 'refusal'>;
 }
@@ -65,4 +67,10 @@ export const upToDateMs = 4_000;
 /** A member that is not up to date is unhealthy, and ends its watches and long polls. */
 export function isUpToDate(caughtUpAtMs: number | null, nowMs: number): boolean {
   return caughtUpAtMs !== null && nowMs - caughtUpAtMs <= upToDateMs;
+}
+
+/** Whether a member may serve its own copy of the state: to stale reads and their watches, to DNS and to xDS. */
+export function hasUsableState(log: ReplicatedLog): boolean {
+  if (log.isFarBehind) return false;
+  return log.caughtUpAtMs !== null || log.stored.isUsable;
 }

@@ -1,10 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
 import { adviceOf } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { MemberSettings } from '../context/settings.ts';
-import { isUpToDate, type ReplicatedLog } from '../log/replicated-log.ts';
+import { hasUsableState, isUpToDate, type ReplicatedLog } from '../log/replicated-log.ts';
 import type { FoundingState } from '../log/stored-state.ts';
 
 /** How often a waiting request checks whether the cluster has been founded. */
@@ -59,20 +60,18 @@ export class Readiness {
 
   /** Whether this member may respond without waiting. */
   isReady({ consistency }: ServedOptions): boolean {
-    return consistency === 'stale' && this.isServing && this.#hasUsableState;
+    return consistency === 'stale' && this.isServing && hasUsableState(this.#log);
   }
 
   /** Waits until this member may respond. */
   ready(options: ServedOptions): Promise<void> {
     if (options.consistency !== 'stale') return this.catchUp(options);
     return this.untilServing(options).then(() => {
-      if (this.#hasUsableState) return;
-      throw new RegistryError('service_unavailable', this.#log.stored.refusal, { retryAfterSeconds: 1 });
+      if (hasUsableState(this.#log)) return;
+      const { isFarBehind, stored } = this.#log;
+      const reason = isFarBehind ? finding('far-behind', [this.#settings.nodeId]).message : stored.refusal;
+      throw new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 });
     });
-  }
-
-  get #hasUsableState(): boolean {
-    return this.#log.caughtUpAtMs !== null || this.#log.stored.isUsable;
   }
 
   /** Whether stale reads get the state from this member's disk, which no leader has confirmed since the start. */

@@ -240,7 +240,7 @@ export class WatchHub {
 
   /**
    * Ends every watch that does not accept stale data, because this member cannot confirm that it is up to date.
-   * @param isForGood if true, all watches end, because this member will receive no further changes
+   * @param isForGood if true, all watches end, because this member may not serve even stale reads
    */
   cutOff(isForGood = false): void {
     const error = cutOffError();

@@ -39,6 +39,7 @@ export interface Situation {
   readonly nowMs: number;
   readonly startedMs: number;
   readonly caughtUpAtMs: number | null;
+  readonly isFarBehind: boolean;
   readonly storageFailure: string | null;
   readonly raft: RaftStatus;
   readonly state: { readonly appliedIndex: number; readonly memoryBytes: number };
@@ -117,6 +118,7 @@ export function alertsIn(situation: Situation): readonly Finding[] {
   });
   return found(
     ...(outage ? [...main, ...ofData] : [...ofData, ...main]),
+    situation.isFarBehind && ofFounding.length === 0 ? finding('far-behind', [situation.self]) : null,
     frequentRestarts(situation) ?? frequentFailovers(situation),
     fullDisks(situation),
     differentOptions(situation),

@@ -74,7 +74,7 @@ export interface ObservedParts extends Stores {
     FoundingDriver,
     'isServing' | 'findings' | 'clusterIdentity' | 'founders' | 'isRestored' | 'isWaiting'
   >;
-  readonly replica: Pick<Replica, 'caughtUpAtMs' | 'writeAgeMs' | 'stored'>;
+  readonly replica: Pick<Replica, 'caughtUpAtMs' | 'isFarBehind' | 'writeAgeMs' | 'stored'>;
   readonly snapshots: Pick<SnapshotKeeper, 'current'>;
   readonly leases: Pick<LeaseKeeper, 'report'>;
   readonly watches: {
@@ -417,6 +417,7 @@ export class LocalCluster implements ClusterService, Reports {
       nowMs,
       startedMs: this.#startedMs,
       caughtUpAtMs: replica.caughtUpAtMs,
+      isFarBehind: replica.isFarBehind,
       storageFailure: failure?.message ?? null,
       raft,
       state: { appliedIndex: state.appliedIndex, memoryBytes: state.storedBytes },
