@@ -1,4 +1,5 @@
 import { inviteCommand, memberCommand, names, removeCommand, useRecover } from '../../model/advice/advice-text.ts';
+import { canCommit } from '../../model/advice/commit-ability.ts';
 import { findingsOf, has, problemTextOf, reminderOf } from '../../model/advice/findings.ts';
 import { isStandbyOrReplica, roleOf } from '../../model/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
@@ -127,6 +128,8 @@ function ofMember(
     }
     return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
   }
+  const slowness = slownessOf(member, cluster);
+  if (slowness !== null) return ['problem', `${slowness}: ${describe(member)}`];
   const reminder = view?.status && reminderOf(view.status);
   if (isItself && reminder) return ['warning', reminder];
   if (isItself) return [cluster.leader === null ? 'warning' : 'ok', describe(member)];
@@ -136,6 +139,16 @@ function ofMember(
       'Clients on this machine find it by themselves only with a correct --rest-address' +
       (address.startsWith('https:') ? ', and a certificate that they trust.' : '.'),
   ];
+}
+
+/** The check "cluster" has the advice for these problems, but the member's own row must not contradict it. */
+function slownessOf(member: MemberStatus, cluster: ClusterStatus): string | null {
+  const findings = findingsOf(cluster);
+  if (has(findings, 'process-slow', member.id)) return 'slow process';
+  // The findings name only one slow member at a time.
+  const hangs = member.role !== 'waiting' && !canCommit(member);
+  if (hangs || has(findings, 'disk-slow', member.id)) return 'slow disk';
+  return has(findings, 'far-behind', member.id) ? 'far behind' : null;
 }
 
 /** Whether `view` is the failed request to this member, and the cluster also reports the member as unreachable. */

@@ -9,6 +9,7 @@ import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { lacksMajority, lastResort } from '../../cluster/checks.ts';
+import { currentServices, noServices, type Services } from '../../cluster/current-services.ts';
 import {
   bestOf,
   differenceOf,
@@ -97,8 +98,7 @@ const maxDependents = 3;
 /** Formats the state of the cluster in one sentence, its members, the services that need attention, the peer regions and the sources. */
 function renderStatus(
   status: ClusterStatus,
-  overview: Overview | null,
-  sources: readonly SourceRecord[],
+  { overview, sources, ageMs }: Services,
   colour: boolean,
   environment: string | undefined,
 ): string {
@@ -122,7 +122,7 @@ function renderStatus(
   // With a leader, the next step includes this text.
   const ofDisk = status.leader === null ? diskTextOf(status) : null;
   const disk = ofDisk === null ? '' : `${paint(printable(ofDisk), 'yellow', colour)}\n`;
-  return `${heading}\n${disk}${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderSources(sources, colour)}${renderNextStep(status)}`;
+  return `${heading}\n${disk}${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${renderAge(ageMs, colour)}${services}${renderSources(sources, colour)}${renderNextStep(status)}`;
 }
 
 /**
@@ -149,6 +149,12 @@ function renderNextStep(status: ClusterStatus): string {
   if (status.leader === null) return '';
   const step = problemTextOf(status) === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
   return step === '' || step.startsWith(nothingToDo) ? '' : `\nNext step: ${printable(step)}\n`;
+}
+
+function renderAge(ageMs: number, colour: boolean): string {
+  if (ageMs === 0) return '';
+  const effect = Number.isFinite(ageMs) ? `can be ${renderDuration(ageMs / 1_000)} old` : 'is not shown';
+  return `\n${paint(`No member with current data responded, so the state of the services ${effect}.`, 'yellow', colour)}\n`;
 }
 
 function renderSources(sources: readonly SourceRecord[], colour: boolean): string {
@@ -286,14 +292,15 @@ async function showStatus(flags: StatusFlags, io: CommandIo): Promise<void> {
   const shown = views.find((view) => view.status === status);
   // Without a leader the lease clock stops, so the state of services and the age of sources would be misleading.
   const asked = data === null && status.leader !== null ? shown : undefined;
-  const [overview, sources] = asked ? await Promise.all([overviewOf(asked), sourcesOf(asked)]) : [null, []];
-  io.write(data ?? renderStatus(status, overview, sources, io.colour, environment));
+  const findAll = async () => (await survey(views, flags, timeoutMs)).verified;
+  const services = asked ? await currentServices(asked, findAll) : noServices;
+  io.write(data ?? renderStatus(status, services, io.colour, environment));
   const warnings = views.map((view) => differenceOf(view, status) ?? (view.status && reminderOf(view.status)));
   // Several members can have the same reminder, and the reminder of the shown member is already part of its status.
   for (const warning of new Set(warnings)) {
     if (warning !== null && warning !== reminderOf(status)) io.writeError(`warning: ${printable(warning)}\n`);
   }
-  if (status.leader === null) throw noLeader(status, (await survey(views, flags, timeoutMs)).verified);
+  if (status.leader === null) throw noLeader(status, await findAll());
 }
 
 /**
@@ -317,24 +324,4 @@ function noLeader(shown: ClusterStatus, members: readonly View[]): CommandError 
     exitCodes.unavailable,
     isStopped ? `start the missing members. Only ${lastResort}` : null,
   );
-}
-
-/**
- * Returns `null` if the member does not respond or its release has no overview. The status is then printed without it.
- */
-async function overviewOf({ member, options }: View): Promise<Overview | null> {
-  try {
-    return (await member.overview({ ...options, consistency: 'stale' })).value;
-  } catch {
-    return null;
-  }
-}
-
-/** Returns no sources if the member does not respond or its release has none. */
-async function sourcesOf({ member, options }: View): Promise<readonly SourceRecord[]> {
-  try {
-    return (await member.sources.list({ ...options, consistency: 'stale' })).value;
-  } catch {
-    return [];
-  }
 }

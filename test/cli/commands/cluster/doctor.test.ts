@@ -62,6 +62,18 @@ test('shows a problem that only one member knows', async () => {
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-3: problem: .* cannot be stored\.$/)]);
 });
 
+test('does not call a member ok whose disk is slow or hangs', async () => {
+  const slow = finding('disk-slow', ['node-2'], 500, false);
+  responses = urls.map(() => ({ advice: slow.message, findings: [slow] }));
+  reported = [{}, { figures: { sync_ms: 900 } }, { figures: { sync_ms: 56_000 } }];
+  expect(await complaints()).toEqual([
+    1,
+    `cluster: problem: ${slow.message}`,
+    'node-2: problem: slow disk: follower, disk write 900.0 ms',
+    expect.stringMatching(/^node-3: problem: slow disk: .* disk write 56000.0 ms$/),
+  ]);
+});
+
 test('blames the given member if it is the one without a leader', async () => {
   responses[0] = { leader: null, advice: 'Check the firewall.' };
   expect(await complaints()).toEqual([
