@@ -89,7 +89,7 @@ export interface DeregisterCommand extends Bounded {
 }
 
 /** Sets whether an instance is draining, and its weight. An absent field keeps its current value. */
-export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded {
+export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded, DrainAttempt {
   readonly type: 'set-maintenance';
   /** The reason of Consul's maintenance mode. A drain that already has such a reason keeps it. */
   readonly reason?: string | undefined;
@@ -97,8 +97,13 @@ export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded {
   readonly note?: string | undefined;
 }
 
+export interface DrainAttempt {
+  /** The index that the member had applied when this attempt began (`src/registry/drains/attempts.ts`). */
+  readonly arrivedAtIndex?: number | undefined;
+}
+
 /** Begins or ends the drains of all instances of a node. `reason` and `note` are those of `SetMaintenanceCommand`. */
-export interface SetNodeMaintenanceCommand extends NodeMaintenanceUpdate, Requested {
+export interface SetNodeMaintenanceCommand extends NodeMaintenanceUpdate, Requested, DrainAttempt {
   readonly type: 'set-node-maintenance';
   readonly note?: string | undefined;
   /**
@@ -279,7 +284,7 @@ export type CommandResult =
   | SourceResult
   | { readonly type: 'resignation'; readonly resigned: boolean }
   | { readonly type: 'check-set' }
-  | { readonly type: 'done' }
+  | { readonly type: 'done'; readonly decidedAtIndex?: number }
   | Refusal;
 
 /**
@@ -291,7 +296,7 @@ export type Refusal = { readonly type: 'refused' } & (
   /** `datacenter` is present if the instance is a copy from another region. */
   | { readonly code: 'owned_by_source'; readonly details: { readonly source: string; readonly datacenter?: string } }
   | { readonly code: 'forbidden'; readonly details: Crossing }
-  | { readonly code: 'too_few_instances'; readonly details: Shortfall }
+  | { readonly code: 'too_few_instances'; readonly details: Shortfall; readonly decidedAtIndex?: number }
   | { readonly code: 'lease_mismatch'; readonly details: { readonly current_lease_id: number } }
   | {
       readonly code: 'dependency_not_found';

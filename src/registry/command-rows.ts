@@ -25,7 +25,7 @@ type LeaderCommand = Extract<
 /** The commands that any member may send to the leader. */
 export type ClientCommand = Exclude<Command, LeaderCommand>;
 
-type WireDrain = Pick<SetMaintenanceCommand, 'reason' | 'note' | 'force' | 'restart'> & {
+type WireDrain = Pick<SetMaintenanceCommand, 'reason' | 'note' | 'force' | 'restart' | 'arrivedAtIndex'> & {
   readonly minUp?: number | undefined;
 };
 

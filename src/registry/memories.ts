@@ -137,7 +137,8 @@ function memoryOfRequest({ result }: RememberedRequest): number {
   }
   if (result.type === 'keys') return bytesPerRequest + bytesPerKeyStep * stepsOf(result).length;
   if (result.type === 'claim' || result.type === 'revoked') return bytesPerRequest + memoryOfLeaseResult(result);
-  if (result.type.startsWith('source-') || result.type === 'node-maintenance')
+  const isShortfall = result.type === 'refused' && result.code === 'too_few_instances';
+  if (result.type.startsWith('source-') || result.type === 'node-maintenance' || isShortfall)
     return bytesPerRequest + 2 * JSON.stringify(result).length;
   if (result.type !== 'registered') return bytesPerRequest;
   const { name, id, version } = result.result;

@@ -2,6 +2,8 @@ import { longStep, type Sliced, slice } from '../base/slices.ts';
 import type { ClusterEvent } from '../model/causes/cluster-events.ts';
 import type {
   ApplyOutcome,
+  Command,
+  CommandResult,
   Instance,
   NotedMember,
   RegistryEvent,
@@ -13,12 +15,13 @@ import { isRenewal } from '../model/sources/source-commands.ts';
 import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
 import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
+import { isAttemptAfter, isProvisional } from './drains/attempts.ts';
 import type { StoredAuditEntry } from './journal/audit-journal.ts';
 import { toClusterEvents } from './journal/cluster-event-texts.ts';
 import { withoutFound } from './keys/key-encoding.ts';
 import type { ReadonlyKeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
-import { latestLevel } from './levels.ts';
+import { attemptsLevel, latestLevel } from './levels.ts';
 import type { BareLeases, LockChange } from './locks/bare-leases.ts';
 import type { ReadonlyClaimTable } from './locks/claim-table.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
@@ -318,7 +321,7 @@ export class RegistryState {
     this.#executor.keys.forgetDelays(this.#executor.leaseMs);
 
     const remembered = requestId === null ? undefined : this.#requests.find(requestId);
-    if (remembered) {
+    if (remembered && !isAttemptAfter(command, remembered)) {
       this.#appliedIndex = index;
       return { requestId, result: remembered, events: [] };
     }
@@ -338,14 +341,10 @@ export class RegistryState {
       yield this.#executor.events.splice(0);
       for (const _ of sessions.settling()) yield none;
     }
-    const result = step.value;
+    const isDated = isProvisional(command, step.value) && this.#executor.featureLevel >= attemptsLevel;
+    const result = isDated ? { ...step.value, decidedAtIndex: index } : step.value;
     this.#appliedIndex = index;
-    // The results of renewals are not remembered, because renewing a lease twice does no harm. Neither is the result
-    // `done`, because an update that lost a race with another change is retried under the same request id.
-    const isRenewing = command.type === 'heartbeats' || (command.type === 'change-source' && isRenewal(command));
-    // A drain that the guard has refused is not remembered either, so that its retry succeeds when there is room.
-    const isWaiting = result.type === 'refused' && result.code === 'too_few_instances';
-    if (requestId !== null && !isRenewing && !isWaiting && result.type !== 'done') {
+    if (requestId !== null && (isDated || isFinal(command, result))) {
       const kept = result.type === 'keys' ? withoutFound(result) : result;
       this.#requests.remember({ requestId, atLeaseMs: this.#executor.leaseMs, result: kept });
     }
@@ -360,6 +359,15 @@ export class RegistryState {
     this.takeLockChanges();
     this.#fingerprint.add(index, stamp);
   }
+}
+
+/**
+ * Returns whether every repetition of the request must get this result. A renewal is carried out again, which does no
+ * harm. After the result `done`, a member continues under the same request id, as with an update that lost a race.
+ */
+function isFinal(command: Command, result: CommandResult): boolean {
+  const isRenewing = command.type === 'heartbeats' || (command.type === 'change-source' && isRenewal(command));
+  return !isRenewing && result.type !== 'done' && !isProvisional(command, result);
 }
 
 function* takingEach<T>(items: readonly T[], take: (item: T) => void): Sliced<void> {

@@ -320,7 +320,13 @@ function isComplete(result: CommandResult): boolean {
   if (result.code === 'owned_by_source') return areTexts([result.details?.source]);
   if (result.code === 'forbidden') return areTexts([result.details?.side]);
   if (result.code === 'lease_mismatch') return Number.isSafeInteger(result.details?.current_lease_id);
-  return result.code !== 'too_few_instances' && areTexts(result.details?.missing_dependencies);
+  if (result.code === 'too_few_instances')
+    return (
+      Number.isSafeInteger(result.decidedAtIndex) &&
+      areTexts(result.details?.counting) &&
+      Array.isArray(result.details.not_counting)
+    );
+  return areTexts(result.details?.missing_dependencies);
 }
 
 /** Drops the message and the field of a refusal, which builds before the first release stored in snapshots. */

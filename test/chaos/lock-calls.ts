@@ -1,3 +1,4 @@
+import type { InstanceRecord } from '../../src/model/records.ts';
 import { call, type RestAnswer } from '../process/rest.ts';
 import type { LockCalls, Reply } from '../simulation/locks/surroundings.ts';
 import type { SimulatedRandom } from '../simulation/random.ts';
@@ -77,5 +78,12 @@ export function restLockCalls(
       send('POST', `services/${name}/${id}/resign`, anySuccess, { leader_token, stopped: true }),
     deregister: ({ name, id }, lease_id) => send('DELETE', `services/${name}/${id}`, anySuccess, { lease_id }),
     drain: ({ name, id }) => send('PATCH', `services/${name}/${id}/maintenance`, anySuccess, { draining: true }),
+
+    setDraining: ({ name, id }, draining) =>
+      send('PATCH', `services/${name}/${id}/maintenance`, { 200: () => true, 409: () => false }, { draining }),
+    drainingOf: (service) =>
+      send('GET', `services/${service}`, {
+        200: (records: InstanceRecord[]) => records.flatMap(({ id, draining }) => (draining ? [id] : [])),
+      }),
   };
 }

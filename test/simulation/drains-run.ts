@@ -1,15 +1,18 @@
 /**
  * Operators drain instances and nodes at all members at once, and repeat their requests, while members crash and the network
- * loses messages. No drain without `force` takes a service below its minimum, no drain is refused while there is room, and the
- * drain of a node covers all its instances or none.
+ * loses messages, and disks become slow. No drain without `force` takes a service below its minimum, no drain is refused
+ * while there is room, and the drain of a node covers all its instances or none. No write that was refused has an effect.
  */
 
 import type { Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
 import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
+import type { ServedOptions } from '../../src/model/service.ts';
 import type { Member } from '../../src/node/member.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { type Host, Hosts } from './hosts.ts';
+import { DrainClients } from './locks/drain-clients.ts';
+import { memberCalls } from './locks/member-calls.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';
 import { CommittedLog } from './sources/committed-log.ts';
@@ -46,6 +49,11 @@ export class DrainsRun {
   readonly #log: CommittedLog;
   /** The state after the entries that have been checked. */
   readonly #state = new RegistryState();
+  readonly #clients: DrainClients;
+  /** Each call has an actor of its own. These maps have the error that the actor got, and the entry that it caused. */
+  readonly #refusals = new Map<string, string>();
+  readonly #effects = new Map<string, number>();
+  #calls = 0;
   #keys = 0;
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, scenario: Scenario) {
@@ -55,40 +63,96 @@ export class DrainsRun {
     this.#hosts = founders.map((id) => this.#operated.add(id));
     this.#log = new CommittedLog(this.#hosts);
     this.#operated.afterEvent = () => this.#checkNewEntries();
+    this.#clients = new DrainClients({
+      calls: memberCalls(world, random.fork('calls'), this.#hosts),
+      random: random.fork('clients'),
+      nowMs: () => world.nowMs,
+      sleep: (ms) => new Promise((resolve) => void world.after(ms, resolve)),
+      violate: (check, message) => world.violate(check, message),
+    });
   }
 
   async run(): Promise<void> {
     for (const host of this.#hosts) this.#operated.start(host, founders);
     await this.#operated.expectToServe(this.#hosts, 'before the drains');
+    this.#clients.start(50);
     for (let action = 0; action < actions && !this.#world.violation; action++) {
       this.#report();
       for (let operator = 0; operator < 3; operator++) this.#operate();
+      this.#change();
       await this.#operated.pass(this.#random.pick([0.02, 0.5, 2]));
       this.#disturb(this.#random.pick(this.#hosts));
       await this.#operated.pass(this.#random.pick([0.5, 2]));
     }
-    this.#operated.calm();
+    void this.#clients.stop();
+    this.#calm();
     for (const host of this.#hosts) this.#operated.start(host, founders);
     await this.#operated.expectToServe(this.#hosts, 'after the drains');
+    this.#clients.check();
+    for (const [actor, code] of this.#refusals) {
+      const index = this.#effects.get(actor);
+      if (index) this.#world.violate('certain-failure', `${actor} got ${code}, and took effect in entry ${index}`);
+    }
     for (const host of this.#hosts) this.#operated.kill(host);
   }
 
-  #call(operation: (registry: Member['registry']) => Promise<unknown>): void {
+  #call(operation: (registry: Member['registry'], options: ServedOptions) => Promise<unknown>): void {
+    const actor = `call-${this.#calls++}`;
     const host = this.#random.pick(this.#hosts);
     this.#operated.call(
       host,
-      ({ registry }) => operation(registry),
+      ({ registry }) =>
+        operation(registry, { actor }).catch((error) => {
+          if (error.code !== 'outcome_unknown') this.#refusals.set(actor, error.code);
+          throw error;
+        }),
       () => {},
     );
   }
 
+  #calm(): void {
+    this.#operated.calm();
+    for (const { disk } of this.#hosts) disk.condition.maxLatencyMs = 2;
+  }
+
   #disturb(host: Host): void {
-    const fault = this.#random.pick(['crash', 'crash-all', 'lose', 'calm', 'calm', 'calm', 'calm'] as const);
+    const fault = this.#random.pick(['crash', 'crash-all', 'lose', 'lag', 'lag', 'calm', 'calm', 'calm'] as const);
     if (fault === 'crash-all') for (const each of this.#hosts) this.#operated.kill(each);
     for (const each of this.#hosts) this.#operated.start(each, founders);
     if (fault === 'crash') this.#operated.kill(host);
-    else if (fault !== 'lose') this.#operated.calm();
+    else if (fault === 'lag') this.#lag(host);
+    else if (fault !== 'lose') this.#calm();
     else for (const id of founders) if (id !== host.id) this.#operated.network.link(host.id, id).loss = 0.5;
+  }
+
+  /** The member applies its writes late, and sends them again at each change of the leader. */
+  #lag(slow: Host): void {
+    this.#calm();
+    slow.disk.condition.maxLatencyMs = 600;
+    const others = this.#hosts.filter((host) => host !== slow);
+    for (const afterMs of [300, 600, 900]) {
+      const target = this.#random.pick(others);
+      this.#world.after(afterMs, () =>
+        this.#operated.call(
+          target,
+          (member) => member.transferLeader(target.id),
+          () => {},
+        ),
+      );
+    }
+  }
+
+  /** Sends a write of another kind, which is refused if the instance is missing or has another lease. */
+  #change(): void {
+    const { id } = this.#random.pick(natives);
+    const key = { name: 'web', id };
+    const lease_id = this.#random.chance(0.5) ? 1 : undefined;
+    const kind = this.#random.pick(['update', 'weigh', 'deregister'] as const);
+    this.#call((registry, options) => {
+      if (kind === 'update') return registry.update({ ...key, lease_id, version: `1.0.${this.#calls}` }, options);
+      if (kind === 'weigh') return registry.setMaintenance({ ...key, weight: this.#calls }, options);
+      return registry.deregister({ ...key, lease_id }, options);
+    });
   }
 
   /** Registers the missing instances, and sends heartbeats for most of those that are not up. */
@@ -97,7 +161,7 @@ export class DrainsRun {
     for (const { id, environment } of natives.filter(({ id }) => !this.#state.catalog.entry('web', id))) {
       const metadata = environment === 'staging' ? { environment, min_up: 1 } : { environment, min_up: minimums.web };
       const body = { name: 'web', id, version: '1.0.0', interfaces: { CLI: 'x' }, metadata };
-      this.#call((registry) => registry.register(JSON.parse(JSON.stringify(body))));
+      this.#call((registry, options) => registry.register(JSON.parse(JSON.stringify(body)), options));
     }
     for (const [at, name] of nodes.entries()) {
       for (const [Name, minimum] of Object.entries(minimums)) {
@@ -105,7 +169,7 @@ export class DrainsRun {
         const service = { Name, Port: 80, Meta: { min_up: String(minimum) } };
         const hosted = toHostedRegistration({ node, service, checks: [], maintenance: null });
         if (!this.#state.catalog.entry(Name, hosted.body.id))
-          this.#call(({ compat }) => compat.registerHosted(hosted, {}));
+          this.#call(({ compat }, options) => compat.registerHosted(hosted, options));
       }
     }
     for (const { status, registration } of listed) {
@@ -123,12 +187,12 @@ export class DrainsRun {
     const { name, id, metadata } = this.#random.pick(draining ? listed : drained).registration;
     const update = { draining, ...this.#random.pick([{}, {}, {}, {}, { min_up: 4 }, { force: true }]) };
     const node = this.#random.chance(0.5) ? metadata.manifest_node : undefined;
-    const options = { idempotencyKey: `drain-${this.#keys++}` };
+    const idempotencyKey = `drain-${this.#keys++}`;
     const send = () =>
-      this.#call((registry) =>
+      this.#call((registry, options) =>
         node
-          ? registry.setNodeMaintenance({ node, ...update }, options)
-          : registry.setMaintenance({ name, id, ...update }, options),
+          ? registry.setNodeMaintenance({ node, ...update }, { ...options, idempotencyKey })
+          : registry.setMaintenance({ name, id, ...update }, { ...options, idempotencyKey }),
       );
     send();
     this.#world.after(this.#random.between(1, 500), send);
@@ -147,7 +211,11 @@ export class DrainsRun {
       const decoded = decodeCommand(data);
       const { result, events } = this.#state.apply(index, decoded);
       const { command } = decoded;
+      for (const { actor } of events) if (actor) this.#effects.set(actor, index);
       if (command.type !== 'set-maintenance' && command.type !== 'set-node-maintenance') continue;
+      const isOfClients = command.type === 'set-maintenance' && !(command.name in minimums);
+      const isRepeated = 'decidedAtIndex' in result && result.decidedAtIndex !== index;
+      if (isOfClients || isRepeated) continue;
       if (result.type === 'refused' && result.code === 'too_few_instances') this.#checkRefusal(command, events, index);
       else if (command.draining && events.length > 0) this.#checkDrain(command, events, index);
     }

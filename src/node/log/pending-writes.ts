@@ -3,6 +3,7 @@ import type { RegistryError } from '../../model/errors.ts';
 import type { Command, CommandResult } from '../../model/machine.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { type ClientCommand, encodeCommand } from '../../registry/commands.ts';
+import { decisionIndexOf, isAttemptAfter, isProvisional } from '../../registry/drains/attempts.ts';
 import type { ForwardCommands, ForwardRejected } from '../../transport/transport.ts';
 import { errorFrom, noLeader, outcomeUnknown, overloaded } from './call-errors.ts';
 import type { Caller, CallLimits, Position } from './call-types.ts';
@@ -190,9 +191,14 @@ export class PendingWrites {
   applied({ requestId, command, result }: AppliedWrite): number | null {
     const row = this.#rows.get(requestId);
     if (!row) return null;
-    if (result.type === 'done' && isOtherAttempt(command, row.command)) {
+    if ((result.type === 'done' && isOtherAttempt(command, row.command)) || isAttemptAfter(row.command, result)) {
       // This attempt can still succeed. It is sent again, because the leader may have skipped it as a copy.
       row.isSent = false;
+      return null;
+    }
+    if (row.copiesOut > 1 && isProvisional(command, result) && decisionIndexOf(result) === undefined) {
+      // The cluster's feature level is too low to remember this refusal, so another copy can still succeed.
+      this.#fail(row, outcomeUnknown());
       return null;
     }
     this.#remove(row);

@@ -15,23 +15,27 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-maintenance': {
     field: 'setMaintenance',
     level: 5,
-    levelOfContent({ reason, note, min_up, force, restart }) {
+    levelOfContent({ reason, note, min_up, force, restart, arrivedAtIndex }) {
+      if (arrivedAtIndex !== undefined) return 11;
       if (min_up !== undefined || force !== undefined || restart !== undefined) return 10;
       return note !== undefined ? 9 : reason === undefined ? 5 : 8;
     },
-    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force, restart }) => ({
+    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force, restart, arrivedAtIndex }) => ({
       name,
       id,
-      ...given({ draining, weight, reason, note, minUp, force, restart }),
+      ...given({ draining, weight, reason, note, minUp, force, restart, arrivedAtIndex }),
     }),
-    fromWire: ({ name, id, draining, weight, reason, note, minUp: min_up, force, restart }, requested) => ({
+    fromWire: (
+      { name, id, draining, weight, reason, note, minUp: min_up, force, restart, arrivedAtIndex },
+      requested,
+    ) => ({
       type: 'set-maintenance',
       name,
       id,
-      ...given({ draining, weight, reason, note, min_up, force, restart }),
+      ...given({ draining, weight, reason, note, min_up, force, restart, arrivedAtIndex }),
       ...requested,
     }),
-    check({ type: _type, actor: _actor, within: _within, reason, note, ...update }) {
+    check({ type: _type, actor: _actor, within: _within, arrivedAtIndex: _index, reason, note, ...update }) {
       parseMaintenance(update);
       checkReasons({ reason, note });
     },
@@ -39,20 +43,24 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-node-maintenance': {
     field: 'setNodeMaintenance',
     level: 10,
-    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, restart }) => ({
+    levelOfContent: ({ arrivedAtIndex }) => (arrivedAtIndex === undefined ? 10 : 11),
+    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, restart, arrivedAtIndex }) => ({
       node,
       draining,
       services: services.map(({ name, environments }) => ({ name, within: environments ? { environments } : null })),
-      ...given({ reason, note, minUp, force, restart }),
+      ...given({ reason, note, minUp, force, restart, arrivedAtIndex }),
     }),
-    fromWire: ({ node, draining, services, reason, note, minUp: min_up, force, restart }, { actor }) => ({
+    fromWire: (
+      { node, draining, services, reason, note, minUp: min_up, force, restart, arrivedAtIndex },
+      { actor },
+    ) => ({
       type: 'set-node-maintenance',
       node,
       draining,
       services: services.map(({ name, within }) => (within ? { name, environments: within.environments } : { name })),
-      ...given({ reason, note, min_up, force, restart, actor }),
+      ...given({ reason, note, min_up, force, restart, arrivedAtIndex, actor }),
     }),
-    check({ type: _type, actor: _actor, services, reason, note, ...update }) {
+    check({ type: _type, actor: _actor, services, arrivedAtIndex: _index, reason, note, ...update }) {
       parseNodeMaintenance(update);
       checkReasons({ reason, note });
       if (services.length > maxServicesOfNode) throw new Error(`It names more than ${maxServicesOfNode} services.`);

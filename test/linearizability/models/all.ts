@@ -1,5 +1,6 @@
 import type { Model } from '../model.ts';
 import { appendMapModel } from './append-map.ts';
+import { drainsModel } from './drains.ts';
 import { locksModel } from './locks.ts';
 import { registerModel } from './register.ts';
 import { registryModel, type SpontaneousChanges } from './registry.ts';
@@ -17,11 +18,13 @@ export function withModel<Result>(
       return use(appendMapModel);
     case 'registry':
       return use(registryModel(changes));
+    case 'drains':
+      return use(drainsModel);
     case 'locks':
       return use(locksModel);
   }
 }
 
-export const modelNames = ['register', 'append-map', 'registry', 'locks'] as const;
+export const modelNames = ['register', 'append-map', 'registry', 'locks', 'drains'] as const;
 
 export type ModelName = (typeof modelNames)[number];

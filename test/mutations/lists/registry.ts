@@ -3,6 +3,17 @@ import type { Mutation } from '../mutation.ts';
 export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
+    title: 'The refusal of a drain is not remembered, so a copy of the drain succeeds after its caller was refused',
+    file: 'src/registry/registry-state.ts',
+    search: '(isDated || isFinal(command, result))',
+    replacement: 'isFinal(command, result)',
+    caughtBy: [
+      { test: 'test/node/service/guarded-drains.test.ts', named: 'one outcome' },
+      { simulatorSeeds: 10, world: 'drains' },
+    ],
+  },
+  {
+    problem: null,
     title: 'An instance that drains counts towards min_up, so two drains use the same spare instance',
     file: 'src/model/drains/guard.ts',
     search: "  if (drain) return 'draining';\n",
@@ -88,8 +99,8 @@ export const registryMutations: readonly Mutation[] = [
     problem: 34,
     title: 'A command that comes twice is applied twice',
     file: 'src/registry/registry-state.ts',
-    search: 'if (remembered) {',
-    replacement: 'if (remembered && index === 0) {',
+    search: 'if (remembered && ',
+    replacement: 'if (remembered && index === 0 && ',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'duplicate retry:' }, { simulatorSeeds: 30 }],
   },
   {

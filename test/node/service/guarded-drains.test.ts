@@ -7,11 +7,11 @@ import { ids, MemoryCluster } from '../memory-cluster.ts';
 
 const tooFew = { code: 'too_few_instances' };
 
-/** @param older the member that runs a release without the guard */
-async function started(older?: string) {
+/** @param older the member that runs an earlier release, by default one without the guard */
+async function started(older?: string, featureLevel = 9) {
   const clock = new HandClock();
   const cluster = new MemoryCluster({}, clock);
-  if (older) cluster.settingsOf.set(older, { featureLevel: 9 });
+  if (older) cluster.settingsOf.set(older, { featureLevel });
   const done = <T>(call: Promise<T>) => clock.during(call, 'a call');
   await done(cluster.start());
   onTestFinished(() => done(cluster.stop()));
@@ -277,4 +277,53 @@ test('another write does not wait for a flood of drains of a node', async () => 
   await register('other');
   expect(finished).toBeLessThan(20);
   await done(Promise.all(drains));
+});
+
+// A cluster at level 10 cannot remember the refusal, so there the caller must not get one.
+test.each([
+  { what: 'an instance', older: undefined, code: tooFew.code, left: 0 },
+  { what: 'a node', older: undefined, code: tooFew.code, left: 0 },
+  { what: 'an instance', older: 'a', code: 'outcome_unknown', left: 1 },
+])('a drain of $what that a lagging member sends twice has one outcome: $code', async ({ what, older, code, left }) => {
+  const { clock, cluster, done, at, register, drain, drained, host } = await started(older, 10);
+  await done(cluster.member('a').transferLeader('a'));
+  const key = await host('h1', { Name: 'billing', Port: 80 });
+  await register('other', { min_up: 1 });
+  await drain('other');
+  await drained('c');
+  const disk = cluster.disks.get('c')?.gate();
+  const sent =
+    what === 'a node'
+      ? at('c').setNodeMaintenance({ node: 'h1', draining: true })
+      : at('c').setMaintenance({ ...key, draining: true });
+  const response = sent.catch((error) => error);
+  await clock.pass(100);
+  await drain('other', { draining: false });
+  await done(cluster.member('a').transferLeader('b'));
+  await clock.pass(200);
+  disk?.open();
+  expect(await done(response)).toMatchObject({ code });
+  expect(await drained()).toHaveLength(left);
+});
+
+test('a drain that its caller has repeated at another member has one outcome', async () => {
+  const { clock, cluster, done, at, register, drain, drained } = await started();
+  await done(cluster.member('a').transferLeader('a'));
+  for (const id of ['x', 'y']) await register(id, { min_up: 1 });
+  await drain('y');
+  await drained('c');
+  const disk = cluster.disks.get('c')?.gate();
+  cluster.network.cut('c', 'a');
+  const options = { idempotencyKey: 'once' };
+  const abandoned = at('c')
+    .setMaintenance({ name: 'billing', id: 'x', draining: true }, options)
+    .catch((error) => error);
+  await expect(drain('x', {}, options)).rejects.toMatchObject(tooFew);
+  await drain('y', { draining: false });
+  await done(cluster.member('a').transferLeader('b'));
+  await clock.pass(200);
+  disk?.open();
+  await done(abandoned);
+  expect(await drained()).toEqual([]);
+  expect(await drain('x', {}, options)).toMatchObject({ draining: true });
 });

@@ -12,7 +12,7 @@ import { isFailure, type Reply, type Surroundings } from './surroundings.ts';
 const most = { operations: 60, unknowns: 3 };
 
 /** The operations on one kind of object. All clients use the same object at a time, so that their requests conflict. */
-class SharedHistory<State, Input, Output> {
+export class SharedHistory<State, Input, Output> {
   readonly recorder: HistoryRecorder<Input, Output>;
   readonly model: Model<State, Input, Output>;
   responses = 0;

@@ -89,5 +89,17 @@ export function memberCalls(world: SimulatedWorld, random: SimulatedRandom, host
       find(({ registry }) => registry.resign({ ...candidate, leader_token, stopped: true })),
     deregister: (candidate, lease_id) => find(({ registry }) => registry.deregister({ ...candidate, lease_id })),
     drain: (candidate) => find(({ registry }) => registry.setMaintenance({ ...candidate, draining: true })),
+
+    setDraining: (instance, draining) =>
+      send(({ registry }) =>
+        registry.setMaintenance({ ...instance, draining }).then(
+          () => true,
+          (error) => (error.code === 'too_few_instances' ? false : Promise.reject(error)),
+        ),
+      ),
+    drainingOf: (service) =>
+      send(async ({ registry }) =>
+        (await registry.getInstances(service, {})).value.flatMap(({ id, draining }) => (draining ? [id] : [])),
+      ),
   };
 }

@@ -40,6 +40,11 @@ export interface LockCalls {
   resign(candidate: Candidate, token: number): Reply<unknown>;
   deregister(candidate: Candidate, leaseId?: number): Reply<unknown>;
   drain(candidate: Candidate): Reply<unknown>;
+
+  /** The result is false if the service's minimum forbids the drain. */
+  setDraining(instance: Candidate, draining: boolean): Reply<boolean>;
+  /** Reads the ids of the service's instances that drain. */
+  drainingOf(service: string): Reply<string[]>;
 }
 
 export interface Surroundings {

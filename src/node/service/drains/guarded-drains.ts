@@ -10,10 +10,11 @@ import {
 import { parseNodeMaintenance } from '../../../model/drains/node-request.ts';
 import { tooFewInstances } from '../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../model/errors.ts';
-import type { SetMaintenanceCommand, SetNodeMaintenanceCommand } from '../../../model/machine.ts';
+import type { DrainAttempt, SetMaintenanceCommand, SetNodeMaintenanceCommand } from '../../../model/machine.ts';
 import type { ServedOptions } from '../../../model/service.ts';
+import { decisionIndexOf } from '../../../registry/drains/attempts.ts';
 import { instancesOfNode, instancesOfService } from '../../../registry/drains/drains.ts';
-import { guardLevel } from '../../../registry/levels.ts';
+import { attemptsLevel, guardLevel } from '../../../registry/levels.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { instanceRequestId } from '../writes/request-ids.ts';
 import type { Writes } from '../writes/writes.ts';
@@ -43,9 +44,10 @@ export class GuardedDrains {
   async fitted(command: SetMaintenanceCommand, options: ServedOptions): Promise<SetMaintenanceCommand> {
     const { min_up, force, restart, ...unguarded } = command;
     if (!command.draining && !restart) return unguarded;
+    const arrival = this.#arrival(options);
     if (!this.#hasGuard) await this.#writes.readiness.catchUp(options);
     const held = { ...unguarded, ...(restart && { restart }) };
-    if (this.#hasGuard) return { ...held, ...(min_up ? { min_up } : {}), ...(force && { force }) };
+    if (this.#hasGuard) return { ...held, ...arrival, ...(min_up ? { min_up } : {}), ...(force && { force }) };
     if (force) return unguarded;
     const minimum = command.draining ? this.#minimumFor(command) : 0;
     if (minimum === 0 && !restart) return unguarded;
@@ -58,6 +60,17 @@ export class GuardedDrains {
         : `The cluster cannot guard a restart of ${command.name} yet, unless you force it.`,
     );
     return guarded;
+  }
+
+  /**
+   * Marks the beginning of an attempt. Call it before any wait: the caller may give up on this member meanwhile, and a
+   * refusal that the caller then gets from another member must also hold here.
+   */
+  #arrival({ idempotencyKey }: ServedOptions): DrainAttempt {
+    const { position, appliedIndex } = this.#context.state;
+    return idempotencyKey !== undefined && position.featureLevel >= attemptsLevel
+      ? { arrivedAtIndex: appliedIndex }
+      : {};
   }
 
   get #hasGuard(): boolean {
@@ -84,6 +97,7 @@ export class GuardedDrains {
       ...update,
       ...(options.isOfAgent ? { reason: ofAgent } : reason && { note: reason }),
     } as const;
+    let arrival = this.#arrival(options);
     await this.#writes.readiness.catchUp(options);
     await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
     const untilMs = this.#context.nowMs() + this.#writes.readiness.timeoutMs(options);
@@ -91,7 +105,7 @@ export class GuardedDrains {
       const timeoutMs = untilMs - this.#context.nowMs();
       if (timeoutMs <= 0) throw waitedTooLong();
       return this.#writes.send(
-        { ...write, services: this.#servicesOf(node, options), actor },
+        { ...write, ...arrival, services: this.#servicesOf(node, options), actor },
         ['node-maintenance', 'refused', 'done'],
         { ...options, timeoutMs },
         instanceRequestId(write, options),
@@ -99,7 +113,10 @@ export class GuardedDrains {
     };
     let result = await this.#nodeDrains.run(options.client, attempt);
     // The node has got another service. This member has applied that registration, so the next attempt names the service.
-    while (result.type === 'done') result = await this.#nodeDrains.run(options.client, attempt);
+    while (result.type === 'done') {
+      arrival = { arrivedAtIndex: decisionIndexOf(result) };
+      result = await this.#nodeDrains.run(options.client, attempt);
+    }
     if (result.type !== 'refused') return { node, draining, instances: result.instances, revision: result.revision };
     if (result.code === 'too_few_instances') throw tooFewInstances(result.details);
     if (result.code !== 'forbidden') throw unknownNode(node);

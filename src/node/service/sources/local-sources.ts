@@ -1,3 +1,4 @@
+import { RegistryError } from '../../../model/errors.ts';
 import type { CommandResult } from '../../../model/machine.ts';
 import type { ReadResponse, ServedOptions } from '../../../model/service.ts';
 import { isRenewal, type SourceCommand } from '../../../model/sources/source-commands.ts';
@@ -141,12 +142,24 @@ export class LocalSources implements SourceService {
     const types: readonly CommandResult['type'][] = [type, 'done', 'source-refused'];
     let result = await this.#writes.send(command, types, options, requestId);
     // A large remote source changes in several entries, so that local heartbeats can come between them.
-    while (result.type === 'done' && this.#context.state.position.featureLevel >= sourcesLevel)
-      result = await this.#writes.sendAgain(command, types, options, requestId);
+    while (result.type === 'done' && this.#context.state.position.featureLevel >= sourcesLevel) {
+      try {
+        result = await this.#writes.sendAgain(command, types, options, requestId);
+        if (result.type === 'source-refused') throw sourceError(command.name, result, options.environments);
+      } catch (error) {
+        throw error instanceof RegistryError ? partlyDone(command.name, error) : error;
+      }
+    }
     if (result.type === 'source-refused') throw sourceError(command.name, result, options.environments);
     if (result.type === type) return result as ResultOf<Type>;
     throw new Error(`The command '${command.type}' got the unexpected result '${result.type}'.`);
   }
+}
+
+/** A refusal would tell the caller that nothing has changed, but the earlier entries of the write have taken effect. */
+function partlyDone(name: string, cause: RegistryError): RegistryError {
+  const message = `The change of the source '${name}' was interrupted after some of its instances. Send it again. ${cause.message}`;
+  return new RegistryError('outcome_unknown', message, { retryAfterSeconds: 1 });
 }
 
 /** The example can quote text from the origin, and terminals show it, so it loses its control characters. */

@@ -83,3 +83,11 @@ test('a large region gets a new distance and becomes unknown, and one request de
   const deleted = await member.sources.delete({ name: 'us' }, { idempotencyKey: 'once' });
   expect(deleted).toEqual({ removed: maxCopiesPerEntry + 1 });
 });
+
+test('a deletion that a new holder interrupts gets no refusal, because it has removed copies', async () => {
+  const { member, change } = await started(maxCopiesPerEntry + 1);
+  await change({ close: true });
+  const [deletion] = await Promise.allSettled([member.sources.delete({ name: 'us' }), member.sources.open(opening)]);
+  expect((await member.registry.list({ datacenter: 'us' })).value.total).toBe(1);
+  expect(deletion).toMatchObject({ reason: { code: 'outcome_unknown' } });
+});
