@@ -1,6 +1,13 @@
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
-import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition } from '@grpc/grpc-js';
+import {
+  Client,
+  type ClientOptions,
+  connectivityState,
+  credentials,
+  Metadata,
+  type MethodDefinition,
+} from '@grpc/grpc-js';
 import type protobuf from 'protobufjs';
 import { RegistryError } from '../../model/errors.ts';
 import type { AnyWatchEvent } from '../../model/records.ts';
@@ -69,6 +76,9 @@ const schemaValidMs = 1_000;
 
 /** The time for the request for the schema, if the call that needs the schema has no limit. */
 const schemaTimeoutMs = 10_000;
+
+/** The time for a call that only finds out why a connection is not open. */
+const probeTimeoutMs = 10;
 
 type UnaryMethod<Request, Response> = Pick<
   MethodDefinition<Request, Response>,
@@ -195,7 +205,18 @@ export class Channel {
     } finally {
       options.signal?.removeEventListener('abort', cancel);
       cancel();
+      await this.#replaceIfSilent(connection);
     }
+  }
+
+  /**
+   * Replaces a connection that did not open while a watch waited for it. After a network cut, the kernel's next attempt
+   * to connect can be a minute away. Only the error of a call with a deadline tells this from a slow name lookup.
+   */
+  async #replaceIfSilent(connection: Connection): Promise<void> {
+    if (this.#isClosed || connection !== this.#connection) return;
+    if (connection.client.getChannel().getConnectivityState(false) !== connectivityState.CONNECTING) return;
+    await this.#send(schemaMethod, registryServiceName, { timeoutMs: probeTimeoutMs }).catch(() => {});
   }
 
   close(): void {
