@@ -3,16 +3,7 @@ import { defineConfig } from 'vitest/config';
 import LongestFirst from './test/durations/longest-first.ts';
 import SlowestFiles from './test/durations/slowest-files.ts';
 import { fastImports } from './test/fast-imports.ts';
-import {
-  firstProcesses,
-  isolated,
-  kubernetes,
-  onEachNode,
-  onRequest,
-  pathOf,
-  programs,
-  searches,
-} from './test/suites.ts';
+import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches, slow } from './test/suites.ts';
 import { v8Flags } from './test/v8-flags.ts';
 
 const withProcesses = '{process,ui}/**/*';
@@ -37,9 +28,6 @@ const processOptions = {
   expect: { poll: { timeout: 30_000 } },
 };
 
-/** With these options, a test fails if its program is missing. Tests cannot see the mode, because projects do not inherit it. */
-const needingTools = { ...processOptions, env: { TEST_TOOLS_REQUIRED: 'true' } };
-
 const project = (name: string, options: object, include: readonly string[], exclude: readonly string[] = []) => ({
   plugins: [fastImports],
   test: { name, include: include.map(pathOf), exclude: exclude.map(pathOf), ...options },
@@ -54,45 +42,47 @@ const gate = {
   reporters: ['default', new SlowestFiles()],
 };
 
-/** Options for the tests that the gate runs after `npm test`. The parts `ui` and `process` divide them. */
-const extended = (files: readonly string[]) => ({
-  ...gate,
-  projects: [project('all', processOptions, files, [...firstProcesses, ...filesOnRequest])],
-});
+/**
+ * Playwright and the chaos tests use `AsyncLocalStorage`, which slows every later promise of their worker. So the tests
+ * with processes get new workers, after the others have run.
+ */
+const afterOthers = { ...processOptions, sequence: { groupOrder: 1 } };
 
 /** The long runs have few projects: Vitest ends a worker when the next file belongs to another one. */
 function optionsOf(mode: string) {
   switch (mode) {
     case 'main': {
-      const all = project('all', processOptions, [...withoutProcesses, ...firstProcesses], [...isolated, ...searches]);
+      const all = project(
+        'all',
+        processOptions,
+        [...withoutProcesses, ...firstProcesses],
+        [...isolated, ...slow, ...filesOnRequest],
+      );
       return { ...gate, maxWorkers: workers(1), projects: [all, isolatedProject()] };
     }
-    case 'extended':
-      return extended([withProcesses, ...searches]);
-    case 'ui':
-      return extended(['ui/**/*']);
-    case 'process':
-      return extended(['process/**/*', ...searches]);
-    case 'each-node': {
-      const alone = isolated.filter((name) => onEachNode.includes(name));
-      return { projects: [project('unit', unitOptions, onEachNode, isolated), isolatedProject(alone)] };
-    }
-    case 'programs':
-      return { projects: [project('all', needingTools, programs)] };
-    case 'kubernetes': {
-      const files = kubernetes.map(({ file }) => file);
-      return { maxWorkers: 1, projects: [project('all', needingTools, files)] };
-    }
-    case 'on-request':
+    // This mode has the tests that the gate runs after `npm test`.
+    case 'gate':
       return {
+        ...gate,
         projects: [
-          project(
-            'all',
-            processOptions,
-            onRequest.map(({ file }) => file),
-          ),
+          project('slow', { ...processOptions, maxWorkers: workers(1) }, slow, filesOnRequest),
+          project('process', afterOthers, [withProcesses], [...firstProcesses, ...filesOnRequest]),
         ],
       };
+    case 'each-node': {
+      const alone = isolated.filter((name) => onEachNode.includes(name));
+      // The gate runs two versions side by side, and each further worker must load all modules again.
+      return {
+        maxWorkers: availableParallelism(),
+        projects: [project('unit', unitOptions, onEachNode, isolated), isolatedProject(alone)],
+      };
+    }
+    case 'long': {
+      // Tests cannot see the mode, because projects do not inherit it.
+      const env = { TEST_LONG: 'true' };
+      const unit = project('unit', { ...processOptions, env }, withoutProcesses, isolated);
+      return { projects: [unit, isolatedProject(), project('process', { ...afterOthers, env }, [withProcesses])] };
+    }
     default: {
       const unit = project('unit', unitOptions, withoutProcesses, [
         ...isolated,

@@ -10,22 +10,21 @@ import { onRequest, pathOf } from './suites.ts';
 const project = join(import.meta.dirname, '..');
 const parts = ['main', 'ui', 'process'];
 
-async function filesOfMode(mode: string): Promise<string[]> {
-  const list = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--mode', mode];
+async function filesOfMode(selection: string): Promise<string[]> {
+  const list = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--mode', ...selection.split(' ')];
   const { stdout } = await promisify(execFile)(process.execPath, list, { cwd: project });
   return stdout.match(/test\/\S+\.test\.ts/g) ?? [];
 }
 
-test('each test file is in exactly one part of the gate, unless it runs only on request', async () => {
+test('each test file is in exactly one part of the gate, unless it runs only in the long checks', async () => {
   const skipped = onRequest.filter(({ titles }) => !titles).map(({ file }) => pathOf(file));
   const expected = readdirSync(join(project, 'test'), { recursive: true, encoding: 'utf8' })
     .map((path) => `test/${path.replaceAll('\\', '/')}`)
     .filter((path) => path.endsWith('.test.ts') && !skipped.includes(path));
-  const [main = [], ui = [], processes = [], extended = []] = await Promise.all(
-    [...parts, 'extended'].map(filesOfMode),
+  const [main = [], slow = [], ui = [], processes = []] = await Promise.all(
+    ['main', 'gate --project slow', 'gate test/ui/', 'gate test/process/'].map(filesOfMode),
   );
-  expect([...main, ...ui, ...processes].sort()).toEqual(expected.sort());
-  expect([...ui, ...processes].sort()).toEqual(extended.sort());
+  expect([...main, ...slow, ...ui, ...processes].sort()).toEqual(expected.sort());
 });
 
 test('the GitHub workflow runs every part', () => {
@@ -54,28 +53,39 @@ function runGate(parameters: readonly string[], { node = 20, failing = 'no call'
 
 /** The runs of tests among the calls, each as its mode of Vitest or its version of Node.js. */
 const testRunsIn = (calls: string) =>
-  [...calls.matchAll(/^npm (test)$|^npx vitest run --mode (\S+)$|(node@\d+) .* --mode each-node$/gm)]
+  [...calls.matchAll(/^npm (test)$|^npx vitest run --mode (.+)$|(node@\d+) .* --mode each-node$/gm)]
     .map(([, npmTest, mode, node]) => (npmTest ? 'main' : (mode ?? node)))
     .sort();
 
 describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test.each([
-    [[], ['extended', 'main', 'node@22', 'node@24']],
-    [['main'], ['main', 'node@22', 'node@24']],
-    [['ui'], ['ui']],
-    [['process'], ['process']],
+    [[], ['gate', 'main', 'node@22', 'node@24']],
+    [['main'], ['gate --project slow', 'main', 'node@22', 'node@24']],
+    [['ui'], ['gate test/ui/']],
+    [['process'], ['gate test/process/']],
   ])('with the arguments %j runs %j', (parameters, runs) => {
     const { status, calls } = runGate(parameters);
     expect(status).toBe(0);
     expect(testRunsIn(calls)).toEqual(runs);
     expect(calls).toContain('npm ci\n');
     expect(calls).toMatch(/^npm (test|run --silent build)$/m);
-    expect(calls.includes('chromium')).toBe(runs.includes('ui') || runs.includes('extended'));
-    expect(calls.includes('micromamba')).toBe(!runs.includes('ui'));
+    expect(calls.includes('chromium')).toBe(runs.includes('gate test/ui/') || runs.includes('gate'));
+    expect(calls.includes('micromamba')).toBe(!runs.includes('gate test/ui/'));
+  });
+
+  test('installs all programs for the long checks, and fails if they fail', () => {
+    const { status, calls } = runGate(['long'], { failing: 'test:long' });
+    expect(status).toBe(1);
+    for (const text of ['chromium', 'haproxy', 'micromamba', 'npm run test:long']) expect(calls).toContain(text);
   });
 
   test('on Node.js 24 runs the network tests on the older versions', () => {
-    expect(testRunsIn(runGate(['main'], { node: 24 }).calls)).toEqual(['main', 'node@20', 'node@22']);
+    expect(testRunsIn(runGate(['main'], { node: 24 }).calls)).toEqual([
+      'gate --project slow',
+      'main',
+      'node@20',
+      'node@22',
+    ]);
   });
 
   test.each([
@@ -85,7 +95,7 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     'tsc',
     'typecheck',
     'npm test',
-    'extended',
+    '--mode gate',
     'node@22',
     'node@24',
   ])('fails if the step with "%s" fails', (failing) => expect(runGate([], { failing }).status).toBe(1));

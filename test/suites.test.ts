@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { allMutations } from './mutations/lists/all.ts';
-import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches } from './suites.ts';
+import { firstProcesses, isolated, onEachNode, onRequest, pathOf, slow } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
@@ -36,7 +36,7 @@ test('each guarantee of the consistency page names tests that the gate runs', ()
 });
 
 test('the lists name files that exist', () => {
-  const names = [...isolated, ...firstProcesses, ...searches, ...onEachNode, ...onRequest.map(({ file }) => file)];
+  const names = [...isolated, ...firstProcesses, ...slow, ...onEachNode, ...onRequest.map(({ file }) => file)];
   expect(names.filter((name) => !exists(name))).toEqual([]);
 });
 
@@ -58,6 +58,14 @@ test.each(onRequest.filter(({ knownBug }) => knownBug !== null))(
     ).not.toEqual([]);
   },
 );
+
+test('no known bug depends on a file of which the gate skips tests', () => {
+  const skipped = onRequest.map(({ file }) => pathOf(file));
+  const lost = allMutations.filter(({ caughtBy }) =>
+    caughtBy.every((each) => 'test' in each && skipped.includes(each.test)),
+  );
+  expect(lost.map(({ title }) => title)).toEqual([]);
+});
 
 test('each file that replaces a module runs isolated', () => {
   const replacing = sources.filter(({ text }) => /^vi\.mock\(/m.test(text)).map(({ path }) => path);

@@ -15,7 +15,7 @@ export const isolated: readonly string[] = [
   'transport/grpc/listen-address',
 ];
 
-/** `npm test` runs these with real processes. The rest of `process/` and `ui/` is left to `npm run test:extended`. */
+/** `npm test` runs these with real processes. The rest of `process/` and `ui/` is left to the gate. */
 export const firstProcesses: readonly string[] = [
   'process/readme',
   'process/quick-reference',
@@ -23,10 +23,7 @@ export const firstProcesses: readonly string[] = [
   'process/cold-start',
 ];
 
-/**
- * These files try many combinations, random inputs or attacks, which takes long. So `npm test` leaves them to
- * `npm run test:extended` and the gate's part `process`.
- */
+/** These files try many combinations, random inputs or attacks. `npm test` and `npm run check` leave them out. */
 export const searches: readonly string[] = [
   'api/admission/full-heap',
   'api/grpc/protocol/http2-attacks',
@@ -47,6 +44,59 @@ export const searches: readonly string[] = [
   'storage/random-log',
 ];
 
+/** `npm test` leaves these files to the gate. Most of them take 15 seconds or more in `durations/seconds.json`. */
+export const slow: readonly string[] = [
+  ...searches,
+  'agent/services/guarded-maintenance',
+  'agent/services/host-services',
+  'agent/services/keeping',
+  'api/access',
+  'api/admission/long-answers',
+  'api/admission/places',
+  'api/consul/nodes',
+  'api/http/foreign-writes',
+  'api/mcp/tools',
+  'api/rest/prometheus-targets',
+  'api/rest/rest-server',
+  'api/selector/interfaces',
+  'api/test-registry',
+  'api/xds/full-member',
+  'cli/commands/cluster/member',
+  'cli/commands/instances/keep-alive',
+  'client-cases/environment',
+  'client/calls/calls',
+  'client/calls/causes',
+  'client/calls/failures',
+  'client/discovery/service-view',
+  'client/registration/kept-registration',
+  'docs/chart',
+  'history/archive/event-archive',
+  'history/topic-index',
+  'http2/connection',
+  'linearizability/random-histories',
+  'model/sources/source-puts',
+  'node/backup/backup',
+  'node/log/snapshot-transfers',
+  'node/log/stored-state',
+  'node/membership/healing',
+  'node/membership/membership',
+  'node/service/local-registry',
+  'node/service/watching',
+  'registry/catalog/catalog',
+  'registry/key-store',
+  'registry/whole-state',
+  'server/security/client-tls',
+  'server/sign-in/providers',
+  'server/sign-in/sign-in',
+  'simulation/simulation',
+  'storage/durable-storage',
+  'transport/grpc/grpc-failures',
+  'transport/grpc/grpc-transport',
+  'transport/tls/peer-tls',
+  'views/overview-maker',
+  'views/verdict/histories',
+];
+
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP and TLS differ. */
 export const onEachNode: readonly string[] = [
   'api/admission/node-internals',
@@ -65,6 +115,7 @@ export const onEachNode: readonly string[] = [
 
 const withConsulClient = ['process/consul-keys', 'process/consul-locks', 'api/consul/sessions'];
 
+/** These need minutes, and programs that the gate does not install. */
 const withPrograms: readonly OnRequest[] = [
   ...['go', 'lock-holders', 'patroni', 'rabbitmq', 'vault'].map((name) => ({
     file: `process/programs/${name}`,
@@ -85,11 +136,8 @@ const withPrograms: readonly OnRequest[] = [
   },
 ];
 
-/** `npm run test:programs` runs these. They need minutes, and programs that the gate does not install. */
-export const programs: readonly string[] = withPrograms.map(({ file }) => file);
-
-/** `npm run test:kubernetes` runs these. Each starts a real Kubernetes API server, which the gate does not install. */
-export const kubernetes: readonly OnRequest[] = [
+/** Each of these starts a real Kubernetes API server, which the gate does not install. */
+const kubernetes: readonly OnRequest[] = [
   { file: 'process/kubernetes/chart', coveredBy: ['docs/chart', 'server/security/jwt/recipes'], knownBug: null },
   {
     file: 'process/kubernetes/sync',
@@ -111,7 +159,7 @@ interface OnRequest {
   readonly knownBug: string | null;
 }
 
-/** Costly tests that the gate leaves to `npm run test:on-request`. */
+/** Costly tests that the gate leaves to the long checks, `npm run test:long`. */
 export const onRequest: readonly OnRequest[] = [
   {
     file: 'simulation/simulation',
@@ -134,13 +182,13 @@ export const onRequest: readonly OnRequest[] = [
   },
   {
     file: 'process/linux-packages',
-    coveredBy: ['docs/linux-files', 'process/installation', 'process/package'],
+    coveredBy: ['docs/linux-files', 'process/installation', 'process/package-contents'],
     knownBug: null,
   },
   {
     file: 'process/install-from-git',
     titles: ['a global install from a git URL'],
-    coveredBy: ['process/package'],
+    coveredBy: ['process/package-contents'],
     knownBug: null,
   },
   {
@@ -161,13 +209,13 @@ export const onRequest: readonly OnRequest[] = [
   },
   {
     file: 'process/flood',
-    titles: ['a listed instance can register again'],
-    coveredBy: ['node/log/proposals'],
+    coveredBy: ['node/log/proposals', 'node/log/quotas', 'api/admission/full-heap'],
     knownBug: 'A service that restarts gets no new lease while the rate of writes is limited',
   },
   {
     file: 'process/released-packages/rolling-upgrade',
-    coveredBy: ['process/released-data', 'process/first-release', 'node/membership/feature-levels'],
+    titles: ['cluster of a release with the feature level'],
+    coveredBy: ['process/released-packages/rolling-upgrade', 'process/released-data', 'node/membership/feature-levels'],
     knownBug: 'The feature level rises while a member is stopped that may be older',
   },
   {
@@ -194,8 +242,10 @@ export const onRequest: readonly OnRequest[] = [
       'finds a member within seconds',
       'names a member that responds in commands and links',
       'offers a page at another member while its own hangs',
+      'shows failed members while no services are registered',
+      'leads from instances that have not reported to their service',
     ],
-    coveredBy: ['ui/outages', 'ui/membership', 'ui/feed', 'ui/service'],
+    coveredBy: ['ui/outages', 'ui/membership', 'ui/feed', 'ui/service', 'ui/cluster', 'ui/warnings'],
     knownBug: null,
   },
   {
@@ -208,6 +258,99 @@ export const onRequest: readonly OnRequest[] = [
     file: 'ui/live',
     titles: ['also without the member that serves', 'has its age if a part of it cannot be read'],
     coveredBy: ['ui/live', 'ui/feed'],
+    knownBug: null,
+  },
+  {
+    file: 'simulation/client-hours',
+    coveredBy: ['client/discovery/service-view', 'client/discovery/long-outage', 'client-cases/cases'],
+    knownBug: 'A view drops services that have not registered again in a new cluster',
+  },
+  {
+    file: 'process/package',
+    coveredBy: ['process/package-contents', 'process/bundle', 'process/readme'],
+    knownBug: null,
+  },
+  {
+    file: 'process/upgrade',
+    coveredBy: ['process/released-packages/rolling-upgrade', 'node/membership/feature-levels'],
+    knownBug: 'A member skips what its release does not know',
+  },
+  {
+    file: 'process/released-data',
+    titles: ['and has tokens and checks afterwards'],
+    coveredBy: ['process/released-packages/rolling-upgrade', 'process/released-data', 'node/membership/feature-levels'],
+    knownBug: 'The feature level rises while a member is stopped that may be older',
+  },
+  {
+    file: 'process/migration',
+    titles: ['a majority waits for the member with the newest log'],
+    coveredBy: ['process/migration', 'migration/migrate'],
+    knownBug: null,
+  },
+  {
+    file: 'process/secure',
+    titles: ['is switched to TLS and tokens'],
+    coveredBy: ['process/secure', 'process/secret-rotation', 'server/security/client-tls'],
+    knownBug: null,
+  },
+  {
+    file: 'process/member-commands',
+    coveredBy: [
+      'process/printed-commands',
+      'process/membership',
+      'cli/commands/cluster/member',
+      'node/membership/membership-keeper',
+    ],
+    knownBug: 'A member is removed although the others are too few to continue',
+  },
+  {
+    file: 'process/membership',
+    titles: ['a founder moves to another address'],
+    coveredBy: ['process/installation', 'node/membership/founding'],
+    knownBug: null,
+  },
+  {
+    file: 'process/founding',
+    titles: ['a cluster of one that is started with --peers', 'members with emptied data directories wait'],
+    coveredBy: ['process/founding', 'node/membership/founding', 'process/printed-commands'],
+    knownBug: 'A member with another data directory is taken for a founder',
+  },
+  {
+    file: 'process/peer-attacks',
+    coveredBy: ['transport/tls/peer-tls', 'process/secret-rotation'],
+    knownBug: 'A member accepts connections without a certificate of its cluster',
+  },
+  {
+    file: 'process/http2-attacks',
+    coveredBy: ['api/grpc/protocol/http2-attacks'],
+    knownBug: 'An unread gRPC error keeps the room of a long response',
+  },
+  {
+    file: 'process/xds/clients',
+    titles: ['after the registry has lost its data, clients keep their endpoints'],
+    coveredBy: ['api/xds/versions', 'process/xds/clients'],
+    knownBug: null,
+  },
+  {
+    file: 'ui/overview',
+    titles: [
+      'still marks services of a large registry',
+      'shows a removed instance as a problem for an hour',
+      'if it fails after each start and none of its instances is left',
+    ],
+    coveredBy: ['ui/overview', 'views/overview-maker'],
+    knownBug: null,
+  },
+  {
+    file: 'ui/service',
+    titles: ['shows the end of each ID', 'shows long IDs and addresses whole'],
+    coveredBy: ['ui/service'],
+    knownBug: null,
+  },
+  {
+    file: 'ui/services',
+    titles: ['lets services that need attention stay where they are'],
+    coveredBy: ['ui/services', 'ui/overview'],
     knownBug: null,
   },
 ];

@@ -3,7 +3,7 @@ import { chownSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import type { WatchEvent, WatchedRecord } from '../../src/model/records.ts';
 import { Cluster, clusterSecret, fastProgram } from './cluster.ts';
@@ -23,9 +23,9 @@ let cluster: Cluster;
 let client: ManifestClient;
 let folder = '';
 
-beforeEach(async () => {
+async function startCluster(nodes: number): Promise<void> {
   // Nothing expires while this test runs.
-  cluster = await Cluster.start({ env: { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
+  cluster = await Cluster.start({ nodes, env: { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
   client = new ManifestClient(cluster.urls);
   folder = mkdtempSync(join(tmpdir(), 'manifest-backup-'));
   const script = `#!/bin/sh\nexec '${process.execPath}' '${fastProgram()}' "$@"\n`;
@@ -35,7 +35,8 @@ beforeEach(async () => {
     join(folder, 'manifest.json'),
     JSON.stringify({ 'cluster-secret-file': join(folder, 'cluster-secret') }),
   );
-});
+}
+
 afterEach(async () => {
   client.close();
   await cluster.stop();
@@ -108,6 +109,7 @@ function stateAt(revision: number, events: readonly WatchEvent[]): ReturnType<ty
 }
 
 test('a backup that was saved under load begins a new cluster of any size, and watches continue', async () => {
+  await startCluster(3);
   const events: WatchEvent[] = [];
   const watch = async () => {
     for await (const event of client.watch({ initial: true })) events.push(event);
@@ -168,6 +170,7 @@ test('a backup that was saved under load begins a new cluster of any size, and w
 });
 
 test('the steps of a second restore keep both data directories, and the first one can be put back', async () => {
+  await startCluster(1);
   const directory = cluster.members[0]?.dataDirectory;
   const identityIn = async (path: string) =>
     JSON.parse(await run(`chora-manifest snapshot inspect ${path} -o json`, directory)).cluster_identity;

@@ -77,7 +77,7 @@ test('neither the restart of one member nor a change of leader turns anybody unk
       expect(seen).toEqual(Array(5).fill('up'));
     }
   };
-  for (let round = 0; round < 3; round++) {
+  for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
     const leader = await cluster.leader();
     const follower = (leader + 1) % 3;
     await cluster.kill(follower, 'SIGKILL');
@@ -85,7 +85,7 @@ test('neither the restart of one member nor a change of leader turns anybody unk
     await cluster.ready();
     await allUp();
 
-    await cluster.kill(leader, round % 2 === 0 ? 'SIGKILL' : 'SIGTERM');
+    await cluster.kill(leader, signal);
     await cluster.leader();
     cluster.startMember(leader);
     await cluster.ready();

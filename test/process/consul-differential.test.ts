@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sortedJson } from '../../src/model/validation/json-values.ts';
+import { isLongRun } from '../long-run.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { Cluster, freePorts, patientRequests } from './cluster.ts';
 import { type ConsulCall, randomCall, serviceIds, type Targets } from './consul-calls.ts';
@@ -11,7 +12,7 @@ import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 import { call, type RestAnswer } from './rest.ts';
 
 /** `CONSUL_SEEDS=100` searches for longer. */
-const seeds = Array.from({ length: Number(process.env.CONSUL_SEEDS ?? 4) }, (_, seed) => seed);
+const seeds = Array.from({ length: Number(process.env.CONSUL_SEEDS ?? (isLongRun ? 4 : 2)) }, (_, seed) => seed);
 const callsPerSeed = 300;
 
 /** Of nodes, of the service mesh, and numbers that each cluster counts by itself. */

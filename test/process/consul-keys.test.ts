@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sendRaw, transactionOf } from '../api/consul/key-requests.ts';
+import { isLongRun } from '../long-run.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { Cluster, patientRequests } from './cluster.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
@@ -137,7 +138,7 @@ describe.skipIf(!consulProgram)("Consul's keys in a cluster of three members", (
   test('random requests get the same responses as from the real Consul', async () => {
     const random = new SimulatedRandom('keys');
     const [real, own] = [comparableStore(consul.url), comparableStore(cluster.url(1))];
-    for (let count = 0; count < 250; count++) {
+    for (let count = 0; count < (isLongRun ? 250 : 100); count++) {
       const request = randomRequest(random);
       const [expected, actual] = await Promise.all([real(request), own(request)]);
       expect(actual, `request ${count}: ${JSON.stringify(request)}`).toEqual(expected);
@@ -149,7 +150,7 @@ describe.skipIf(!consulProgram)("Consul's keys in a cluster of three members", (
     const [real, own] = [comparableStore(consul.url), comparableStore(cluster.url(1))];
     const requests: KeyRequest[] = [];
     const outcomes = new Set<string>();
-    while (requests.length < 75 * Number(process.env.CONSUL_SEEDS ?? 4)) {
+    while (requests.length < 75 * Number(process.env.CONSUL_SEEDS ?? (isLongRun ? 4 : 1))) {
       const request = randomLockRequest(random);
       requests.push(request);
       const story = JSON.stringify(requests.slice(-4));

@@ -2,13 +2,31 @@ import { expect, test } from 'vitest';
 import { faultsNamed } from '../chaos/catalogue.ts';
 import { describeRun } from '../chaos/report.ts';
 import { runChaos } from '../chaos/run.ts';
+import { isLongRun } from '../long-run.ts';
 
-/** One fault of each kind, and several dead leaders. `npm run chaos` has all faults, and more time. */
-const faults = [
-  ...['kill-leader', 'kill-leader', 'kill-leader', 'kill-leader', 'kill-all', 'pause-leader'],
-  ...['partition-one-way', 'partition-partial', 'slow-network'],
-  ...['cut-clients', 'passing-clients', 'slow-disk', 'flipped-byte', 'clock-jumps'],
+/** These faults need real processes and sockets. `npm run chaos` has all faults, and more time. */
+const faultsOfGate = [
+  'kill-leader',
+  'kill-leader',
+  'kill-all',
+  'pause-leader',
+  'partition-one-way',
+  'cut-clients',
+  'passing-clients',
+  'slow-disk',
 ];
+
+/** In the gate, the simulator and `recovery.test.ts` cover these faults. */
+const furtherFaults = [
+  'kill-leader',
+  'kill-leader',
+  'partition-partial',
+  'slow-network',
+  'flipped-byte',
+  'clock-jumps',
+];
+
+const faults = isLongRun ? [...faultsOfGate, ...furtherFaults] : faultsOfGate;
 
 test('clients of every kind see one linearizable history while members and connections fail', async () => {
   const seed = 'gate';

@@ -2,13 +2,14 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packNpmPackages } from '../../scripts/release/artifacts.ts';
 import { v8Flags } from '../v8-flags.ts';
 import { freePorts } from './cluster.ts';
 import { npmEnvironment } from './npm-environment.ts';
+import { expectWholePackage, filesBelow } from './package-files.ts';
 import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -53,13 +54,6 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** The files in a folder and in all folders below it, relative to it. */
-function filesBelow(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => relative(folder, join(entry.parentPath, entry.name)));
-}
-
 const installed = (name: string) => join(both(), 'node_modules', name);
 
 /** Packages that the modules of a package import, without those of Node.js. */
@@ -76,26 +70,7 @@ function importsOf(name: string): string[] {
 }
 
 test('chora-manifest has all built sources, the documentation and nothing else', () => {
-  const isUi = (path: string) => path.startsWith('ui/');
-  const sources = filesBelow(from('src')).filter((path) => path.endsWith('.ts') && !isUi(path));
-  const modules = sources.flatMap((path) =>
-    ['.js', '.js.map', '.d.ts'].map((end) => `dist/${path.slice(0, -3)}${end}`),
-  );
-  const others = ['deploy', 'docs', 'examples', 'proto'].flatMap((folder) =>
-    filesBelow(from(folder))
-      .filter((path) => !/(^|\/)(target|__pycache__)\//.test(path))
-      .map((path) => `${folder}/${path}`),
-  );
-  const readmes = ['README.md', 'clients/python/README.md', 'src/README.md'];
-  const texts = ['CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE', 'SECURITY.md', 'package.json', ...readmes];
-  const program = 'bin/chora-manifest.js';
-  const installedFiles = filesBelow(installed('chora-manifest'));
-  const ui = installedFiles.filter((path) => /^dist\/(ui|manual)\//.test(path));
-  expect(ui).toEqual(expect.arrayContaining(['dist/ui/index.html', 'dist/manual/project/examples/README.html']));
-  expect(ui.filter((path) => /\.(ts|tsx|map)$/.test(path))).toEqual([]);
-  const bundle = installedFiles.filter((path) => /^dist\/bundle\/([\w-]+\.cjs|licenses\.md)$/.test(path));
-  expect(bundle).toEqual(expect.arrayContaining(['dist/bundle/program.cjs', 'dist/bundle/licenses.md']));
-  expect(installedFiles.sort()).toEqual([program, ...modules, ...bundle, ...ui, ...others, ...texts].sort());
+  expectWholePackage(filesBelow(installed('chora-manifest')));
 });
 
 test('chora-manifest-client has the client without the server', () => {

@@ -17,6 +17,9 @@ export const firstCommitWithChecks = '1be5c1965ec67993680063bb64dad8db892762b1';
 /** This is the release 0.2.0, whose feature level is 9. */
 export const commitOfLevelNine = 'd89fd7f691e7b146f1ede8868b467dce2774d773';
 
+/** This is the release 0.3.0, whose feature level is 10. */
+export const commitOfLevelTen = 'c83a7da6d484c72c79139407ea8620a654b591aa';
+
 /** Builds a commit once, with the packages that are installed now. @returns the path of its program */
 export async function buildRelease(commit: string): Promise<string> {
   const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);

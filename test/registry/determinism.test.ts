@@ -1,13 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
+import { isLongRun } from '../long-run.ts';
 import { bytesOf, captureOf, hashOf, stateOf, throughSnapshot } from './machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 /** Small, so that thousands of commands make the memories forget again and again. */
 const limits: RegistryLimits = { tombstoneMs: 20_000, tombstoneMax: 12, requestMemoryMs: 8_000, requestMemoryMax: 15 };
 
-const seeds = [1, 2, 3, 4];
+const seeds = isLongRun ? [1, 2, 3, 4] : [1, 2];
 const entries = 1_200;
 
 describe.each(seeds)('with seed %i', (seed) => {

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { RestoredState } from '../../src/raft/types.ts';
+import { isLongRun } from '../long-run.ts';
 import { seededRandom } from '../raft/harness/random.ts';
 import { Lives } from './lives.ts';
 import { LogModel } from './log-model.ts';
@@ -54,18 +55,21 @@ async function runCrashes(seed: number): Promise<void> {
 }
 
 describe('a log that is changed at random', { timeout: 120_000 }, () => {
-  test.each(Array.from({ length: 10 }, (_, i) => i * 10))(
+  test.each(Array.from({ length: isLongRun ? 10 : 3 }, (_, i) => i * 10))(
     'is the same after each restart: on a simulated disk, 10 seeds from %d on',
     async (first) => {
       for (let seed = first; seed < first + 10; seed++) await runSeed(seed, new SimulatedDiskWorld(`${seed}`), 60);
     },
   );
 
-  test.each([1, 101])('loses nothing in crashes at any moment: 100 seeds from %d on', async (first) => {
-    for (let seed = first; seed < first + 100; seed++) await runCrashes(seed);
-  });
+  test.each(isLongRun ? [1, 101] : [1])(
+    'loses nothing in crashes at any moment: 100 seeds from %d on',
+    async (first) => {
+      for (let seed = first; seed < first + 100; seed++) await runCrashes(seed);
+    },
+  );
 
-  test.each(Array.from({ length: 4 }, (_, i) => 1_000 + i))(
+  test.each(Array.from({ length: isLongRun ? 4 : 1 }, (_, i) => 1_000 + i))(
     'is the same after each restart: on disk, seed %d',
     async (seed) => {
       const world = new DiskWorld();

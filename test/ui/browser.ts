@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, describe, expect } from 'vitest';
 import { chromiumPath, launchChromium, screens } from '../../scripts/ui/chromium.ts';
+import { isLongRun } from '../long-run.ts';
 
 interface OpenOptions {
   /** The part of the URL behind `#`. */
@@ -10,6 +11,16 @@ interface OpenOptions {
   readonly size?: keyof typeof screens;
   readonly theme?: 'light' | 'dark';
 }
+
+/** A theme changes only colours, and a size only the layout. So the gate tries each of them once. */
+export const looks = (
+  [
+    { theme: 'light', size: 'desktop' },
+    { theme: 'dark', size: 'phone' },
+    { theme: 'light', size: 'phone' },
+    { theme: 'dark', size: 'desktop' },
+  ] as const
+).slice(0, isLongRun ? 4 : 2);
 
 /** A page lives for seconds, so it does not pay to optimize its code. */
 const v8Option = '--js-flags=--max-opt=1 --single-threaded-gc';

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { startTestRegistry } from '../../src/testing/index.ts';
+import { isLongRun } from '../long-run.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 
 describeInBrowser('the API reference', () => {
@@ -9,7 +10,8 @@ describeInBrowser('the API reference', () => {
       await using page = await openUi(registry.url, { theme, size: 'phone' });
       await page.goto(`${registry.url}/docs`);
       await page.getByRole('heading', { name: 'Register an instance', exact: true }).waitFor();
-      await expectAccessible(page);
+      // This check takes seconds on such a long page, and the other pages check the colours of the light theme.
+      if (theme === 'dark' || isLongRun) await expectAccessible(page);
       const ground = await page.evaluate('getComputedStyle(document.documentElement).backgroundColor');
       expect(ground).toBe(theme === 'light' ? 'rgb(255, 255, 255)' : 'rgb(18, 25, 27)');
       expect(await page.evaluate(`document.fonts.check('13px "Hanken Grotesk"')`)).toBe(true);

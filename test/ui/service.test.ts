@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { related } from '../../src/model/dependencies.ts';
 import { outputOf, projectDirectory, runPython } from '../process/python.ts';
 import { waitFor } from '../process/wait-for.ts';
-import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
 import { failingLease, instancesOf, longLease, startWith } from './registry.ts';
 
 /** The machine can be busy. */
@@ -129,44 +129,42 @@ describeInBrowser('the page of a service', () => {
   it('shows what the API returns, in light and dark, on desktop and phone', async () => {
     await using registry = await startWith([...fleet, late]);
     await registry.advance(600_000);
-    for (const theme of ['light', 'dark'] as const) {
-      for (const size of ['desktop', 'phone'] as const) {
-        await using page = await openUi(registry.url, { path: '/services/billing', theme, size });
-        await headline(
-          page,
-          'billing is partly down. 2 of 3 instances up. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
-        ).waitFor();
-        const [summary] = await registry.catalog({ services: ['billing'] });
-        expect(summary).toMatchObject({ versions: ['1.1.0', '1.0.0'], instances: 3, instances_up: 2, dependents: 1 });
-        const ids = await page.locator('tbody button').allTextContents();
-        expect(ids).toEqual(['billing-late', 'billing-1', 'billing-2']);
-        // By the clock of the registry, which is ahead.
-        await page
-          .getByText(/^removed in [45]\d min$/)
-          .filter({ visible: true })
-          .waitFor();
-        await page
-          .locator('td:last-child', { hasText: /^1\d min ago$/ })
-          .first()
-          .waitFor();
-        const graph = await registry.dependencies();
-        for (const [title, direction] of [
-          ['Needs', 'dependencies'],
-          ['Needed by', 'dependents'],
-        ] as const) {
-          const list = page.locator('.related > div', { has: page.getByRole('heading', { name: title }) });
-          const names = related(graph, 'billing', direction, false).map(({ name }) => name);
-          await expect.poll(() => list.locator('li a:not(.soft)').allTextContents(), patience).toEqual(names);
-        }
-        await page.getByText('and 1 indirectly').waitFor();
-        const { changes } = await registry.history({ services: ['billing'], grouped: true });
-        const links = page.locator('li.change a[href^="#/timeline/"]');
-        const shown = () => links.evaluateAll((all) => all.map((link) => link.getAttribute('href')?.split(/[/?]/)[2]));
-        await expect.poll(shown, patience).toEqual(changes.map(({ revision }) => String(revision)));
-        expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
-        await expectAccessible(page);
-        expect(page.errors).toEqual([]);
+    for (const { theme, size } of looks) {
+      await using page = await openUi(registry.url, { path: '/services/billing', theme, size });
+      await headline(
+        page,
+        'billing is partly down. 2 of 3 instances up. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
+      ).waitFor();
+      const [summary] = await registry.catalog({ services: ['billing'] });
+      expect(summary).toMatchObject({ versions: ['1.1.0', '1.0.0'], instances: 3, instances_up: 2, dependents: 1 });
+      const ids = await page.locator('tbody button').allTextContents();
+      expect(ids).toEqual(['billing-late', 'billing-1', 'billing-2']);
+      // By the clock of the registry, which is ahead.
+      await page
+        .getByText(/^removed in [45]\d min$/)
+        .filter({ visible: true })
+        .waitFor();
+      await page
+        .locator('td:last-child', { hasText: /^1\d min ago$/ })
+        .first()
+        .waitFor();
+      const graph = await registry.dependencies();
+      for (const [title, direction] of [
+        ['Needs', 'dependencies'],
+        ['Needed by', 'dependents'],
+      ] as const) {
+        const list = page.locator('.related > div', { has: page.getByRole('heading', { name: title }) });
+        const names = related(graph, 'billing', direction, false).map(({ name }) => name);
+        await expect.poll(() => list.locator('li a:not(.soft)').allTextContents(), patience).toEqual(names);
       }
+      await page.getByText('and 1 indirectly').waitFor();
+      const { changes } = await registry.history({ services: ['billing'], grouped: true });
+      const links = page.locator('li.change a[href^="#/timeline/"]');
+      const shown = () => links.evaluateAll((all) => all.map((link) => link.getAttribute('href')?.split(/[/?]/)[2]));
+      await expect.poll(shown, patience).toEqual(changes.map(({ revision }) => String(revision)));
+      expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
+      await expectAccessible(page);
+      expect(page.errors).toEqual([]);
     }
   });
 
@@ -224,17 +222,17 @@ describeInBrowser('the page of a service', () => {
 
   it('shows the latest heartbeat while nothing else changes', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
-    await registry.advance(600_000);
+    await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const heartbeat = page.locator('tbody td:last-child');
-    await expect.poll(() => heartbeat.textContent(), patience).toBe('10 min ago');
+    await expect.poll(() => heartbeat.textContent(), patience).toBe('2 min ago');
     await registry.heartbeat({ name: 'billing', id: 'billing-1' });
     await expect.poll(() => heartbeat.textContent(), patience).toMatch(/^\d+ s ago$/);
   });
 
   it('keeps the number of healthy instances on one line of the headline', async () => {
     await using registry = await startWith([...instancesOf('billing', 2), { ...late, version: '1.0.0' }]);
-    await registry.advance(600_000);
+    await registry.advance(3_000);
     await using page = await openUi(registry.url, { path: '/services/billing', size: 'phone' });
     const up = headline(page).getByText('2 of 3 instances up', { exact: true });
     const divided = await up.evaluate((text) => {

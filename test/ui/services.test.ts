@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 type Ui = Awaited<ReturnType<typeof openUi>>;
@@ -44,36 +44,34 @@ describeInBrowser('the services page', () => {
       ttl: { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3_600 },
     });
     await registry.advance(3_000);
-    for (const theme of ['light', 'dark'] as const) {
-      for (const size of ['desktop', 'phone'] as const) {
-        await using page = await openUi(registry.url, { path: '/services', theme, size });
-        await expectNames(page, 'pdf', 'billing', 'gateway', 'mail');
-        const overview = await registry.overview();
-        await headline(page, `2 services need attention. 4 services, ${overview.instances} instances.`).waitFor();
-        expect(overview.problems_total).toBe(2);
-        const services = await registry.catalog();
-        expect((await rowsOf(page)).slice(1).map((cells) => cells.slice(0, -1))).toEqual(
-          services.map((service) => [
-            service.name,
-            `${service.instances_unhealthy > 0 ? `${service.instances_up} of ` : ''}${service.instances}`,
-            '',
-            service.versions.join(),
-            service.interfaces.join(),
-            String(service.dependencies.length || ''),
-            String(service.dependents || ''),
-            service.owners.join(),
-            service.tags.join(),
-          ]),
-        );
-        const changes = page.locator('td:last-child time');
-        expect(await changes.evaluateAll((times) => times.map((time) => time.getAttribute('datetime')))).toEqual(
-          services.map(({ changed_at }) => changed_at),
-        );
-        expect(await placesOf(page, 'thead th')).toEqual(await placesOf(page, 'tbody tr:nth-child(2) > *'));
-        expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
-        await expectAccessible(page);
-        expect(page.errors).toEqual([]);
-      }
+    for (const { theme, size } of looks) {
+      await using page = await openUi(registry.url, { path: '/services', theme, size });
+      await expectNames(page, 'pdf', 'billing', 'gateway', 'mail');
+      const overview = await registry.overview();
+      await headline(page, `2 services need attention. 4 services, ${overview.instances} instances.`).waitFor();
+      expect(overview.problems_total).toBe(2);
+      const services = await registry.catalog();
+      expect((await rowsOf(page)).slice(1).map((cells) => cells.slice(0, -1))).toEqual(
+        services.map((service) => [
+          service.name,
+          `${service.instances_unhealthy > 0 ? `${service.instances_up} of ` : ''}${service.instances}`,
+          '',
+          service.versions.join(),
+          service.interfaces.join(),
+          String(service.dependencies.length || ''),
+          String(service.dependents || ''),
+          service.owners.join(),
+          service.tags.join(),
+        ]),
+      );
+      const changes = page.locator('td:last-child time');
+      expect(await changes.evaluateAll((times) => times.map((time) => time.getAttribute('datetime')))).toEqual(
+        services.map(({ changed_at }) => changed_at),
+      );
+      expect(await placesOf(page, 'thead th')).toEqual(await placesOf(page, 'tbody tr:nth-child(2) > *'));
+      expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
+      await expectAccessible(page);
+      expect(page.errors).toEqual([]);
     }
   });
 

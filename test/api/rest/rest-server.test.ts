@@ -1,11 +1,13 @@
 import { expect, test } from 'vitest';
+import { isLongRun } from '../../long-run.ts';
 import { validRegistration } from '../bad-input-cases.ts';
 import { send } from '../http.ts';
 import { startInFront, startInside } from '../servers.ts';
 import { restConformance } from './rest-conformance.ts';
 
 restConformance('inside a member', startInside);
-restConformance('without the fast path', (settings) => startInside({ ...settings, hasFastPath: false }));
+// In the gate, `fast-path.test.ts` shows that both paths respond alike.
+if (isLongRun) restConformance('without the fast path', (settings) => startInside({ ...settings, hasFastPath: false }));
 // A gateway knows the revision and the leader only from the results of reads.
 restConformance('alone in front of a member', startInFront, [
   'with the revision and the leader, and an error without a state with revision 0',

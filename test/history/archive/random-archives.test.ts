@@ -10,6 +10,7 @@ import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
+import { isLongRun } from '../../long-run.ts';
 import { listed } from '../../registry/instances.ts';
 import { registration } from '../../registry/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
@@ -130,7 +131,7 @@ const steps = [
   ...(['search', 'search', 'search', 'copy', 'copy', 'copy', 'damage', 'damage', 'restart'] as const),
 ] as const;
 
-test.each(Array.from({ length: 20 }, (_, i) => i + 1))(
+test.each(Array.from({ length: isLongRun ? 20 : 7 }, (_, i) => i + 1))(
   'searches skip no change, and the history becomes complete again (lost watch event): seed %d',
   async (seed) => {
     const random = new SeededRandom(seed);

@@ -5,7 +5,13 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { projectDirectory } from '../python.ts';
-import { checkOut, commitOfLevelNine, firstCommitWithChecks, releasedCommits } from '../released-programs.ts';
+import {
+  checkOut,
+  commitOfLevelNine,
+  commitOfLevelTen,
+  firstCommitWithChecks,
+  releasedCommits,
+} from '../released-programs.ts';
 
 const run = promisify(execFile);
 
@@ -15,10 +21,11 @@ export const builds = {
   'level 6': releasedCommits['0.1.0'],
   'level 8': firstCommitWithChecks,
   'level 9': commitOfLevelNine,
+  'level 10': commitOfLevelTen,
 } as const;
 
 /** The build of format 5 is missing, because its protobuf files differ. `first-release.test.ts` runs its programs. */
-export const buildsWithLevels = ['level 6', 'level 8', 'level 9'] as const;
+export const buildsWithLevels = ['level 6', 'level 8', 'level 9', 'level 10'] as const;
 
 /**
  * Compiles a commit once, with its clients and their types. `buildRelease` bundles only the program.

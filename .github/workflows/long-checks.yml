@@ -1,0 +1,62 @@
+# Runs each night what is too costly for the gate. docs/internals/testing.md describes the long checks.
+name: Long checks
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  tests:
+    runs-on: ubuntu-latest
+    # .ci/run installs Debian's packages, which needs Debian and root. The project's own image has the same versions.
+    container:
+      image: node:24-bookworm
+      # The tests kill processes, and an init process must collect their orphaned children.
+      options: --init --shm-size 1g
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade tests build released commits, so they need the whole history.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let git read a checkout that belongs to another user
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install micromamba, with which the gate installs Consul, Traefik, Prometheus and nginx
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/run long
+
+  searches:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # Each run has new seeds, and a failure prints the seed that replays it.
+        include:
+          - name: simulator
+            command: npm run simulate -- --from $((20000000 + GITHUB_RUN_NUMBER * 1200)) --seeds 1200 --jobs 2
+          - name: Raft
+            command: RAFT_FUZZ_SEED=$((GITHUB_RUN_NUMBER * 500)) RAFT_FUZZ_SEEDS=500 npx vitest run test/raft/fuzz.test.ts
+          - name: clients
+            command: npm run tool -- simulate:clients 24 "$GITHUB_RUN_NUMBER"
+          - name: chaos
+            command: npm run chaos -- --minutes 30 --seed "night-$GITHUB_RUN_NUMBER"
+          - name: known bugs
+            command: npm run tool -- mutations --jobs 3
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: ${{ matrix.command }}
