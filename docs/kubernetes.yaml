@@ -1,5 +1,5 @@
 # A cluster of three members. See docs/kubernetes.md.
-# "npm run docs:kubernetes" generates this file from the Helm chart. To change it for your cluster, edit a copy.
+# "npm run tool -- docs:kubernetes" generates this file from the Helm chart. To change it for your cluster, edit a copy.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,4 @@
-/** Lets clients live for many virtual hours: `npm run simulate:clients -- 24 [seed]`. */
+/** Lets clients live for many virtual hours: `npm run tool -- simulate:clients 24 [seed]`. */
 import { ClientHours } from '../test/simulation/client-hours.ts';
 
 const [hours = '24', seed = String(Date.now() % 1_000_000)] = process.argv.slice(2);

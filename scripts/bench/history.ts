@@ -1,4 +1,4 @@
-/** Measures the history of one member, with LevelDB on a real disk and without a network: `npm run bench:history`. */
+/** Measures the history of one member, with LevelDB on a real disk and without a network: `npm run tool -- bench:history`. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -16,7 +16,7 @@ import { type Row, readsOf, writesOf } from './query-rows.ts';
 const usage = `Sends every kind of request to one member, over sockets and every API, and prints how long the response takes and for how
 long the request blocks the member's event loop.
 
-  npm run bench:queries -- [--fleet NAME] [--instances N] [--services N] [--batches 3] [--rounds 4] [--limit-ms 10]
+  npm run tool -- bench:queries [--fleet NAME] [--instances N] [--services N] [--batches 3] [--rounds 4] [--limit-ms 10]
                            [--only TEXT] [--assert]
 
 --fleet: what is registered: ${Object.keys(fleets).join(', ')}. Clients can create each of them.

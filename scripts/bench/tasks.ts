@@ -1,4 +1,4 @@
-/** Measures the search by task, without a network: `npm run bench:tasks -- [FILE]`. A file has the form of the default one. */
+/** Measures the search by task, without a network: `npm run tool -- bench:tasks [FILE]`. A file has the form of the default one. */
 import { readFileSync } from 'node:fs';
 import { inOneGo } from '../../src/base/slices.ts';
 import { TaskIndex } from '../../src/views/task-index.ts';

@@ -1,4 +1,4 @@
-/** Measures `why` with a million changes in the history. `npm run bench:history` runs this after the searches. */
+/** Measures `why` with a million changes in the history. `npm run tool -- bench:history` runs this after the searches. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -38,7 +38,7 @@ export function plainManifests(): string {
     .map((document) => document.replaceAll(/^(# Source: | {2}namespace: ).*\n/gm, '').trim())
     .filter((document) => document !== '');
   return `# A cluster of three members. See docs/kubernetes.md.
-# "npm run docs:kubernetes" generates this file from the Helm chart. To change it for your cluster, edit a copy.
+# "npm run tool -- docs:kubernetes" generates this file from the Helm chart. To change it for your cluster, edit a copy.
 ---
 ${documents.join('\n---\n')}
 `;

@@ -29,7 +29,7 @@ import { xdsRequests, xdsShapes } from './xds-requests.ts';
 
 const usage = `Sends hostile requests to a member with a heap of 128 MiB. Runs on Linux.
 
-npm run attack-memory -- [PATTERN] [--each] [--seconds 2] [--addresses 1]
+npm run tool -- attack-memory [PATTERN] [--each] [--seconds 2] [--addresses 1]
 
 PATTERN      a regular expression for the cases, such as 'changing rest unread plain', 'xds unread' or 'puts'
 --each       one case for each operation. By default, a case mixes all operations

@@ -1,4 +1,4 @@
-/** Saves data that this version has written, with which all later versions must work: `npm run fixtures`. */
+/** Saves data that this version has written, with which all later versions must work: `npm run tool -- fixtures`. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

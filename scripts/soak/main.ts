@@ -9,7 +9,7 @@ import { World } from './world.ts';
 
 const usage = `Uses ever new names over all interfaces, and checks that memory, open files and disk use level off. Runs on Linux.
 
-npm run soak -- [--minutes 60] [--json FILE]
+npm run tool -- soak [--minutes 60] [--json FILE]
 
 --minutes  length of the run, at least 1.5. Bounded stores fill for 20 minutes, so a run of less than 60 can report growth
 --json     file that gets each sample as a line of JSON during the run, and the verdict as its last line

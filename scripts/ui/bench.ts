@@ -13,7 +13,7 @@ import { launchChromium, screens } from './chromium.ts';
 const usage = `Measures the web UI of a large registry: how soon a page opens, how long it blocks input, and how soon changes are
 visible in two pages and at plain SSE clients of the same member.
 
-  npm run bench:ui -- [--instances 100000] [--services 5000] [--clients 48] [--changes 200] [--members 3] [--trace]
+  npm run tool -- bench:ui [--instances 100000] [--services 5000] [--clients 48] [--changes 200] [--members 3] [--trace]
 
 --trace also shows the CPU time of the longest task. Tracing makes the pages slower.`;
 

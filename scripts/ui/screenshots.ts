@@ -71,7 +71,7 @@ const { positionals } = parseArgs({ allowPositionals: true });
 const [directory, ...chosen] = positionals;
 const unknown = chosen.filter((name) => !(name in pages));
 if (directory === undefined || unknown.length > 0) {
-  console.error(`Usage: npm run screenshots -- DIRECTORY [PAGE…]\nPages: ${Object.keys(pages).join(', ')}`);
+  console.error(`Usage: npm run tool -- screenshots DIRECTORY [PAGE…]\nPages: ${Object.keys(pages).join(', ')}`);
   process.exit(64);
 }
 const cluster = await startCluster();

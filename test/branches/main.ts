@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Branch, type FileCoverage, listedBranches, uncoveredBranches, without } from './uncovered-branches.ts';
 
-/** The second half of `npm run coverage`: every branch that no test took has to stand in test/branches/README.md, with its reason. */
+/** The second half of `npm run tool -- coverage`: every branch that no test took has to stand in test/branches/README.md, with its reason. */
 const project = join(import.meta.dirname, '../..');
 const read = (path: string) => readFileSync(path, 'utf8');
 

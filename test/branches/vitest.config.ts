@@ -2,7 +2,7 @@ import { defineConfig } from 'vitest/config';
 
 const registry = 'src/{base,base/text,model/**,registry/**,history,views}/*.ts';
 
-/** `npm run coverage`: which branches of Raft and of the registry's rules the tests that need no process take together. */
+/** `npm run tool -- coverage`: which branches of Raft and of the registry's rules the tests that need no process take together. */
 export default defineConfig({
   test: {
     include: ['test/{raft,base,model,registry,history,views}/**/*.test.ts', 'test/branches/simulated-seeds.ts'],

@@ -90,7 +90,7 @@ test.skipIf(process.platform === 'win32').each(['a restore', 'a recovery'] as co
 
 describe.skipIf(!helmPath)('the chart (needs helm)', () => {
   test('generates kubernetes.yaml', () => {
-    const message = 'docs/kubernetes.yaml is out of date: run "npm run docs:kubernetes"';
+    const message = 'docs/kubernetes.yaml is out of date: run "npm run tool -- docs:kubernetes"';
     expect(readFileSync(plainManifestsFile, 'utf8'), message).toBe(plainManifests());
   });
 

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { tools } from '../../scripts/tools/tools.ts';
 
 const urlOf = (path: string) => new URL(`../../${path}`, import.meta.url);
 const read = (path: string) => readFileSync(urlOf(path), 'utf8');
@@ -11,9 +12,11 @@ test.each(pages)('the files and folders that %s names exist', (page) => {
   expect(paths.filter((path) => !existsSync(urlOf(path)))).toEqual([]);
 });
 
-test.each(pages)('the npm scripts that %s names exist', (page) => {
+test.each(pages)('the npm scripts and tools that %s names exist', (page) => {
   const { scripts } = JSON.parse(read('package.json'));
   const names = read(page).match(/(?<=npm run )[\w:-]+/g) ?? [];
-  expect(names).toContain('check');
+  expect(names).toContain('test:long');
   expect(names.filter((name) => !(name in scripts))).toEqual([]);
+  const named = read(page).match(/(?<=npm run tool -- )[\w:-]+/g) ?? [];
+  expect(named.filter((name) => !tools.some((tool) => tool.name === name))).toEqual([]);
 });

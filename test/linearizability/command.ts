@@ -18,7 +18,7 @@ export const exitCodes: Readonly<Record<Verdict | 'bad-input', number>> = {
 const help = `Checks whether a recorded history is linearizable: whether all operations can be put into one
 order that a single, correct object would allow, each between its call and its return.
 
-  npm run check-history -- FILE [options]        FILE may be - for standard input
+  npm run tool -- check-history FILE [options]        FILE may be - for standard input
 
   --model NAME          ${modelNames.join(', ')}; without it, the file's first line says so
   --present ID,ID       requests found in the system's log: they took effect

@@ -10,7 +10,7 @@ const exitCodes = { allCaught: 0, notAll: 1, badInput: 64 };
 const help = `Tries the net of tests: puts one known bug after the other back into a copy of the project, and runs only what
 has to catch it, a few tests or the simulator. A bug that survives is a hole in the tests.
 
-  npm run mutations -- [options]
+  npm run tool -- mutations [options]
 
   --only PROBLEM|TEXT  only the bugs of this problem, or those whose title or file holds this text; may be repeated
   --jobs 1..4        bugs tried side by side, each in a copy of its own (default 1)
@@ -19,10 +19,10 @@ has to catch it, a few tests or the simulator. A bug that survives is a hole in 
   --help
 
 Examples
-  npm run mutations -- --only 13                       what holds against commit beyond verified prefix
-  npm run mutations -- --only "commits more" --jobs 2
-  npm run mutations -- --only src/history/             the bugs in one folder
-  npm run mutations -- -o markdown > table.md          all results as a table
+  npm run tool -- mutations --only 13                       what holds against commit beyond verified prefix
+  npm run tool -- mutations --only "commits more" --jobs 2
+  npm run tool -- mutations --only src/history/             the bugs in one folder
+  npm run tool -- mutations -o markdown > table.md          all results as a table
 
 Each bug is a text to replace in one file, in test/mutations/lists/. When that file is rewritten, its bugs have to be written
 anew: the text has to be there exactly once, and test/mutations/lists.test.ts says where it is not.

@@ -20,7 +20,7 @@ const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token
 
 const archives = readdirSync(releasedData);
 
-test('the data of this version is saved: run "npm run fixtures" after you change the version or add a feature level', () => {
+test('the data of this version is saved: run "npm run tool -- fixtures" after you change the version or add a feature level', () => {
   const backup = execFileSync('tar', ['-xzOf', currentArchive, 'backup.snapshot']);
   expect(Number(/"format":(\d+)/.exec(backup.toString())?.[1])).toBe(latestLevel);
 });

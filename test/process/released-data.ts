@@ -5,7 +5,7 @@ import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
 
 /**
- * One archive for each release, made by `npm run fixtures`. It has the data directories of the voters `node-1` to `node-3`,
+ * One archive for each release, made by `npm run tool -- fixtures`. It has the data directories of the voters `node-1` to `node-3`,
  * from feature level 6 on that of the replica `node-4`, `backup.snapshot`, and in `expected.json` what `contentOf` returned.
  * From level 7 on, `tokens.json` has the secrets of tokens by their names. From level 9 on, `level-9.json` has what
  * `levelNineContentOf` returned.

@@ -45,14 +45,14 @@ export async function runSimulator(args: readonly string[]): Promise<number> {
     .option('--clients <number>', 'at most this many clients of each kind', wholeNumber)
     .option('--duration <milliseconds>', 'length of the phase with faults, in virtual time', wholeNumber)
     .option('--no-trace', 'replay without a trace')
-    .option('--history <file>', 'with --seed: write what clients did to this file, for npm run check-history')
+    .option('--history <file>', 'with --seed: write what clients did to this file, for npm run tool -- check-history')
     .addHelpText(
       'after',
       `
 Examples:
   $ npm run simulate -- --seed 42                   what happens under seed 42, line by line
   $ npm run simulate -- --seeds 5000 --jobs 2       look for a seed that breaks a promise
-  $ npm run simulate -- --seed 42 --no-trace --history /tmp/42.jsonl && npm run check-history -- /tmp/42.jsonl`,
+  $ npm run simulate -- --seed 42 --no-trace --history /tmp/42.jsonl && npm run tool -- check-history /tmp/42.jsonl`,
     );
   program.parse([...args], { from: 'user' });
   const flags = program.opts<Flags>();

@@ -51,7 +51,7 @@ export async function replay(
   if (historyPath !== null && result.history) {
     // Less is excused where it cannot have happened.
     result.history.writeTo(historyPath, 'registry', { coldStart: (result.counts.coldStarts ?? 0) > 0 });
-    console.log(`what clients did is in ${historyPath}: npm run check-history -- ${historyPath}`);
+    console.log(`what clients did is in ${historyPath}: npm run tool -- check-history ${historyPath}`);
   }
   console.log(describeViolation(result));
   return result.violation ? 1 : 0;

@@ -18,7 +18,7 @@ const usage = `Compares three members with three servers of Consul on this machi
 cost. It takes about 11 minutes, and ends after 15. It needs Linux, wrk, and the program consul in the directory that
 TEST_TOOLS names.
 
-  npm run bench:consul -- [--only dns,health,blocking,keys,checks,agent,fleet] [--rounds 5] [--seconds 3] [--queries 1000]
+  npm run tool -- bench:consul [--only dns,health,blocking,keys,checks,agent,fleet] [--rounds 5] [--seconds 3] [--queries 1000]
                           [--checks 10000] [--interval 10] [--check-seconds 20]
                           [--agent-seconds 60] [--node PATH]... [--agents 2000] [--fleet-seconds 20]
 

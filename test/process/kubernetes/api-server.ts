@@ -16,7 +16,7 @@ import { waitFor } from '../wait-for.ts';
 /** The API server starts in 15 s on an idle machine, and needs minutes on an overloaded one. */
 export const startTimeoutMs = 300_000;
 
-/** Whether a test must be skipped because a program is missing. `npm run test:kubernetes` fails instead. */
+/** Whether a test must be skipped because a program is missing. With `TEST_TOOLS_REQUIRED`, it fails instead. */
 export function isKubernetesMissing(): boolean {
   const programs = ['etcd', 'openssl', 'kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm'];
   const missing = programs.filter((name) => toolPath(name) === '');

@@ -11,7 +11,7 @@ export const timeoutMs = 180_000;
 
 /**
  * Returns whether a test must be skipped because a file of its program is missing.
- * @throws in `npm run test:programs`, which has no other purpose than to run these programs
+ * @throws if a program is missing and `TEST_TOOLS_REQUIRED` is set
  */
 export function isMissing(paths: readonly string[], howToInstall: string): boolean {
   if (paths.every((path) => existsSync(path))) return false;
