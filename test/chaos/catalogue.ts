@@ -5,12 +5,14 @@ import { diskFaults } from './faults/disks.ts';
 import { memberFaults } from './faults/members.ts';
 import { networkFaults } from './faults/networks.ts';
 import { processFaults } from './faults/processes.ts';
+import { slowMemberFaults } from './faults/slow-member.ts';
 
 export const allFaults: readonly Fault[] = [
   ...processFaults,
   ...networkFaults,
   ...clientFaults,
   ...diskFaults,
+  ...slowMemberFaults,
   ...clockFaults,
   ...memberFaults,
 ];

@@ -30,6 +30,8 @@ export interface Fault {
   readonly keepsMajority: boolean;
   /** Instances may turn `unknown`, because nobody may be left who vouches for what happened before. */
   readonly mayColdStart: boolean;
+  /** No other fault accompanies this fault. */
+  readonly comesAlone?: boolean;
   /** Why it cannot happen on this machine; `null` when it can. */
   impossible(cluster: ChaosCluster): string | null;
   /** Resolves when the fault is in force. @throws when it cannot be brought about */
@@ -41,7 +43,7 @@ export function fault(
   name: string,
   kind: FaultKind,
   begin: Fault['begin'],
-  more: Partial<Pick<Fault, 'keepsMajority' | 'mayColdStart' | 'impossible'>> = {},
+  more: Partial<Pick<Fault, 'keepsMajority' | 'mayColdStart' | 'comesAlone' | 'impossible'>> = {},
 ): Fault {
   return { name, kind, keepsMajority: true, mayColdStart: false, impossible: () => null, begin, ...more };
 }

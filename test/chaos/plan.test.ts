@@ -30,6 +30,7 @@ describe('a plan of faults', () => {
       const [companion, fault] = faults;
       expect(['slow-network', 'slow-clients', 'passing-clients', 'clock-jumps']).toContain(companion?.name);
       expect(companion?.kind).not.toBe(fault?.kind);
+      expect(['slow-follower-disk', 'slow-leader-disk']).not.toContain(fault?.name);
     }
   });
 

@@ -28,7 +28,7 @@ export function* plan(seed: string, faults: readonly Fault[]): Generator<Step, n
   for (let number = 1; ; ) {
     for (const fault of random.shuffled(faults)) {
       const fitting = faults.filter(({ name, kind }) => companions.has(name) && kind !== fault.kind);
-      const hasCompanion = random.chance(companionChance) && fitting.length > 0;
+      const hasCompanion = random.chance(companionChance) && fitting.length > 0 && !fault.comesAlone;
       yield {
         number: number++,
         faults: hasCompanion ? [random.pick(fitting), fault] : [fault],
