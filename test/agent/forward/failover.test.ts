@@ -40,6 +40,16 @@ describe('a forwarded request', () => {
     expect([status, keys]).toEqual([200, [expect.any(String), keys[0]]]);
   });
 
+  test.each([
+    [500, { 'x-manifest-outage': 'outcome_unknown' }],
+    [504, {}],
+  ])('is not repeated if its outcome is unknown, as after %i with %j', async (status, headers) => {
+    const first = await scriptedMember((_, response) => response.writeHead(status, headers).end('Not confirmed.'));
+    const second = await scriptedMember();
+    const response = await (await startForwarder([first, second])).send('/v1/session/create', put);
+    expect([response.status, first.requests.length, second.requests]).toEqual([500, 1, []]);
+  });
+
   test('stays at the only member while that member is slow', async () => {
     const held: ServerResponse[] = [];
     const member = await scriptedMember((_, response) => held.push(response));

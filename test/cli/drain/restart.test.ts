@@ -308,6 +308,15 @@ describe('the restart of a node', () => {
     registry.register('mail-1', { name: 'mail', metadata: ofNode });
   });
 
+  it('needs a new turn if one of its instances has lost the drain', async () => {
+    const run = registry.start({ node: 'db-1', waitMs: 60_000 });
+    await pass(1_000);
+    registry.change('b-1', { draining: undefined });
+    registry.change('b-2', { draining: true });
+    await pass(20_000);
+    expect(run).toMatchObject({ commands: 0, end: null });
+  });
+
   it('leaves the end of the drain to the next boot, and waits for all instances', async () => {
     const run = registry.start({ node: 'DB-1' });
     await pass(5_000);

@@ -14,6 +14,7 @@ import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
 import { regionMutations } from './regions.ts';
 import { registryMutations } from './registry.ts';
+import { restartMutations } from './restarts.ts';
 import { sourceMutations } from './sources.ts';
 import { storageMutations } from './storage.ts';
 import { typescriptClientMutations } from './typescript-client.ts';
@@ -32,6 +33,7 @@ const layers = [
   sourceMutations,
   regionMutations,
   agentMutations,
+  restartMutations,
   registryMutations,
   presumptionMutations,
   verdictMutations,

@@ -4,6 +4,14 @@ import type { Mutation } from '../mutation.ts';
 export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
+    title: 'The pace forgets heartbeats that did not fit into a command',
+    file: 'src/node/log/heartbeat-pace.ts',
+    search: 'if (!hasTakenAll) return;',
+    replacement: '',
+    caughtBy: [{ test: 'test/node/log/heartbeat-pace.test.ts', named: 'did not fit' }],
+  },
+  {
+    problem: null,
     title: 'A web page under a name of its own can write to a member',
     file: 'src/api/access/host-check.ts',
     search: 'headers.origin !== undefined && !safeMethods.has(method)',

@@ -4,6 +4,14 @@ import type { Mutation } from '../mutation.ts';
 export const verdictMutations: readonly Mutation[] = [
   {
     problem: null,
+    title: 'The cached counts of a service ignore a removed instance',
+    file: 'src/views/verdict/tally.ts',
+    search: ' && known.size === size',
+    replacement: '',
+    caughtBy: [{ test: 'test/views/verdict/states.test.ts' }],
+  },
+  {
+    problem: null,
     title: 'A service whose instances have all crashed needs no attention',
     file: 'src/views/service-past.ts',
     search: " || (type === 'deregistered' && isCrashReason(readReason(reason)))",

@@ -3,7 +3,7 @@ import { Backlog } from '../../../src/base/runtime/backlog.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import type { HeartbeatsCommand } from '../../../src/model/machine.ts';
 import { HeartbeatBatches } from '../../../src/node/log/heartbeat-batches.ts';
-import { burstCommands, manyLeases, periodMs } from '../../../src/node/log/heartbeat-pace.ts';
+import { burstCommands, HeartbeatPace, manyLeases, periodMs } from '../../../src/node/log/heartbeat-pace.ts';
 import { maxSenders, SequentialSenders } from '../../../src/node/log/sequential-senders.ts';
 
 const commitMs = 3;
@@ -157,4 +157,13 @@ test('remembers a limited number of senders, and forgets those that are silent',
   expect(senders.size).toBe(maxSenders);
   for (const name of names) senders.answered(name, 5);
   expect([senders.arrived('another', 1_000), senders.size]).toEqual([true, 1]);
+});
+
+test('heartbeats that did not fit into a command stay due, although no further heartbeat arrives', () => {
+  const pace = new HeartbeatPace();
+  pace.arrived(100 * manyLeases, 'host-1', 0);
+  pace.begun(false, 0);
+  expect(pace.isDue(0)).toBe(true);
+  pace.begun(true, 0);
+  expect(pace.isDue(periodMs)).toBe(false);
 });
