@@ -129,4 +129,12 @@ export const pythonClientMutations: readonly Mutation[] = [
       },
     ],
   },
+  {
+    problem: null,
+    title: 'The Python client does not notice a fork that ran no hooks',
+    file: `${source}/fork_safety.py`,
+    search: '        _reset(pid)\n',
+    replacement: '        pass\n',
+    caughtBy: [{ test: 'clients/python/tests/test_fork_without_hooks.py', named: 'test_the_cache_of_the_child' }],
+  },
 ];

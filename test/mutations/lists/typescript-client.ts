@@ -133,4 +133,12 @@ export const typescriptClientMutations: readonly Mutation[] = [
     // Where Node's own is held: 22 and 24 hold it.
     caughtBy: [{ test: 'test/client/calls/ending.test.ts', named: 'the garbage collector came by' }],
   },
+  {
+    problem: null,
+    title: 'A gRPC watch keeps waiting for a connection that never opened',
+    file: 'src/client/grpc/channel.ts',
+    search: '      await this.#replaceIfSilent(connection);\n',
+    replacement: '',
+    caughtBy: [{ test: 'test/client/grpc/silent-watch.test.ts' }],
+  },
 ];

@@ -149,6 +149,7 @@ class CachedRegistry:
 
     def clear(self) -> None:
         """Forgets everything: the next reads are requests."""
+        fork_safety.check()
         self._end_outage()
         views, self._views = self._views, {}
         for view in list(views.values()):
@@ -156,6 +157,7 @@ class CachedRegistry:
 
     def close(self) -> None:
         """Ends the watches."""
+        fork_safety.check()
         self._is_closed = True
         for view in list(self._views.values()):
             view.close()
@@ -182,6 +184,7 @@ class CachedRegistry:
         self._is_requesting = threading.Lock()
 
     def _age(self, question: "_Question") -> Optional[float]:
+        fork_safety.check()
         view = self._views.get(question.view)
         return None if view is None else view.age(question.name)
 
@@ -218,6 +221,7 @@ class CachedRegistry:
 
     def _known(self, question: "_Question") -> Optional[Records]:
         """The instances, if no request is needed."""
+        fork_safety.check()
         if matches_nothing(question.filters):
             return ()
         view = self._views.get(question.view)

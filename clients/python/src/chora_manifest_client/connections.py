@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import http.client
+import os
 import select
 import socket
 import ssl
@@ -12,7 +13,7 @@ from collections import deque
 from dataclasses import dataclass, replace
 from typing import Any, Deque, List, Mapping, Optional
 
-from . import clock
+from . import clock, fork_safety
 from .address import Address
 from .ca_file import CaFile, Trust
 from .sockets import TimedSocket, connect, look_up
@@ -141,13 +142,14 @@ class Connections:
         deadline = clock.monotonic() + min(LONGEST_CONNECT_SECONDS, limit_seconds)
         if self._is_closed:
             raise NotSentError(f"the connections to {self._address} are closed")
-        address = self._address
+        address, pid = self._address, os.getpid()
         try:
             found = look_up(address.host, address.port, deadline)
             # The name of a headless service in Kubernetes has the addresses of all members.
             stream = connect(sorted(found, key=lambda each: bool(each[4] == self._avoided)), deadline)
         except OSError as problem:
             raise NotSentError(f"cannot connect to {address} ({reason_of(problem)})") from problem
+        fork_safety.check()
         connection = http.client.HTTPConnection(address.host, address.port)
         try:
             peer = stream.getpeername()
@@ -161,7 +163,7 @@ class Connections:
         except BaseException:
             stream.close()
             raise
-        timed = TimedSocket(stream)
+        timed = TimedSocket(stream, pid)
         connection.sock = timed
         return Connection(connection, timed, peer)
 

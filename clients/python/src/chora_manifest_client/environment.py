@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import random as _random
-import threading
 import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import clock
+from . import clock, fork_safety
 
 #: From 0 up to 1. Programs seed the module ``random``: their sequence must not change, and their clients must still differ.
 system_random = _random.SystemRandom().random
 
 
 def _start_thread(task: Callable[[], None]) -> None:
-    threading.Thread(target=task, name="manifest-background", daemon=True).start()
+    fork_safety.daemon_thread(task, "manifest-background").start()
 
 
 @dataclass(frozen=True)

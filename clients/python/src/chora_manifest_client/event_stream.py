@@ -11,7 +11,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Any, List, Mapping, Optional
 
-from . import clock
+from . import clock, green
 from .address import Address
 from .connections import MAX_RESPONSE_BYTES, Connection, HttpResponse, lower_case, reason_of
 from .errors import error_of
@@ -132,6 +132,8 @@ class EventStream:
 
     def abort(self) -> None:
         """Wakes the thread that reads."""
+        if self._connection.stream.is_inherited:
+            return  # a shutdown would also end the stream of the parent process
         raw = self._connection.stream.raw
         # The method of the plain socket: that of a TLS socket would drop the session while the other thread uses it.
         # `socket.socket` itself can be a class without this method, as eventlet replaces it.
@@ -149,6 +151,8 @@ class EventStream:
 
     def forget_after_fork(self) -> None:
         """Leaves the connection to the parent process. Touches no buffer: a thread of the parent may hold its lock."""
+        if green.is_patched("socket"):
+            return  # gevent can abort the process if a descriptor is closed while a greenlet waits for it
         descriptor = self._connection.stream.raw.detach()
         if descriptor >= 0:
             os.close(descriptor)

@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Callable, Iterator, List, Optional
 
+from . import green
 from .end_reasons import reason_of_exception, reason_of_signal, uncaught_exception
 from .errors import OutcomeUnknownError
 from .loop_signals import LoopSignals
@@ -232,8 +233,21 @@ class ExitHandlers:
         return self._is_active and self._release()
 
     def _end(self) -> None:
-        if self._release_if_active():
+        if self.is_releasing:
+            return
+        if green.is_in_event_loop():
+            self.is_releasing = True
+            green.spawn(self._release_in_greenlet)
+        elif self._release_if_active():
             self.is_propagating = True
+
+    def _release_in_greenlet(self) -> None:
+        try:
+            if self._release_if_active():
+                self.is_propagating = True
+        finally:
+            self.is_releasing = False
+            self._pass_on_delayed(self._signal_handlers)
 
     def _pass_on_delayed(self, handlers: List[_SignalHandler]) -> None:
         for handler in handlers:

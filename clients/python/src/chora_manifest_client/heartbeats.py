@@ -8,7 +8,7 @@ import queue
 import threading
 from typing import TYPE_CHECKING, Any, Callable, Optional
 
-from . import arguments
+from . import arguments, fork_safety
 from .end_reasons import reason_of_exception
 from .errors import ManifestError, ValidationError
 from .heartbeat_schedule import HeartbeatHooks, HeartbeatSchedule, HookResult
@@ -201,7 +201,7 @@ class HeartbeatManager(HeartbeatManagerBase):
         # A queue and not an event, because a signal handler may interrupt any line.
         # ``None`` stops the thread, and ``True`` asks for a heartbeat at once.
         self._bell: "queue.SimpleQueue[Optional[bool]]" = queue.SimpleQueue()
-        self._thread = threading.Thread(target=self._run, name=f"heartbeat-{self._kept}", daemon=True)
+        self._thread = fork_safety.daemon_thread(self._run, f"heartbeat-{self._kept}")
         try:
             self._thread.start()
         except BaseException:

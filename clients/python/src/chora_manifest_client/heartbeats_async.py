@@ -132,7 +132,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
 
     async def _run(self) -> None:
         delay_seconds = self._schedule.first_delay_seconds(self.interval_seconds)
-        while not await self._is_stopped_within(delay_seconds):
+        while not await self._is_stopped_within(delay_seconds) and self.is_owner:
             try:
                 beat = await self._threads.run(functools.partial(self._kept.beat, self._limit_seconds()))
             except ManifestError as error:

@@ -13,7 +13,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from typing import Any, Callable, ContextManager, Dict, Mapping, Optional, Protocol, Tuple, cast
 
-from . import arguments
+from . import arguments, fork_safety
 from .errors import LeaseMismatchError, ManifestError, OutcomeUnknownError, ServiceNotFoundError, UnavailableError
 from .filters import query_of
 from .member import Request
@@ -84,7 +84,7 @@ class Leases:
 
     def __init__(self, calls: RegistryCalls) -> None:
         self.calls = calls
-        self._lock = threading.RLock()
+        self._process_lock = threading.RLock()
         self._registered: "OrderedDict[_Key, Registration]" = OrderedDict()
         #: With the last lease of this client, if it had one.
         self._deregistered: "OrderedDict[_Key, Optional[int]]" = OrderedDict()
@@ -347,9 +347,14 @@ class Leases:
         """Whether something else in this process keeps the instance registered."""
         return self._keepers.get((name, instance_id), keeper) is not keeper
 
+    @property
+    def _lock(self) -> ContextManager[Any]:
+        fork_safety.check()
+        return self._process_lock
+
     def forget_after_fork(self) -> None:
         """Called in a forked child: a thread of the parent may hold the lock."""
-        self._lock = threading.RLock()
+        self._process_lock = threading.RLock()
         self._turns = weakref.WeakValueDictionary()
 
 

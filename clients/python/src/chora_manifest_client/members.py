@@ -319,6 +319,8 @@ class Members:
 
     def forget_after_fork(self) -> None:
         """Called in a forked child, which has none of the parent's threads."""
+        if self._is_discovering:
+            self._discover_at = float("-inf")
         self._is_discovering = False
         for known in self._members:
             known.is_checked = False

@@ -12,7 +12,7 @@ from contextvars import ContextVar
 from dataclasses import replace
 from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar, Union
 
-from . import arguments
+from . import arguments, fork_safety
 from .address import Address
 from .ca_file import Trust
 from .connections import StaleConnectionError
@@ -130,6 +130,7 @@ class RegistryCalls:
             ManifestError: the registry's own; ``UnavailableError`` or, for a write that was sent, ``OutcomeUnknownError``
                 if no member responded.
         """
+        fork_safety.check()
         now = self.environment.monotonic
         queued_seconds = _queued_seconds.get()
         _queued_seconds.set(0.0)

@@ -7,6 +7,7 @@ import threading
 import time
 from typing import Any, Callable, Dict, FrozenSet, Iterable, List, Optional, Sequence, Tuple
 
+from . import fork_safety
 from .keep_times import KeepTimes
 from .member import Query
 from .nearest import LOCAL, region_of
@@ -116,7 +117,7 @@ class ServiceView:
             return
         self.is_watching = True
         try:
-            threading.Thread(target=self._run, name="manifest-view", daemon=True).start()
+            fork_safety.daemon_thread(self._run, "manifest-view").start()
         except BaseException:
             self.is_watching = False
             raise

@@ -6,10 +6,11 @@ import io
 import os
 import queue
 import socket
-import threading
+import ssl
+from contextlib import suppress
 from typing import Any, Dict, List, Optional, Tuple, Union
 
-from . import clock
+from . import clock, fork_safety, green
 
 #: What ``socket.getaddrinfo`` returns: family, type, protocol, canonical name, address.
 AddressInfo = Tuple[Any, ...]
@@ -30,12 +31,22 @@ class TimedSocket:
     The timeout of a socket starts again with each byte, so a server that sends one byte now and then could block for hours.
     """
 
-    def __init__(self, raw: socket.socket) -> None:
+    def __init__(self, raw: socket.socket, pid: Optional[int] = None) -> None:
+        """``pid`` is the process that began to connect, by default this one."""
         self.raw = raw
+        self._pid = pid or os.getpid()
         self.deadline = 0.0  #: on the monotonic clock, in seconds
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether the connection belongs to a parent of this process."""
+        return self._pid != os.getpid()
 
     def limit(self) -> None:
         """Gives the next operation the time that is left. Raises ``socket.timeout`` if there is none."""
+        fork_safety.check()
+        if self.is_inherited:
+            raise ConnectionResetError("the connection belongs to the parent of this forked process")
         self.raw.settimeout(_left_seconds(self.deadline))
 
     def sendall(self, data: Any) -> None:
@@ -60,7 +71,21 @@ class _TimedReader(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int:
         self._timed.limit()
+        if green.is_patched("socket"):
+            return self._read_in_greenlet(buffer)
         return self._stream.readinto(buffer) or 0
+
+    def _read_in_greenlet(self, buffer: Any) -> int:
+        """Waits and reads in separate steps. A greenlet that wakes up in a forked child must not take the parent's data."""
+        timed = self._timed
+        while True:
+            timed.raw.settimeout(0.0)
+            with suppress(ssl.SSLWantReadError):
+                if (size_bytes := self._stream.readinto(buffer)) is not None:
+                    return size_bytes
+            with suppress(socket.timeout):
+                green.wait_readable(timed.raw.fileno(), _left_seconds(timed.deadline))
+            timed.limit()
 
     def close(self) -> None:
         self._stream.close()
@@ -129,7 +154,7 @@ def look_up(host: str, port: int, deadline: float) -> List[AddressInfo]:
     lookup = _lookups.setdefault(own.key, own)
     if lookup is own:
         try:
-            threading.Thread(target=own.run, name="manifest-lookup", daemon=True).start()
+            fork_safety.daemon_thread(own.run, "manifest-lookup").start()
         except RuntimeError:
             own.run()  # the interpreter is shutting down and starts no more threads
     outcome = lookup.wait(_left_seconds(deadline))

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import contextvars
 import queue
-import threading
 from dataclasses import dataclass, field
 from typing import Callable, Optional
 
-from . import clock
+from . import clock, fork_safety
 from .errors import error_of
 
 #: A token that arrived too late for its call is used by the next one within this.
@@ -78,7 +77,7 @@ class TokenFunction:
             running.put(outcome)
 
         try:
-            threading.Thread(target=run, name="manifest-auth-token", daemon=True).start()
+            fork_safety.daemon_thread(run, "manifest-auth-token").start()
         except RuntimeError:  # no thread can start, for example while the interpreter ends
             run()
         return running

@@ -80,6 +80,7 @@ class Watch:
     @property
     def is_connected(self) -> bool:
         """Whether a member is sending changes: from its first event or complete state, until the stream breaks."""
+        fork_safety.check()
         return self._is_connected
 
     @property
@@ -125,6 +126,7 @@ class Watch:
 
     def close(self) -> None:
         """Ends the watch at once, from any thread. Whoever waits for an event gets none."""
+        fork_safety.check()
         self._is_closed = True
         self._is_connected = False
         stream = self._stream
@@ -163,6 +165,7 @@ class Watch:
 
     def _fill(self) -> None:
         """Waits until something arrives or breaks."""
+        fork_safety.check()
         try:
             if not self._has_begun:
                 self._begin()
@@ -261,8 +264,10 @@ class Watch:
             self._bell.get(timeout=seconds)
         except queue.Empty:
             pass
+        fork_safety.check()
 
     def _drop_stream(self) -> None:
+        fork_safety.check()
         self._has_begun = False
         self._is_connected = False
         # An incomplete state is requested again.

@@ -105,8 +105,9 @@ class _Reader:
         fork_safety.watch(self)
 
     def start(self) -> None:
+        fork_safety.check()
         if self._thread is None and not self._is_closed:
-            self._thread = threading.Thread(target=self._run, name="manifest-watch", daemon=True)
+            self._thread = fork_safety.daemon_thread(self._run, "manifest-watch")
             self._thread.start()
 
     def _run(self) -> None:

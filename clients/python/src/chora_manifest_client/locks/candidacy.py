@@ -17,7 +17,7 @@ import weakref
 from contextlib import contextmanager
 from typing import Any, Callable, Dict, Iterator, List, Mapping, Optional
 
-from .. import arguments
+from .. import arguments, fork_safety
 from ..errors import LockLostError, ManifestError
 from ..member import Request
 from ..registry_calls import RegistryCalls
@@ -87,14 +87,14 @@ class Candidacy:
         #: A ``lead`` function that did not return in time is not awaited a second time.
         self._overdue: Optional[Grant] = None
         self._watch: Optional[Watch] = None
-        self._thread = threading.Thread(target=self._run, name=f"lead-{self}", daemon=True)
+        self._thread = fork_safety.daemon_thread(self._run, f"lead-{self}")
 
     def start(self, ttl_seconds: float) -> None:
         """Begins to take part. ``ttl_seconds`` is the instance's ``unhealthy_after``."""
         self._ttl_seconds = ttl_seconds
         self._calls.closables[id(self)] = weakref.ref(self)
         self._thread.start()
-        threading.Thread(target=self._follow, name=f"candidate-{self}", daemon=True).start()
+        fork_safety.daemon_thread(self._follow, f"candidate-{self}").start()
 
     @property
     def held_grant(self) -> Optional[Grant]:

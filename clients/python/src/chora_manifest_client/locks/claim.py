@@ -13,7 +13,7 @@ import secrets
 import threading
 from typing import Any, Dict, Mapping, Optional
 
-from .. import arguments
+from .. import arguments, fork_safety
 from ..errors import LockBusyError, ManifestError, RateLimitError, UnavailableError
 from ..member import Request
 from ..registry_calls import LEAST_ATTEMPT_SECONDS, RegistryCalls
@@ -61,7 +61,7 @@ class Claim:
     def start(self) -> None:
         """Claims the lock in the background."""
         self._calls.check_open()
-        threading.Thread(target=self._run, name=f"lock-{self._name}", daemon=True).start()
+        fork_safety.daemon_thread(self._run, f"lock-{self._name}").start()
 
     def stop(self, reason: str, error: Optional[Exception] = None) -> None:
         """Ends the wait or the grant, and the renewals. It sends nothing, because the holder may still have to stop."""
@@ -172,7 +172,7 @@ class Claim:
             self._may_exist = record["state"] != "refused"
         if self._may_exist:
             known = (self._path, record["state"])
-            threading.Thread(target=self._poll, args=known, name=f"lock-poll-{self._name}", daemon=True).start()
+            fork_safety.daemon_thread(lambda: self._poll(*known), f"lock-poll-{self._name}").start()
         if record["state"] == "waiting":
             self._calls.discover()
 

@@ -8,11 +8,10 @@ import inspect
 import logging
 import os
 import sys
-import threading
 import weakref
 from typing import Any, Callable, Optional
 
-from .. import arguments
+from .. import arguments, fork_safety
 from ..call_threads import in_own_thread
 from ..errors import LockLostError, ManifestError, ValidationError
 from ..registry_calls import RegistryCalls
@@ -143,7 +142,8 @@ class Lock(_LockBase):
             claim.settled.wait()
             if claim.error is not None:
                 raise claim.error
-            threading.Thread(target=self._guard, args=(claim, self._grant), name=f"lock-guard-{self.name}", daemon=True).start()
+            grant = self._grant
+            fork_safety.daemon_thread(lambda: self._guard(claim, grant), f"lock-guard-{self.name}").start()
         except BaseException:  # also KeyboardInterrupt
             self.release()
             raise
@@ -160,6 +160,7 @@ class Lock(_LockBase):
 
     def _guard(self, claim: Claim, grant: Grant) -> None:
         grant.wait_lost()
+        fork_safety.check()
         self._report_loss(claim, grant)
 
     def __enter__(self) -> "Lock":
