@@ -10,6 +10,7 @@ interface Flags {
   readonly jobs: number;
   readonly world?: WorldKind;
   readonly without?: readonly FaultKind[];
+  readonly promises?: readonly number[];
   readonly clients?: number;
   readonly duration?: number;
   readonly trace: boolean;
@@ -21,6 +22,11 @@ function wholeNumber(text: string): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 0) throw new InvalidArgumentError('It is a whole number.');
   return value;
+}
+
+function promiseNumbers(text: string): readonly number[] {
+  if (!/^[1-5](,[1-5])*$/.test(text)) throw new InvalidArgumentError('The promises have the numbers 1 to 5.');
+  return text.split(',').map(Number);
 }
 
 function kinds(text: string): readonly FaultKind[] {
@@ -41,6 +47,7 @@ export async function runSimulator(args: readonly string[]): Promise<number> {
     .option('--jobs <number>', 'processes that search side by side', wholeNumber, 1)
     .option('--keep-going', 'go on after a failing seed')
     .addOption(new Option('--world <kind>', 'run only this kind of world').choices(worldKinds))
+    .option('--promises <numbers>', 'with --world fleet: judge these promises, separated by commas', promiseNumbers)
     .option('--without <kinds>', 'leave out these kinds of fault, separated by commas', kinds)
     .option('--clients <number>', 'at most this many clients of each kind', wholeNumber)
     .option('--duration <milliseconds>', 'length of the phase with faults, in virtual time', wholeNumber)
@@ -58,6 +65,7 @@ Examples:
   const flags = program.opts<Flags>();
   const overrides: Overrides = {
     ...(flags.world ? { world: flags.world } : {}),
+    ...(flags.promises ? { promises: flags.promises } : {}),
     ...(flags.without ? { without: flags.without } : {}),
     ...(flags.clients === undefined ? {} : { clients: flags.clients }),
     ...(flags.duration === undefined ? {} : { durationMs: flags.duration }),

@@ -2,9 +2,10 @@ import { type RunResult, simulate } from './run.ts';
 import type { Overrides } from './scenario.ts';
 
 /** The command that shows a run again. */
-export function replayCommand(seed: number, { world, without, clients, durationMs }: Overrides = {}): string {
+export function replayCommand(seed: number, { world, promises, without, clients, durationMs }: Overrides = {}): string {
   const options = [
     ...(world ? [`--world ${world}`] : []),
+    ...(promises ? [`--promises ${promises.join(',')}`] : []),
     ...(without && without.length > 0 ? [`--without ${without.join(',')}`] : []),
     ...(clients === undefined ? [] : [`--clients ${clients}`]),
     ...(durationMs === undefined ? [] : [`--duration ${durationMs}`]),

@@ -40,6 +40,7 @@ import { Clients, probeName } from './clients.ts';
 import { type Machine, SimulatedCluster } from './cluster.ts';
 import { DrainsRun } from './drains-run.ts';
 import { Faults } from './faults.ts';
+import { FleetRun } from './fleet-run.ts';
 import { FoundingRun } from './founding-run.ts';
 import { HangingDiskRun } from './hanging-disk-run.ts';
 import { HealingRun } from './healing-run.ts';
@@ -94,6 +95,7 @@ const operatorRuns = {
   sources: SourcesRun,
   regions: RegionsRun,
   agents: AgentsRun,
+  fleet: FleetRun,
   drains: DrainsRun,
 } as const;
 

@@ -49,6 +49,8 @@ export interface Overrides {
   readonly duplicatesEverything?: boolean;
   /** After a crash of all members, only one member runs for this long. */
   readonly aloneMs?: number;
+  /** The numbers of the promises that the world `fleet` judges. */
+  readonly promises?: readonly number[];
 }
 
 /** One seed's world: how many, how fast, how much goes wrong. */
@@ -72,6 +74,7 @@ export interface Scenario {
   readonly faultForMs: number;
   readonly durationMs: number;
   readonly aloneMs: number | undefined;
+  readonly promises: Overrides['promises'];
   readonly services: number;
   readonly rivals: number;
   readonly readers: number;
@@ -133,6 +136,7 @@ export const worldKinds = [
   'sources',
   'regions',
   'agents',
+  'fleet',
   'drains',
 ] as const;
 
@@ -147,9 +151,9 @@ const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
   healing: ['drains'],
 };
 
-/** Worlds with faults have the most checks, so they get more turns. */
+/** Worlds with faults have the most checks, so they get more turns. `fleet` runs only when it is named. */
 export const turns: readonly WorldKind[] = [
-  ...worldKinds.filter((kind) => !Object.values(followers).flat().includes(kind)),
+  ...worldKinds.filter((kind) => kind !== 'fleet' && !Object.values(followers).flat().includes(kind)),
   'faults',
   'faults',
   'faults',
@@ -258,6 +262,7 @@ export function scenarioOf(seed: number, overrides: Overrides = {}): Scenario {
     faultForMs: electionTimeoutMs * random.pick([0.5, 2, 5]),
     durationMs: overrides.durationMs ?? electionTimeoutMs * random.pick([20, 40, 80]),
     aloneMs: overrides.aloneMs,
+    promises: overrides.promises,
     services: Math.min(overrides.clients ?? 99, 1 + random.integer(4)),
     rivals: Math.min(overrides.clients ?? 99, random.integer(4)),
     readers: Math.min(overrides.clients ?? 99, 1 + random.integer(4)),

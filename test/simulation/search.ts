@@ -60,6 +60,8 @@ export async function search(options: SearchOptions): Promise<number> {
   console.log(`${tally.rate}\n${tally.counts}`);
   const [first] = tally.failures;
   if (!first) return 0;
+  // The replay of a fleet shortens its day by itself.
+  if (options.overrides.world === 'fleet') return 1;
   console.log('shrinking ...');
   const { overrides, result, runs } = await shrink(first, options.overrides);
   console.log(`after ${runs} runs: ${describeViolation(result)}\n  ${replayCommand(first.seed, overrides)}`);

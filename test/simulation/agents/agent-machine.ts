@@ -1,3 +1,4 @@
+import { DnsResolver } from '../../../src/agent/forward/dns-resolver.ts';
 import { Failover } from '../../../src/agent/forward/failover.ts';
 import {
   ConnectionError,
@@ -7,6 +8,8 @@ import {
 } from '../../../src/agent/forward/member-connection.ts';
 import { MemberPool } from '../../../src/agent/forward/member-pool.ts';
 import { ownLink } from '../../../src/agent/forward/own-link.ts';
+import { AnswerMemory } from '../../../src/agent/memory/answer-memory.ts';
+import type { Probe } from '../../../src/agent/services/check-runner.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
 import type { Saved, Store } from '../../../src/agent/services/store.ts';
@@ -30,10 +33,22 @@ class SimulatedConnection extends MemberConnection {
   }
 }
 
-/** A machine whose agent has the real `HostServices` and the real choice of members. Its connections and disk are simulated. */
+interface RunningAgent {
+  readonly process: SimulatedProcess;
+  readonly services: HostServices;
+  readonly dns: DnsResolver;
+}
+
+/**
+ * A machine whose agent has the real `HostServices`, the real resolver and the real choice of members. Its connections, its
+ * probes and its disk are simulated.
+ */
 export class AgentMachine {
   /** The packets between the agent and this member are lost. */
   unreachable: Host | null = null;
+  /** While this is set, the packets between the agent and all members are lost. */
+  isCut = false;
+  probe: Probe = async () => ({ status: 'passing', output: 'Connected' });
   /** A member takes this long for each request other than a heartbeat or a probe, as it does under load. */
   slownessMs = 0;
   /** While this is set, every member refuses the agent's connections. */
@@ -43,9 +58,11 @@ export class AgentMachine {
   readonly #world: SimulatedWorld;
   readonly #random: SimulatedRandom;
   readonly #members: readonly Host[];
-  readonly #config: HostConfig;
+  #config: HostConfig;
+  #boot = 0;
+  #savedInBoot = 0;
   #saved: Saved | null = null;
-  #running: { readonly process: SimulatedProcess; readonly services: HostServices } | null = null;
+  #running: RunningAgent | null = null;
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, members: readonly Host[], config: HostConfig) {
     this.#world = world;
@@ -72,20 +89,26 @@ export class AgentMachine {
     const token = () => undefined;
     const pool = new MemberPool({ urls: [...byUrl.keys()], token, environment, log: silent, connect });
     const store: Store = {
-      origin: () => 'the only boot',
-      open: async () => this.#saved && { saved: this.#saved, isSameBoot: true },
+      origin: () => `boot ${this.#boot}`,
+      open: async () => this.#saved && { saved: this.#saved, isSameBoot: this.#savedInBoot === this.#boot },
       save: async (saved) => {
-        if (process.isAlive) this.#saved = saved;
+        if (!process.isAlive) return;
+        this.#saved = saved;
+        this.#savedInBoot = this.#boot;
       },
       async close() {},
     };
+    const failover = new Failover(pool, environment);
+    const memory = new AnswerMemory(environment, process.clock.wallMs, silent, token);
+    const settings = () => ({ domain: 'consul', recursors: [] });
+    const dns = new DnsResolver({ pool, failover, memory, environment, log: silent, defaultToken: token, settings });
     const services = new HostServices({
-      ...{ link: ownLink(new Failover(pool, environment), token), environment, log: silent, config: this.#config },
+      ...{ link: ownLink(failover, token), environment, log: silent, config: this.#config },
       ...{ store, dataDirectory: '', async onReload() {}, onLeave() {} },
-      probe: async () => ({ status: 'passing', output: 'Connected' }),
+      probe: this.probe,
     });
     this.#world.trace('the agent starts');
-    this.#running = { process, services };
+    this.#running = { process, services, dns };
     process.clock.after(0, () => void services.start());
   }
 
@@ -95,19 +118,42 @@ export class AgentMachine {
     this.#running = null;
   }
 
-  /** Sends a request of a program on the machine, which does not wait for the response. */
-  put(path: string, body?: object): void {
-    const request = { method: 'PUT', path: `/v1/agent/${path}`, query: new URLSearchParams() };
-    void this.#running?.services.handle({ ...request, body: Buffer.from(JSON.stringify(body) ?? '') });
+  /** Kills the agent. Its next start belongs to a new boot of the machine. */
+  powerOff(): void {
+    this.kill();
+    this.#boot++;
   }
 
-  #send(agent: SimulatedProcess, host: Host, { target, body }: Outgoing, signal: AbortSignal): Promise<Reply> {
+  /** Changes the agent's files, and reloads the agent if it runs. */
+  configure(config: HostConfig): void {
+    this.#config = config;
+    const running = this.#running;
+    running?.process.clock.after(1, () => void running.services.reload(config));
+  }
+
+  /** Sends a DNS query of a program on the machine. The result is `null` if the agent does not run. */
+  async resolve(query: Buffer): Promise<Buffer | null> {
+    return this.#running?.dns.resolve(query, true, false) ?? null;
+  }
+
+  /** Sends a request of a program on the machine. Resolves with the status of the response, if the agent runs. */
+  async put(target: string, body?: object): Promise<number | undefined> {
+    const [path, query] = target.split('?');
+    const request = { method: 'PUT', path: `/v1/agent/${path}`, query: new URLSearchParams(query) };
+    const response = await this.#running?.services.handle({
+      ...request,
+      body: Buffer.from(JSON.stringify(body) ?? ''),
+    });
+    return response?.status;
+  }
+
+  #send(agent: SimulatedProcess, host: Host, { method, target, body }: Outgoing, signal: AbortSignal): Promise<Reply> {
     if (!agent.isAlive) return never();
     return new Promise((resolve, reject) => {
       const fail = (cause: string, wasSent: boolean) => agent.run(() => reject(new ConnectionError(cause, wasSent)));
       if (signal.aborted) return fail('aborted', false);
       signal.addEventListener('abort', () => fail('aborted', true));
-      if (host === this.unreachable) return;
+      if (host === this.unreachable || this.isCut) return;
       const isSlow = target !== '/v1/heartbeats' && target !== '/readyz';
       this.#world.after(this.#random.between(0.1, 2) + (isSlow ? this.slownessMs : 0), () => {
         const { process, member } = host;
@@ -115,10 +161,11 @@ export class AgentMachine {
         agent.run(() => this.onArrival(String(body)));
         const disconnect = process.whenDead(() => this.#world.after(1, () => fail('connection reset', true)));
         process.run(() =>
-          serve(member, target, body && JSON.parse(String(body))).then(
-            ({ status, json }) => {
+          serve(member, method, target, body && JSON.parse(String(body))).then(
+            ({ status, content }) => {
               disconnect();
-              const reply = { status, headers: {}, body: Buffer.from(JSON.stringify(json)) };
+              const bytes = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify(content));
+              const reply = { status, headers: {}, body: bytes };
               if (process.act()) this.#world.after(1, () => agent.run(() => resolve(reply)));
             },
             (error: Error) => this.#world.violate('client-error', `${host.id} fails ${target} with ${error.stack}`),

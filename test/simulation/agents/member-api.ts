@@ -1,14 +1,21 @@
+import { dnsQueryPath } from '../../../src/api/access/agent-protocol.ts';
+import type { Call } from '../../../src/api/call.ts';
 import { ConsulAgent } from '../../../src/api/consul-agent.ts';
+import { encodeResponse, type Query, readQuery } from '../../../src/api/dns/packets.ts';
+import { respond } from '../../../src/api/dns/responder.ts';
 import { statusOf } from '../../../src/api/error-table.ts';
 import type { Permissions, Services } from '../../../src/api/operation-context.ts';
+import type { ListingScope, ListingView } from '../../../src/model/compat.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
-import { hostedPath } from '../../../src/model/nodes/hosted.ts';
+import { hostedParameter, hostedPath } from '../../../src/model/nodes/hosted.ts';
 import { parseHostedInstance } from '../../../src/model/nodes/hosted-request.ts';
+import type { ServedOptions } from '../../../src/model/service.ts';
 import type { Member } from '../../../src/node/member.ts';
 
 export interface ApiResponse {
   readonly status: number;
-  readonly json: unknown;
+  /** A buffer is sent as it is, and any other value as JSON. */
+  readonly content: unknown;
 }
 
 /** The simulated cluster needs no tokens. */
@@ -17,22 +24,45 @@ const anybody: Pick<Permissions, 'refusalToChange' | 'optionsFor'> = {
   optionsFor: (_service, options) => options,
 };
 
-/** Serves the requests that keep a host registered with the production code of a member, but without HTTP. */
-export async function serve({ registry, cluster }: Member, target: string, body: unknown): Promise<ApiResponse> {
+export const datacenter = 'dc1';
+
+/** Serves the requests of a host agent with the production code of a member, but without HTTP. */
+export async function serve(member: Member, method: string, target: string, body: unknown): Promise<ApiResponse> {
   try {
-    if (target === '/readyz') {
-      const json = await cluster.health();
-      return { status: json.status === 'healthy' ? 200 : 503, json };
-    }
-    if (target === '/v1/heartbeats')
-      return { status: 200, json: await registry.heartbeats(Object(body).instances, {}) };
-    if (target !== hostedPath) throw new RegistryError('not_found', 'The simulated member has no such path.');
-    const hosted = parseHostedInstance(body);
-    const services = { registry } as unknown as Services;
-    const agent = new ConsulAgent(services, registry.compat, hosted.node.name, {}, anybody as Permissions);
-    return { status: 200, json: await agent.host(hosted) };
+    if (target !== '/readyz') return { status: 200, content: (await resultOf(member, method, target, body)) ?? null };
+    const content = await member.cluster.health();
+    return { status: content.status === 'healthy' ? 200 : 503, content };
   } catch (error) {
     if (!(error instanceof RegistryError)) throw error;
-    return { status: statusOf(error).http, json: { error: error.code, message: error.message } };
+    return { status: statusOf(error).http, content: { error: error.code, message: error.message } };
   }
+}
+
+function resultOf(member: Member, method: string, target: string, body: unknown): Promise<unknown> {
+  const { registry } = member;
+  const agentOf = (node: string) =>
+    new ConsulAgent({ registry } as unknown as Services, registry.compat, node, {}, anybody as Permissions);
+  if (target === '/v1/heartbeats') return registry.heartbeats(Object(body).instances, {});
+  if (target === hostedPath) {
+    const hosted = parseHostedInstance(body);
+    return agentOf(hosted.node.name).host(hosted);
+  }
+  const { pathname, searchParams } = new URL(target, 'http://member');
+  const [name, id = ''] = pathname.split('/').slice(-2).map(decodeURIComponent);
+  if (pathname === dnsQueryPath) return resolveAt(member, Buffer.from(searchParams.get('dns') ?? '', 'base64url'));
+  if (pathname.startsWith('/v1/agent/service/deregister/'))
+    return agentOf(searchParams.get(hostedParameter) ?? '').deregister(id);
+  if (method === 'DELETE') return registry.deregister({ name, id });
+  throw new RegistryError('not_found', 'The simulated member has no such path.');
+}
+
+/** Returns a member's response to a DNS query. */
+export async function resolveAt({ registry }: Member, packet: Buffer): Promise<Buffer> {
+  const query = readQuery(packet, true) as Query;
+  const run = (_: unknown, read: { scope: ListingScope; view: ListingView<unknown> }, options: ServedOptions) =>
+    registry.compat.listing(read.scope, read.view, options);
+  const cluster = { datacenter, hasRegion: () => false, memberAddresses: () => [] };
+  const response = await respond(query, { run } as unknown as Call, cluster);
+  // The responder draws the first record with `Math.random`, which no seed decides.
+  return encodeResponse(query, { ...response, first: 0 });
 }

@@ -1,0 +1,62 @@
+/** The settings of the fleet, and what the registry must know when the bounds that follow from them have passed. */
+
+import type { Service } from './day.ts';
+import { deaths, type Place, type SpellKind, silences, type Truth } from './truth.ts';
+
+export const ttl = { heartbeat_interval: 4, unhealthy_after: 12, remove_after: 30 } as const;
+export const checkPace = { interval: 4, timeout: 1 } as const;
+export const electionTimeoutMs = 2_000;
+
+/** An election can need two attempts, each of up to twice the timeout. */
+export const electionMs = 4 * electionTimeoutMs;
+
+/** The manual states these times for a host agent: when its silence is noticed, and its longest pause between retries. */
+const agentSilenceMs = 15_000;
+export const reconnectMs = 30_000;
+
+/** The time for a second member's probe, and for the write of a result. */
+const reportMs = 4_000;
+
+/** A process that answers again needs a probe, which may follow one that hangs, or a heartbeat and a registration. */
+const returnMs = 2 * (checkPace.interval + checkPace.timeout) * 1_000 + reportMs;
+
+/** Returns how long a working registry may take to notice any failure of the service. */
+export function noticeMsOf({ health }: Service): number {
+  return (health === 'agent' ? agentSilenceMs : ttl.unhealthy_after * 1_000) + reportMs;
+}
+
+/** Returns the time before which the registry must have noticed every failure. An outage begins the bound anew. */
+export function noticedUntilMs({ nowMs, outages }: Truth, service: Service): number {
+  const untilMs = nowMs - noticeMsOf(service);
+  return outages.some((each) => each.untilMs > untilMs) ? -Infinity : untilMs;
+}
+
+/** Returns whether spells of these kinds have lasted for so long that the registry must know. */
+export function isKnown(truth: Truth, place: Place, kinds: readonly SpellKind[]): boolean {
+  return place.unbrokenSinceMs(kinds) <= noticedUntilMs(truth, place.service);
+}
+
+/** Returns the kinds of the spells that may still show in the registry at a time, or that have come since. */
+export function tracesAt({ outages }: Truth, place: Place, atMs: number): SpellKind[] {
+  // A process that has died can still become unhealthy after its successor has begun to serve.
+  let fromMs = atMs - Math.max(returnMs, noticeMsOf(place.service));
+  // What has happened during a gap reaches the registry only when the host has connected again.
+  const gaps = [...outages, ...place.since(0, silences)].sort((one, other) => other.untilMs - one.untilMs);
+  for (const gap of gaps) {
+    if (gap.untilMs + reconnectMs >= fromMs + returnMs) fromMs = Math.min(fromMs, gap.fromMs - returnMs);
+  }
+  return place.since(fromMs).map(({ kind }) => kind);
+}
+
+/** A place is `changing` while the registry may rightly take it for serving or for not serving. */
+export type Standing = 'serves' | 'out' | 'changing';
+
+export function standingOf(truth: Truth, place: Place): Standing {
+  if (isKnown(truth, place, [...deaths, ...silences])) return 'out';
+  const isOnly = (atMs: number, ...kinds: readonly SpellKind[]) =>
+    tracesAt(truth, place, atMs).every((kind) => kind === 'warning' || kinds.includes(kind));
+  // Whether a drain outlasts a failure is a matter of the first promise.
+  if (isKnown(truth, place, ['drained']) && isOnly(place.unbrokenSinceMs(['drained']), 'drain', 'drained'))
+    return 'out';
+  return isOnly(truth.nowMs) ? 'serves' : 'changing';
+}

@@ -1,0 +1,106 @@
+/** The programs that look for a service, each through one interface. */
+
+import dnsPacket from 'dns-packet';
+import { forms, viewOf } from '../../../src/api/consul/views.ts';
+import { findingCandidates, type Group, grouping } from '../../../src/api/xds/groups.ts';
+import { matcherOfName, parseXdsName, type XdsName } from '../../../src/api/xds/names.ts';
+import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
+import type { ListingView } from '../../../src/model/compat.ts';
+import type { Member } from '../../../src/node/member.ts';
+import { datacenter, resolveAt } from '../agents/member-api.ts';
+import { expectRefusal } from '../hosts.ts';
+import type { SimulatedProcess } from '../process.ts';
+import type { Service } from './day.ts';
+import type { Fleet } from './fleet.ts';
+import type { Machine } from './machine.ts';
+
+/** The addresses, as `IP:port`, to which a caller would send its calls. It is `undefined` if the caller got no answer. */
+export type Choice = readonly string[] | undefined;
+
+export interface Caller {
+  readonly name: string;
+  readonly service: Service;
+  readonly machine: Machine;
+  /** Whether the caller takes an unhealthy instance when it has no other one. */
+  readonly takesAnything?: true;
+  ask(): Promise<Choice>;
+}
+
+/** Some callers of a service are beside the members, and the others share the cuts of the first host. */
+export function callersOf(fleet: Fleet, service: Service): Caller[] {
+  const { desk, machines, members } = fleet;
+  const host = machines[0] as Machine;
+  const query = dnsPacket.encode({ questions: [{ type: 'A', name: `${nameOf(service)}.service.consul` }] });
+  const atMember = (name: string, read: (member: Member) => Promise<Choice>): Caller => ({
+    ...{ name, service, machine: desk },
+    async ask() {
+      const member = members.any();
+      return member && read(member).catch((error: unknown) => void expectRefusal(error));
+    },
+  });
+  const askAgent = async () => addressesIn(await host.agent.resolve(query), service);
+  return [
+    atMember('DNS', async (member) => addressesIn(await resolveAt(member, query), service)),
+    atMember('?passing', (member) => passingAt(member, service)),
+    atMember('xDS', (member) => assignedAt(member, service)),
+    { name: `DNS on ${host.name}`, service, machine: host, ask: askAgent },
+    viewOn(desk, service),
+    viewOn(host, service),
+  ];
+}
+
+const nameOf = ({ name, environment }: Service): string => (environment ? `${environment}.${name}` : name);
+
+function addressesIn(response: Buffer | null, { port }: Service): Choice {
+  const packet = response && dnsPacket.decode(response);
+  if (!packet || Object(packet).rcode === 'SERVFAIL') return undefined;
+  return packet.answers?.flatMap((answer) => (answer.type === 'A' ? `${answer.data}:${port}` : []));
+}
+
+async function passingAt({ registry }: Member, { name, environment }: Service): Promise<Choice> {
+  const view = viewOf(forms.health, {
+    datacenter,
+    name,
+    tags: environment ? [environment] : [],
+    isPassing: true,
+    filter: '',
+    nodeMeta: [],
+  });
+  const { value } = await registry.compat.listing({ of: 'service', name }, view, { consistency: 'stale' });
+  const entries: { Service: { Address: string; Port: number } }[] = JSON.parse(String(value.body));
+  return entries.map(({ Service }) => `${Service.Address}:${Service.Port}`);
+}
+
+async function assignedAt({ registry }: Member, service: Service): Promise<Choice> {
+  const name = parseXdsName(nameOf(service), datacenter) as XdsName;
+  const view: ListingView<Group[]> = {
+    key: `groups of ${service.label}`,
+    *make(instances) {
+      return yield* grouping(yield* findingCandidates(instances, matcherOfName(name, instances, undefined)), '');
+    },
+    bytesOf: () => 0,
+  };
+  const { value } = await registry.compat.listing({ of: 'service', name: service.name }, view, {
+    consistency: 'stale',
+  });
+  return value.flatMap(({ priority, endpoints }) =>
+    priority > 0 ? [] : endpoints.map(({ host, port }) => `${host}:${port}`),
+  );
+}
+
+function viewOn(machine: Machine, service: Service): Caller {
+  const { name, environment } = service;
+  let running: { readonly process: SimulatedProcess; readonly view: ServiceView } | undefined;
+  const ask = async (): Promise<Choice> => {
+    if (!machine.isOn) return undefined;
+    if (!running?.process.isAlive) {
+      const { process, client } = machine.spawn();
+      running = { process, view: client.follow({ services: [name], environment }) };
+    }
+    const { view } = running;
+    if (view.state === 'starting') return undefined;
+    const picked = view.get(name).map(() => Object.values(view.pick(name)?.interfaces ?? {}).join());
+    return picked.flatMap((text) => /[\d.]+:\d+/.exec(text)?.[0] ?? []);
+  };
+  return { name: `pick on ${machine.name}`, service, machine, takesAnything: true, ask };
+}

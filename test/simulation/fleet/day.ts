@@ -1,0 +1,95 @@
+/**
+ * A day is a text with a fleet and its events. A seed writes such a text, and a story stores one:
+ *
+ *     fleet members=3 hosts=4
+ *     service web health=agent on=h1,h2,h3 min_up=2
+ *     30s crash web h1 for=20
+ *     90s end
+ *
+ * `events.ts` has the events. All times are in seconds.
+ */
+
+/**
+ * How the registry learns whether a process works:
+ * - `agent`: the service is in the files of the host agent, which probes it.
+ * - `heartbeats`: the process keeps itself registered from the moment at which it is ready.
+ * - `probes`: the process registers once when it begins, and the members probe it.
+ * - `both`: the process keeps itself registered from its beginning, and the members also probe it.
+ */
+export type Health = 'agent' | 'heartbeats' | 'probes' | 'both';
+
+/** A service in one environment. */
+export interface Service {
+  /** The name, or the name and the environment, as in `web.staging`. */
+  readonly label: string;
+  readonly name: string;
+  readonly environment: 'production' | 'staging' | undefined;
+  readonly port: number;
+  readonly health: Health;
+  /** The hosts on which it runs when the day begins. */
+  readonly hosts: readonly string[];
+  /** It is 0 for a service without a minimum. */
+  readonly minUp: number;
+  readonly hasNewIds: boolean;
+  readonly hasLeader: boolean;
+  /** The label of a service without which the probes of this service fail. */
+  readonly needs: string | undefined;
+}
+
+export interface Line {
+  readonly words: readonly string[];
+  readonly options: Readonly<Record<string, string | undefined>>;
+}
+
+export interface DayEvent extends Line {
+  readonly atMs: number;
+  readonly verb: string;
+  readonly text: string;
+}
+
+export interface Day {
+  readonly members: number;
+  readonly hosts: readonly string[];
+  readonly services: readonly Service[];
+  readonly events: readonly DayEvent[];
+  readonly endMs: number;
+}
+
+export function hostNames(count: number): string[] {
+  return Array.from({ length: count }, (_, position) => `h${position + 1}`);
+}
+
+export function parseDay(text: string): Day {
+  const services: Service[] = [];
+  const events: DayEvent[] = [];
+  let fleet: Line['options'] = {};
+  for (const line of text.split('\n').filter((each) => each !== '' && !each.startsWith('#'))) {
+    const [first = '', ...rest] = line.split(' ');
+    const [subject = '', ...words] = rest.filter((word) => !word.includes('='));
+    const options = Object.fromEntries(rest.filter((word) => word.includes('=')).map((word) => word.split('=')));
+    const atMs = Number.parseInt(first, 10) * 1_000;
+    if (first === 'fleet') fleet = options;
+    else if (first === 'service') services.push(serviceOf(subject, options, 8_001 + services.length));
+    else if (atMs >= 0) events.push({ atMs, verb: subject, words, options, text: rest.join(' ') });
+    else throw new Error(`The line "${line}" must begin with "fleet", "service" or a time such as "30s".`);
+  }
+  const end = events.pop();
+  if (end?.verb !== 'end') throw new Error('The last line of a day must be its end, such as "90s end".');
+  return { members: Number(fleet.members), hosts: hostNames(Number(fleet.hosts)), services, events, endMs: end.atMs };
+}
+
+function serviceOf(label: string, options: Line['options'], port: number): Service {
+  const [name = '', environment] = label.split('.');
+  return {
+    label,
+    name,
+    port,
+    environment: environment as Service['environment'],
+    health: options.health as Health,
+    hosts: options.on?.split(',') ?? [],
+    minUp: Number(options.min_up ?? 0),
+    hasNewIds: options.ids === 'new',
+    hasLeader: options.leader === 'yes',
+    needs: options.needs,
+  };
+}

@@ -1,0 +1,87 @@
+/**
+ * The events of a day. An event of a process names a service and hosts, and an event of a host names only hosts. With
+ * `for=`, the event is undone after that time. A new program is ready after `start=`, and crashes after `lives=`.
+ */
+
+import { checkPace } from './bounds.ts';
+import type { DayEvent } from './day.ts';
+import { type Fleet, firstProgram } from './fleet.ts';
+import type { Machine } from './machine.ts';
+import type { Operators } from './operators.ts';
+import type { Program, SpellKind } from './truth.ts';
+import type { Unit } from './unit.ts';
+
+export function perform(fleet: Fleet, operators: Operators, event: DayEvent): void {
+  const { verb, words, options } = event;
+  const { world, members, day } = fleet;
+  const msOf = (key: string, absentMs = Infinity) =>
+    options[key] === 'never' ? Infinity : Number(options[key] ?? absentMs / 1_000) * 1_000;
+  const forMs = msOf('for');
+  const service = day.services.find(({ label }) => label === words[0]);
+  const machines = fleet.machinesOf(words.at(-1)?.split(',') ?? []).filter(({ isOn }) => isOn || verb === 'cut');
+  const units = machines
+    .flatMap((each) => each.units)
+    .filter((each) => each.place.service === service && each.isEnabled);
+  const release: Program = {
+    version: `2.${event.atMs / 1_000}.0`,
+    startMs: msOf('start', firstProgram.startMs),
+    livesMs: msOf('lives'),
+  };
+  const later = (undo: () => void) => world.after(forMs, undo);
+  const die = (unit: Unit, how: 'crashed' | 'killed') => {
+    unit.die(how);
+    later(() => unit.start());
+  };
+  const disturbProbes = ({ place }: Unit, kind: SpellKind, lengthMs: number) => {
+    if (place.service.health === 'heartbeats') return;
+    const spell = place.begin(kind);
+    world.after(lengthMs, () => place.close(spell));
+  };
+  const habits = { interruptMs: msOf('interrupt'), repeatMs: msOf('repeat'), followsHint: options.then === 'hint' };
+
+  const ofUnit: Record<string, (unit: Unit, position: number) => unknown> = {
+    crash: (unit) => die(unit, 'crashed'),
+    kill: (unit) => die(unit, 'killed'),
+    hang: (unit) => unit.hang(forMs),
+    'crash-loop': (unit) => {
+      unit.program = { ...unit.program, livesMs: release.livesMs };
+      unit.die('crashed');
+      world.after(1_000, () => unit.start());
+    },
+    'fail-probe': (unit) => disturbProbes(unit, 'probe', checkPace.interval * 1_000),
+    warn: (unit) => disturbProbes(unit, 'warning', forMs),
+    // `deploy` restarts one host after another without asking the registry, and `roll-out` uses `drain -- COMMAND`.
+    deploy: (unit, position) => world.after(position * msOf('every', 0), () => void unit.restart(release)),
+    'roll-out': (unit) => operators.restart(unit, release, habits),
+    remove: (unit) => unit.remove(),
+    drain: (unit) => operators.drain(unit, forMs),
+    maintain: (unit) => operators.maintain(unit, forMs),
+  };
+  const ofMachine: Record<string, (machine: Machine) => unknown> = {
+    add: (machine) => service && fleet.add(service, machine, { ...release, version: firstProgram.version }),
+    'power-off': (machine) => {
+      machine.powerOff();
+      later(() => machine.powerOn());
+    },
+    'kill-agent': (machine) => {
+      machine.killAgent();
+      later(() => machine.startAgent());
+    },
+    move: (machine) => {
+      machine.move();
+      later(() => {
+        machine.killAgent();
+        machine.startAgent();
+      });
+    },
+    cut: (machine) => machine.cut(forMs),
+    reboot: (machine) => operators.reboot(machine),
+  };
+
+  fleet.story.tell(`> ${event.text}`);
+  if (ofUnit[verb]) units.forEach(ofUnit[verb]);
+  else if (ofMachine[verb]) machines.forEach(ofMachine[verb]);
+  else if (verb === 'kill-members') members.kill(Number(words[0]), forMs);
+  else if (verb === 'slow-disk') members.slowOneDisk(forMs);
+  else throw new Error(`There is no event "${verb}". test/simulation/fleet/events.ts has all events.`);
+}

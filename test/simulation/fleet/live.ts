@@ -1,0 +1,49 @@
+import { electionMs } from './bounds.ts';
+import { callersOf } from './callers.ts';
+import { parseDay } from './day.ts';
+import { perform } from './events.ts';
+import { Fleet } from './fleet.ts';
+import { OnCall } from './on-call.ts';
+import { Operators } from './operators.ts';
+import { DeadLeave } from './promises/dead-leave.ts';
+import { LivingStay } from './promises/living-stay.ts';
+import { MinimumKept } from './promises/minimum-kept.ts';
+import type { Story } from './story.ts';
+
+/** The promises that are judged unless a run names others. */
+export const keptPromises: readonly number[] = [4, 5];
+
+const askEveryMs = 1_000;
+
+/** An event comes this long after its second, so that it does not fall between the reads of one look. */
+const eventDelayMs = 300;
+
+/** Runs the day with this text, and judges the promises with these numbers. */
+export async function live(text: string, promises = keptPromises, withAlerts = promises.includes(4)): Promise<Story> {
+  const fleet = new Fleet(parseDay(text));
+  const { world, day, story } = fleet;
+  const operators = new Operators(fleet);
+  const onCall = new OnCall(fleet, promises);
+  if (promises.includes(1) || promises.includes(2)) startCallers(fleet, promises);
+  if (promises.includes(3)) {
+    const minimum = new MinimumKept(fleet);
+    operators.onStop = (place, program) => minimum.judge(place, program);
+  }
+  world.after(electionMs / 2, () => fleet.start());
+  for (const event of day.events) world.after(event.atMs + eventDelayMs, () => perform(fleet, operators, event));
+  await world.runUntil(day.endMs + eventDelayMs, () => {});
+  if (world.violation) story.expect(world.violation.check, false, world.violation.message);
+  if (withAlerts) onCall.reviewAlerts();
+  return story;
+}
+
+function startCallers(fleet: Fleet, promises: readonly number[]): void {
+  for (const caller of fleet.day.services.flatMap((service) => callersOf(fleet, service))) {
+    const [dead, living] = [new DeadLeave(fleet, caller), new LivingStay(fleet, caller)];
+    fleet.every(askEveryMs, async () => {
+      const choice = await caller.ask();
+      if (choice && promises.includes(1)) dead.judge(choice);
+      if (choice && promises.includes(2)) living.judge(choice);
+    });
+  }
+}

@@ -1,0 +1,150 @@
+import type { HostConfig } from '../../../src/agent/services/host.ts';
+import { ManifestClient } from '../../../src/client/manifest-client.ts';
+import { AgentMachine } from '../agents/agent-machine.ts';
+import { SimulatedProcess } from '../process.ts';
+import type { SimulatedRandom } from '../random.ts';
+import { LinkTransport } from '../regions/link-transport.ts';
+import type { Fleet } from './fleet.ts';
+import { HostLink } from './host-link.ts';
+import { probeOnHost } from './probes.ts';
+import { serviceFileOf } from './registrations.ts';
+import type { Period } from './truth.ts';
+import type { Unit } from './unit.ts';
+
+/** A process that has a client of the registry. */
+export interface ClientProcess {
+  readonly process: SimulatedProcess;
+  readonly client: ManifestClient;
+}
+
+/** A host of the fleet, with its agent, its processes and its connection to the members. */
+export class Machine {
+  readonly name: string;
+  readonly units: Unit[] = [];
+  readonly cuts: Period[] = [];
+  readonly agent: AgentMachine;
+  address = '';
+  isOn = false;
+  agentRuns = false;
+  readonly #fleet: Fleet;
+  readonly #random: SimulatedRandom;
+  readonly #link: HostLink;
+  readonly #hasAgent: boolean;
+  readonly #processes: SimulatedProcess[] = [];
+  #addressOfAgent = '';
+
+  constructor(fleet: Fleet, name: string, hasAgent: boolean) {
+    this.name = name;
+    this.#fleet = fleet;
+    this.#hasAgent = hasAgent;
+    this.#random = fleet.random.fork(name);
+    this.#link = new HostLink(fleet.world, this.#random);
+    this.#takeAddress();
+    this.agent = new AgentMachine(fleet.world, this.#random, fleet.members.hosts, this.#config());
+    this.agent.probe = async ({ serviceId }) => {
+      const unit = this.units.find(({ place }) => place.service.label === serviceId);
+      const { afterMs, result } = probeOnHost(unit?.place);
+      await fleet.sleep(afterMs);
+      return result;
+    };
+  }
+
+  spawn(): ClientProcess {
+    const { world, members } = this.#fleet;
+    const process = new SimulatedProcess(
+      this.name,
+      world,
+      { rate: 1, wallOffsetMs: 0, turnMs: 0.1 },
+      () => 0,
+      () => {},
+    );
+    this.#processes.push(process);
+    const environment = { ...process.clock, random: () => this.#random.fraction() };
+    const transport = new LinkTransport(process, this.#link, members.hosts);
+    return { process, client: new ManifestClient(transport, members.ids, { environment }) };
+  }
+
+  powerOn(): void {
+    if (this.isOn) return;
+    this.isOn = true;
+    for (const unit of this.units) unit.start();
+    this.startAgent();
+  }
+
+  powerOff(): void {
+    this.isOn = false;
+    this.agentRuns = false;
+    for (const unit of this.units) unit.die('power');
+    for (const process of this.#processes.splice(0)) process.kill();
+    this.agent.powerOff();
+    this.tellTruth();
+  }
+
+  startAgent(): void {
+    if (!this.isOn || this.agentRuns || !this.#hasAgent) return;
+    this.agentRuns = true;
+    this.#addressOfAgent = this.address;
+    this.writeFiles();
+    this.agent.start();
+    this.tellTruth();
+  }
+
+  killAgent(): void {
+    this.agentRuns = false;
+    this.agent.kill();
+    this.tellTruth();
+  }
+
+  /** Gives the host a new address. The processes that register themselves restart, and the agent keeps running. */
+  move(): void {
+    this.#takeAddress();
+    for (const unit of this.units) if (unit.place.service.health !== 'agent' && unit.runs) void unit.restart();
+    this.tellTruth();
+  }
+
+  /** Cuts the host from the members. Callers still reach its processes. */
+  cut(forMs: number): void {
+    const { world } = this.#fleet;
+    this.cuts.push({ fromMs: world.nowMs, untilMs: world.nowMs + forMs });
+    const update = () => {
+      this.agent.isCut = this.cuts.some(({ untilMs }) => untilMs > world.nowMs);
+      if (this.agent.isCut) this.#link.cut('requests', 'responses');
+      else this.#link.heal();
+      this.tellTruth();
+    };
+    update();
+    world.after(forMs, update);
+  }
+
+  writeFiles(): void {
+    this.agent.configure(this.#config());
+  }
+
+  /** Notes the condition of the host at each of its places. */
+  tellTruth(): void {
+    for (const { place } of this.units) {
+      place.set('cut', this.agent.isCut);
+      if (place.service.health !== 'agent') continue;
+      place.set('agent', !this.agentRuns);
+      place.set('moved', this.#addressOfAgent !== this.address);
+    }
+  }
+
+  #takeAddress(): void {
+    const { addresses, nowMs } = this.#fleet.truth;
+    const former = addresses.get(this.address);
+    if (former) former.untilMs = nowMs;
+    this.address = `10.0.0.${addresses.size + 1}`;
+    addresses.set(this.address, { host: this.name, fromMs: nowMs, untilMs: Infinity });
+  }
+
+  #config(): HostConfig {
+    const hosted = this.units.filter(({ place, isEnabled }) => isEnabled && place.service.health === 'agent');
+    return {
+      ...{ nodeName: this.name, address: this.address, nodeMeta: {}, datacenter: null, tokens: {} },
+      allowsScripts: false,
+      services: hosted.map(({ place, program }) => serviceFileOf(place.service, program)),
+      checks: [],
+    };
+  }
+}

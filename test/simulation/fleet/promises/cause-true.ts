@@ -1,0 +1,111 @@
+/** Promise 5: a stated cause is true. */
+
+import type { Cause } from '../../../../src/model/causes/explanation.ts';
+import { isKnown, noticeMsOf, reconnectMs, tracesAt } from '../bounds.ts';
+import type { Capacity } from '../capacity.ts';
+import type { Service } from '../day.ts';
+import { type Fleet, firstProgram } from '../fleet.ts';
+import { msOfTimestamp, type Reports } from '../reports.ts';
+import { deaths, isBad, type Place, type SpellKind, silences } from '../truth.ts';
+
+/** A process that is new can be the reason for these. */
+const ofProcess: readonly SpellKind[] = ['starting', 'broken', 'crashed', 'killed', 'hung'];
+
+/** Returns the events that make a cause true. A failed check or a silence is true of whatever has led to it. */
+function eventsBehind(cause: Cause, { health }: Service): readonly SpellKind[] {
+  const isHosted = health === 'agent';
+  const events: Partial<Record<Cause, readonly SpellKind[]>> = {
+    crash: ['crashed'],
+    check: [...deaths, 'probe', 'warning', ...(isHosted ? [] : silences)],
+    heartbeats: isHosted ? silences : ['crashed', 'killed', 'hung', 'stopped', 'power', 'cut'],
+    node: ['power', 'moved', ...silences],
+    dependency: ['dependency'],
+    drain: ['drain'],
+    deregistration: ['stopped'],
+  };
+  return events[cause] ?? [];
+}
+
+/** Judges what `why` says about one service. */
+export class CauseTrue {
+  readonly #fleet: Fleet;
+  readonly #service: Service;
+
+  constructor(fleet: Fleet, service: Service) {
+    this.#fleet = fleet;
+    this.#service = service;
+  }
+
+  judge(capacity: Capacity, { why, verdict }: Reports): void {
+    const { story, truth } = this.#fleet;
+    const { label } = this.#service;
+    const { cause, began_at, ended_at, summary, facts, leaders = [] } = why;
+    if (cause) {
+      const fromMs = began_at ? msOfTimestamp(began_at) : 0;
+      const isTrue =
+        this.#isTrue(cause, fromMs) || (/likely|cannot show/.test(summary) && this.#isFairGuess(cause, fromMs));
+      story.expect(`5-false-${cause}`, isTrue, `why gives "${cause}" as the cause for ${label}, which it was not`);
+    }
+    if (verdict?.state === 'down' || verdict?.state === 'degraded') {
+      const isExplained = (cause !== undefined && !ended_at) || capacity.changing.length > 0;
+      story.expect('5-no-cause', isExplained, `${label} reads "${verdict.state}", and why gives no present cause`);
+    }
+    const text = [summary, ...facts.map((fact) => fact.text)].join(' ');
+    const isNamed = ({ host, ids }: Place) => [host, ...ids].some((name) => text.includes(name));
+    const omitted = this.#missed(capacity).filter((place) => !isNamed(place));
+    // A long list of names ends with the number of the remaining ones.
+    const counted = [...summary.matchAll(/and (\d+) more/g)].reduce((sum, [, count]) => sum + Number(count), 0);
+    story.expect('5-omitted', omitted.length <= counted, `why omits ${omitted.map((each) => each.label).join(', ')}`);
+    for (const { instance = '' } of leaders) {
+      const place = capacity.places.find(({ ids }) => ids.includes(instance));
+      if (place) story.expect('5-dead-leader', !isKnown(truth, place, deaths), `why says that ${instance} leads`);
+    }
+  }
+
+  /** Returns the places that do not serve, and that neither an operator has removed nor a newer place has replaced. */
+  #missed({ out, failed, broken, replaced }: Capacity): readonly Place[] {
+    const { truth } = this.#fleet;
+    const isListed = this.#service.health !== 'heartbeats';
+    const isUnready = (place: Place) =>
+      isListed && tracesAt(truth, place, truth.nowMs).every((kind) => kind === 'starting' || kind === 'broken');
+    const isDrained = (place: Place) => place.answers && !place.has(...silences);
+    const lost = replaced > 0 ? broken : [...failed, ...broken];
+    return out.filter((place) => lost.includes(place) || isUnready(place) || isDrained(place));
+  }
+
+  #isTrue(cause: Cause, fromMs: number): boolean {
+    const { truth } = this.#fleet;
+    const service = this.#service;
+    const places = truth.placesOf(service.label);
+    if (cause === 'registry')
+      return truth.outages.some(({ untilMs }) => untilMs + reconnectMs + noticeMsOf(service) > fromMs);
+    if (cause !== 'release') return this.#befell(places, eventsBehind(cause, service), fromMs);
+    const released = this.#released();
+    const bad = released.filter(({ installed }) => installed.some(({ program }) => isBad(program)));
+    return this.#befell(bad, ofProcess, fromMs) || this.#befell(released, ['starting'], fromMs);
+  }
+
+  /**
+   * A cause that `why` only calls likely follows from the order in time. The event must have happened, and the registry
+   * must have no evidence that the instance's host is to blame.
+   */
+  #isFairGuess(cause: Cause, fromMs: number): boolean {
+    const { truth } = this.#fleet;
+    const { label, needs, health } = this.#service;
+    const unexplained: readonly SpellKind[] =
+      health === 'agent' ? [...ofProcess, 'dependency', 'probe'] : [...deaths, 'cut', 'probe'];
+    if (cause === 'release') return this.#befell(this.#released(), unexplained, fromMs);
+    if (cause !== 'dependency' || !needs) return false;
+    const seemedDown = truth.placesOf(needs).every((place) => tracesAt(truth, place, fromMs - reconnectMs).length > 0);
+    return seemedDown && this.#befell(truth.placesOf(label), unexplained, fromMs);
+  }
+
+  #released(): Place[] {
+    const places = this.#fleet.truth.placesOf(this.#service.label);
+    return places.filter(({ installed }) => installed.some(({ program }) => program.version !== firstProgram.version));
+  }
+
+  #befell(places: readonly Place[], kinds: readonly SpellKind[], fromMs: number): boolean {
+    return places.some((place) => tracesAt(this.#fleet.truth, place, fromMs).some((kind) => kinds.includes(kind)));
+  }
+}

@@ -1,0 +1,44 @@
+/** Promise 3: planned work keeps the minimum. */
+
+import { checkPace, isKnown } from '../bounds.ts';
+import type { Fleet } from '../fleet.ts';
+import { deaths, type Place, type Program } from '../truth.ts';
+
+/** Every proof lasts at least until the next probe or heartbeat. */
+const proofMs = checkPace.interval * 1_000;
+
+export class MinimumKept {
+  readonly #fleet: Fleet;
+  /** When a guarded restart last stopped each place. The guard knows of that loss at once, so it is no excuse. */
+  readonly #stoppedAtMs = new Map<Place, number>();
+  /** The working places that each bad release has reached. */
+  readonly #reached = new Map<Program, Set<Place>>();
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+  }
+
+  /** Judges a guarded restart that is about to stop the process of a place. */
+  judge(place: Place, program: Program | undefined): void {
+    const { truth, story } = this.#fleet;
+    const { label, minUp } = place.service;
+    this.#stoppedAtMs.set(place, truth.nowMs);
+    if (minUp === 0 || !place.answers) return;
+    const places = truth.placesOf(label);
+    const others = places.filter((each) => each !== place && (each.answers || this.#isExcused(each))).length;
+    const stop = `a restart stops ${place.label} while ${others} others answer, and the minimum is ${minUp}`;
+    story.expect(program ? '3-restart-below-minimum' : '3-reboot-below-minimum', others >= minUp, stop);
+    if (!program || (program.startMs < Infinity && program.livesMs >= proofMs)) return;
+    const reached = (this.#reached.get(program) ?? new Set<Place>()).add(place);
+    this.#reached.set(program, reached);
+    const count = [...reached].filter((each) => each === place || each.installed.at(-1)?.program === program).length;
+    const spread = `a bad release reaches ${count} of the ${places.length} hosts of ${label}, whose minimum is ${minUp}`;
+    story.expect('3-bad-release-spreads', count <= places.length - minUp, spread);
+  }
+
+  #isExcused(place: Place): boolean {
+    const diedMs = place.unbrokenSinceMs(deaths);
+    const isUnplanned = diedMs > (this.#stoppedAtMs.get(place) ?? -1);
+    return place.firstAnswerMs <= diedMs && isUnplanned && !isKnown(this.#fleet.truth, place, deaths);
+  }
+}

@@ -1,0 +1,108 @@
+/** Promise 4: trouble is reported, and nothing else is. */
+
+import type { Alert } from '../alerts.ts';
+import { isKnown, reconnectMs, tracesAt } from '../bounds.ts';
+import type { Capacity } from '../capacity.ts';
+import type { Service } from '../day.ts';
+import type { Fleet } from '../fleet.ts';
+import { lookEveryMs, type Reports } from '../reports.ts';
+import type { Place } from '../truth.ts';
+
+/** An alert must fire when its trouble has lasted this long. Before that, it must be pending. */
+const firingMs = 120_000;
+
+const severalCrashes = 3;
+
+/** Each name is also the name of a check. The first three need an alert. */
+const troubles = {
+  outage: 'no instance serves after a failure',
+  'bad-release': 'a bad release has left less than half of its instances',
+  'great-loss': 'failures have left less than half of its instances',
+  loss: 'an instance has failed, and nothing serves in its place',
+  minimum: 'fewer instances serve than its minimum',
+  crashes: 'an instance crashes again and again',
+} as const;
+
+type Trouble = keyof typeof troubles;
+
+const alarming: readonly Trouble[] = ['outage', 'bad-release', 'great-loss'];
+
+/** Judges the reports on one service. */
+export class TroubleReported {
+  readonly #fleet: Fleet;
+  readonly #service: Service;
+  /** What was true at each look. */
+  readonly #past = new Map<number, { readonly trouble: Trouble | undefined; readonly isWhole: boolean }>();
+
+  constructor(fleet: Fleet, service: Service) {
+    this.#fleet = fleet;
+    this.#service = service;
+  }
+
+  judge(look: number, capacity: Capacity, { problem, verdict, row }: Reports): void {
+    const { story, truth } = this.#fleet;
+    const { serving, changing, isWhole } = capacity;
+    const trouble = this.#troubleIn(capacity);
+    const reads = `${this.#service.label} reads "${verdict?.state}"`;
+    this.#past.set(look, { trouble, isWhole });
+    if (trouble) {
+      const isReported =
+        problem !== undefined && row !== undefined && (trouble !== 'outage' || problem.state === 'down');
+      story.expect(`4-${trouble}-unreported`, isReported, `${reads}, although ${troubles[trouble]}`);
+    }
+    if (isWhole) {
+      const saysDown = [problem, verdict].some((each) => each?.state === 'down' || each?.state === 'degraded');
+      story.expect('4-false-alarm', !saysDown, `${reads}, although its callers have all that they had`);
+    }
+    if (changing.length === 0) {
+      // Only some interfaces give traffic to an instance with a warning, so it may count or not.
+      const least = serving.filter((place) => tracesAt(truth, place, truth.nowMs).length === 0).length;
+      const count = verdict?.serving ?? 0;
+      const isTrue = count >= least && count <= serving.length;
+      story.expect('4-wrong-count', isTrue, `${reads} with ${count} serving, but ${serving.length} serve`);
+    }
+  }
+
+  /** @param alerts the alerts at each look */
+  judgeAlerts(alerts: readonly (readonly Alert[])[]): void {
+    const { story } = this.#fleet;
+    const { name, label, environment = 'production' } = this.#service;
+    let lastedMs = 0;
+    for (const [look, { trouble, isWhole }] of this.#past) {
+      const own = alerts[look]?.filter((each) => each.service === name && each.environment === environment) ?? [];
+      const firing = own.filter(({ alertstate }) => alertstate === 'firing');
+      const atMs = look * lookEveryMs;
+      lastedMs = this.#past.get(look - 1)?.trouble === trouble ? lastedMs + lookEveryMs : 0;
+      if (trouble && alarming.includes(trouble)) {
+        const due = lastedMs > firingMs ? firing : own;
+        const isRaised = due.some(({ severity }) => trouble !== 'outage' || severity === 'critical');
+        story.expect(`4-${trouble}-without-alert`, isRaised, `${label} lacks its alert: ${troubles[trouble]}`, atMs);
+      } else if (isWhole && !trouble) {
+        const wrong = firing.find(({ alertname = '' }) => /Down|Degraded/.test(alertname));
+        story.expect('4-false-alert', !wrong, `${wrong?.alertname} fires, although ${label} has lost nothing`, atMs);
+      }
+    }
+  }
+
+  /** Returns the worst trouble that the registry must know of, even if all the changing places serve. */
+  #troubleIn({ places, serving, changing, failed, broken, replaced }: Capacity): Trouble | undefined {
+    const { truth } = this.#fleet;
+    const most = serving.length + changing.length;
+    if (most === 0 && failed.length > replaced) return 'outage';
+    if (most < failed.length + broken.length - replaced) return broken.length > 0 ? 'bad-release' : 'great-loss';
+    if (failed.length > replaced) return 'loss';
+    const warned = serving.filter((place) => isKnown(truth, place, ['warning'])).length;
+    if (serving.length > 0 && most - warned < this.#service.minUp) return 'minimum';
+    return places.some((place) => this.#keepsCrashing(place)) ? 'crashes' : undefined;
+  }
+
+  /** Only a process that keeps itself registered reports its crash, and only while it reaches the registry. */
+  #keepsCrashing(place: Place): boolean {
+    const { nowMs, outages } = this.#fleet.truth;
+    if (this.#service.health === 'agent' || this.#service.health === 'probes') return false;
+    const gaps = [...outages, ...place.since(0, ['cut', 'drain', 'stopped'])];
+    const fromMs = Math.max(nowMs - 15 * 60_000, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
+    const crashes = place.since(0, ['crashed']).filter((each) => each.fromMs > fromMs && each.fromMs < nowMs - 2_000);
+    return crashes.length >= severalCrashes;
+  }
+}

@@ -1,0 +1,97 @@
+/** Lets a seed choose a fleet and its day. No event knows of another one, so they overlap by chance. */
+
+import type { SimulatedRandom } from '../random.ts';
+import { type Day, type Health, hostNames, parseDay } from './day.ts';
+
+/** Returns the text of a day. */
+export function randomDay(random: SimulatedRandom): string {
+  const lines = randomFleet(random);
+  const fleet = parseDay([...lines, '0s end'].join('\n'));
+  let second = 30;
+  for (let left = 3 + random.integer(7); left > 0; left--) {
+    lines.push(`${second}s ${randomEvent(random, fleet)}`);
+    second += 1 + random.integer(random.pick([3, 20, 60]));
+  }
+  // Some days last until every alert has had the time to fire.
+  return [...lines, `${second + random.pick([60, 60, 90, 200])}s end`].join('\n');
+}
+
+function randomFleet(random: SimulatedRandom): string[] {
+  const hosts = hostNames(3 + random.integer(4));
+  const [db, web] = ['db', 'web'].map((name) => name + random.pick(['', '.production']));
+  const labels = random.pick([[web], [db, web], [db, web], ['web.production', 'web.staging']]);
+  const services = labels.map((label) => {
+    const health = random.pick<Health>(['agent', 'agent', 'heartbeats', 'probes', 'both']);
+    const on = someOf(random, hosts);
+    const keepsItself = health === 'heartbeats' || health === 'both';
+    const options = [
+      on.length > 1 && random.chance(0.5) && `min_up=${random.pick([1, on.length - 1, on.length - 1])}`,
+      keepsItself && random.chance(0.5) && 'ids=new',
+      health === 'heartbeats' && random.chance(0.3) && 'leader=yes',
+      label === web && labels.includes(db) && random.chance(0.6) && `needs=${db}`,
+    ];
+    return [`service ${label} health=${health} on=${on}`, ...options.filter(Boolean)].join(' ');
+  });
+  return [`fleet members=${random.pick([1, 1, 3])} hosts=${hosts.length}`, ...services];
+}
+
+function someOf(random: SimulatedRandom, hosts: readonly string[]): string[] {
+  return random.shuffled(hosts).slice(random.integer(hosts.length)).sort();
+}
+
+function randomEvent(random: SimulatedRandom, { hosts, services, members }: Day): string {
+  const service = random.pick(services);
+  const spare = hosts.filter((each) => !service.hosts.includes(each));
+  const host = random.pick(random.chance(0.8) ? service.hosts : hosts);
+  const one = `${service.label} ${host}`;
+  const some = `${service.label} ${someOf(random, service.hosts)}`;
+  const all = `${service.label} ${service.hosts}`;
+  const any = random.pick([one, one, some]);
+  const awhile = ` for=${random.pick([3, 10, 25, 45, 80])}`;
+  const lasting = random.pick([awhile, '']);
+  const start = ` start=${random.pick([1, 1, 8, 50])}`;
+  const program = random.pick([
+    start,
+    start,
+    start,
+    ' start=never',
+    ' start=never',
+    ` lives=${random.pick([0, 3, 25])}`,
+  ]);
+  const habit = random.pick([
+    '',
+    '',
+    ' then=hint',
+    ` interrupt=${random.integer(20)}`,
+    ` repeat=${random.integer(20)}`,
+  ]);
+  const ofProcess = [
+    `crash ${any}${lasting}`,
+    `kill ${any}${lasting}`,
+    `hang ${any}${lasting}`,
+    `crash-loop ${one} lives=${random.pick([5, 30, 70])}`,
+    `fail-probe ${some}`,
+    `warn ${some}${lasting}`,
+  ];
+  const ofHost = [
+    `power-off ${host}${lasting}`,
+    `kill-agent ${host}${lasting}`,
+    `move ${host}${awhile}`,
+    `cut ${random.pick([[host], someOf(random, hosts), hosts])}${awhile}`,
+  ];
+  const ofOperator = [
+    `deploy ${some}${program} every=${random.pick([0, 5, 15])}`,
+    `roll-out ${all}${program}${habit}`,
+    `reboot ${someOf(random, hosts)}`,
+    `add ${service.label} ${spare.length > 0 ? someOf(random, spare) : host}${program}`,
+    `remove ${any}`,
+    `drain ${any}${lasting}`,
+    `maintain ${any}${lasting}`,
+  ];
+  const ofRegistry = [
+    `kill-members ${1 + random.integer(members)}${awhile}`,
+    `kill-members ${members} for=3`,
+    `slow-disk${awhile}`,
+  ];
+  return random.pick([...ofProcess, ...ofProcess, ...ofHost, ...ofOperator, ...ofOperator, ...ofRegistry]);
+}

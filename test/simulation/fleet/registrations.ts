@@ -1,0 +1,55 @@
+/** What the owners of the fleet's services write into their programs and into the files of the agents. */
+
+import type { HostConfig } from '../../../src/agent/services/host.ts';
+import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import type { RegistrationBody } from '../../../src/model/records.ts';
+import { checkPace, ttl } from './bounds.ts';
+import type { Service } from './day.ts';
+import type { Place, Program } from './truth.ts';
+
+const dependencyOf = ({ needs }: Service): string | undefined => needs?.split('.')[0];
+
+export function serviceFileOf(service: Service, { version }: Program): HostConfig['services'][number] {
+  const { label, name, port, environment, minUp } = service;
+  const dependencies = dependencyOf(service);
+  const Meta = {
+    version,
+    ...(environment && { environment }),
+    ...(minUp > 0 && { min_up: String(minUp) }),
+    ...(dependencies && { dependencies }),
+  };
+  const pace = { Interval: `${checkPace.interval}s`, Timeout: `${checkPace.timeout}s` };
+  const Checks = [{ CheckID: `${label}-ready`, HTTP: `http://localhost:${port}/`, ...pace }];
+  return { file: `${label}.json`, line: 1, id: label, name, body: { Name: name, ID: label, Port: port, Meta, Checks } };
+}
+
+export function registrationOf(service: Service, id: string, ip: string, { version }: Program): RegistrationBody {
+  const { name, port, health, environment, minUp, hasLeader } = service;
+  const dependency = dependencyOf(service);
+  const url = `http://${ip}:${port}`;
+  const probe = { type: 'http', target: url, ...checkPace } as const;
+  return {
+    name,
+    id,
+    version,
+    interfaces: { REST: url, gRPC: `${ip}:${port}` },
+    metadata: {
+      ...(environment && { environment }),
+      ...(minUp > 0 && { min_up: minUp }),
+      ...(dependency && { dependencies: [dependency] }),
+    },
+    // Nobody registers a probed instance again, so its registration must outlast its failures.
+    ttl: health === 'probes' ? { ...ttl, remove_after: 3_600 } : ttl,
+    ...(health === 'probes' && { checks: [probe] }),
+    ...(health === 'both' && { checks: [probe, { type: 'ttl' }] }),
+    ...(hasLeader && { candidate: true }),
+  };
+}
+
+/** Returns the id under which the next process of a place appears in the registry. */
+export function nextIdOf({ service, host, ids }: Place): string {
+  const { label, name, health, hasNewIds } = service;
+  if (health !== 'agent') return `${label.replace('.', '-')}-${host}${hasNewIds ? `-${ids.length + 1}` : ''}`;
+  const node = { name: host, address: '10.0.0.1', meta: {}, version: '1.0.0' };
+  return toHostedRegistration({ node, service: { ID: label, Name: name }, checks: [] }).body.id;
+}

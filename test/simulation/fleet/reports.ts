@@ -1,0 +1,62 @@
+/** Reads the reports as somebody on call would, and puts them into words for the story. */
+
+import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
+import { inOneGo } from '../../../src/base/slices.ts';
+import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import type { Explanation } from '../../../src/model/causes/explanation.ts';
+import type { EnvironmentVerdict, Verdict } from '../../../src/model/verdict.ts';
+import type { Member } from '../../../src/node/member.ts';
+import type { Service } from './day.ts';
+import type { Place } from './truth.ts';
+
+export const lookEveryMs = 5_000;
+
+/** What the reports say about a service in its environment. */
+export interface Reports {
+  /** The verdict of the overview, if the overview lists the service as a problem. */
+  readonly problem: EnvironmentVerdict | undefined;
+  /** The verdict in the result of `why`. */
+  readonly verdict: EnvironmentVerdict | undefined;
+  /** The first line of `status`, and its row for the service. */
+  readonly headline: string;
+  readonly row: string | undefined;
+  readonly why: Explanation;
+}
+
+/** @throws RegistryError if the member cannot serve */
+export async function readReports({ registry }: Member, { name, environment }: Service): Promise<Reports> {
+  const [{ value: overview }, { value: why }] = await Promise.all([
+    registry.overview(),
+    registry.why({ service: name, environment }),
+  ]);
+  const own = (verdict: Verdict | undefined) =>
+    [verdict, ...(verdict?.others ?? [])].find(
+      (each) => (each?.environment ?? 'production') === (environment ?? 'production'),
+    );
+  const problem = own(overview.problems.find(({ service }) => service === name)?.verdict);
+  const [headline = '', ...lines] = renderOverview(overview, false, environment).split('\n');
+  const row = lines.find((line) => line.startsWith(`${name}  `))?.replace(/ {2,}/g, ' | ');
+  return { problem: problem?.needs_attention ? problem : undefined, verdict: why.verdict, headline, row, why };
+}
+
+/** Returns the text that Prometheus scrapes for the services and nodes. */
+export async function readMetrics({ registry }: Member): Promise<string> {
+  return inOneGo(renderingServices(await registry.serviceStates())).join('');
+}
+
+export function truthText(places: readonly Place[]): string {
+  const kindsOf = (place: Place) => [...new Set(place.since(Infinity).map(({ kind }) => kind))].join('+');
+  return places.map((place) => `${place.host} ${kindsOf(place) || 'answers'}`).join(', ');
+}
+
+/** The wall clocks of the simulator show this time when a day begins. */
+export const msOfTimestamp = (timestamp: string): number => Date.parse(timestamp) - Date.UTC(2026, 0, 1);
+
+export function reportsText({ verdict, headline, row, why }: Reports): string {
+  const lines = [
+    `verdict: ${verdict?.state}, ${verdict?.serving} serving, ${verdict?.failed} failed`,
+    `status:  ${row ?? headline}`,
+    `why:     ${why.cause ? `[${why.cause}] ` : ''}${why.summary}`,
+  ];
+  return lines.join('\n').replace(/\d{4}-[\d-]+T[\d:.]+Z/g, (time) => `${Math.floor(msOfTimestamp(time) / 1_000)}s`);
+}

@@ -1,0 +1,147 @@
+/** What really happens in the fleet. The truth learns nothing from the registry, and imports nothing from the product. */
+
+import type { Service } from './day.ts';
+
+/** While one of these lasts, no process answers at a place. A release that can never become ready is `broken`. */
+export const deaths = ['starting', 'broken', 'crashed', 'killed', 'hung', 'dependency', 'stopped', 'power'] as const;
+
+/** The process answers, but the registry cannot learn that. */
+export const silences = ['cut', 'agent'] as const;
+
+/**
+ * - `drain`: an operator has asked for a drain, which may be in effect.
+ * - `drained`: the registry has confirmed the drain of the process that still runs.
+ * - `probe`: one probe fails, although the process answers.
+ * - `moved`: the host has another address than the one that its agent knows.
+ * - `warning`: the process answers, and its probes give a warning.
+ */
+type Other = 'drain' | 'drained' | 'probe' | 'moved' | 'warning';
+
+export type SpellKind = (typeof deaths)[number] | (typeof silences)[number] | Other;
+
+export interface Period {
+  readonly fromMs: number;
+  /** It is infinite while the period lasts. */
+  untilMs: number;
+}
+
+/** A period in which something is the matter with a place. */
+export interface Spell extends Period {
+  readonly kind: SpellKind;
+}
+
+export interface Program {
+  readonly version: string;
+  /** It is infinite for a program that never becomes ready. */
+  readonly startMs: number;
+  /** The program crashes when it has answered for this long. It is infinite for a good program. */
+  readonly livesMs: number;
+}
+
+export const isBad = ({ startMs, livesMs }: Program): boolean => startMs === Infinity || livesMs < Infinity;
+
+export const lasts = ({ untilMs }: Period): boolean => untilMs === Infinity;
+
+/** A service on one host, through all the processes that run it there. */
+export class Place {
+  readonly service: Service;
+  readonly host: string;
+  readonly spells = new Set<Spell>();
+  /** The ids under which its processes have run, with the latest last. */
+  readonly ids: string[] = [];
+  readonly installed: { readonly atMs: number; readonly program: Program }[] = [];
+  /** When a process first answered here. */
+  firstAnswerMs = Infinity;
+  readonly #truth: Truth;
+
+  constructor(truth: Truth, service: Service, host: string) {
+    this.#truth = truth;
+    this.service = service;
+    this.host = host;
+  }
+
+  get label(): string {
+    return `${this.service.label} on ${this.host}`;
+  }
+
+  get answers(): boolean {
+    return !this.has(...deaths);
+  }
+
+  has(...kinds: readonly SpellKind[]): boolean {
+    return this.since(Infinity, kinds).length > 0;
+  }
+
+  /** Returns the spells that have lasted up to this time or beyond, in the order of their beginning. */
+  since(fromMs: number, kinds?: readonly SpellKind[]): Spell[] {
+    return [...this.spells].filter(({ kind, untilMs }) => untilMs >= fromMs && (kinds?.includes(kind) ?? true));
+  }
+
+  /** Returns since when spells of these kinds have followed each other without a gap, or infinity if none lasts. */
+  unbrokenSinceMs(kinds: readonly SpellKind[]): number {
+    for (let sinceMs = Infinity; ; ) {
+      const earlierMs = this.since(sinceMs, kinds)[0]?.fromMs ?? sinceMs;
+      if (earlierMs >= sinceMs) return sinceMs;
+      sinceMs = earlierMs;
+    }
+  }
+
+  begin(kind: SpellKind): Spell {
+    const spell = { kind, fromMs: this.#truth.nowMs, untilMs: Infinity };
+    this.spells.add(spell);
+    this.#truth.spreadFailures();
+    return spell;
+  }
+
+  end(...kinds: readonly SpellKind[]): void {
+    for (const spell of this.since(Infinity, kinds)) this.close(spell);
+  }
+
+  close(spell: Spell): void {
+    spell.untilMs = Math.min(spell.untilMs, this.#truth.nowMs);
+    if (this.answers) this.firstAnswerMs = Math.min(this.firstAnswerMs, this.#truth.nowMs);
+    this.#truth.spreadFailures();
+  }
+
+  set(kind: SpellKind, isOn: boolean): void {
+    if (!isOn) this.end(kind);
+    else if (!this.has(kind)) this.begin(kind);
+  }
+}
+
+export class Truth {
+  readonly places: Place[] = [];
+  /** The periods in which the registry had no majority, or had to elect a leader. */
+  readonly outages: Period[] = [];
+  /** Each IP address that a host has had. */
+  readonly addresses = new Map<string, Period & { readonly host: string }>();
+  readonly #clock: { readonly nowMs: number };
+
+  constructor(clock: { readonly nowMs: number }) {
+    this.#clock = clock;
+  }
+
+  get nowMs(): number {
+    return this.#clock.nowMs;
+  }
+
+  placesOf(label: string | undefined): Place[] {
+    return this.places.filter(({ service }) => service.label === label);
+  }
+
+  /** Returns the place that an `IP:port` leads to, and since when it does not, because the host has moved. */
+  at(address: string): { readonly place: Place | undefined; readonly leftMs: number } {
+    const [ip = '', port] = address.split(':');
+    const owner = this.addresses.get(ip);
+    const place = this.places.find(({ host, service }) => host === owner?.host && service.port === Number(port));
+    return { place, leftMs: owner?.untilMs ?? 0 };
+  }
+
+  /** A probed service fails while no process of its dependency answers. One with only heartbeats works without it. */
+  spreadFailures(): void {
+    for (const place of this.places) {
+      const { needs, health } = place.service;
+      if (needs && health !== 'heartbeats') place.set('dependency', !this.placesOf(needs).some((each) => each.answers));
+    }
+  }
+}

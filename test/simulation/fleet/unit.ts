@@ -1,0 +1,134 @@
+import { sleep } from '../../../src/client/calls/environment.ts';
+import type { KeptRegistration } from '../../../src/client/registration/kept-registration.ts';
+import { expectRefusal } from '../hosts.ts';
+import type { Fleet } from './fleet.ts';
+import type { ClientProcess, Machine } from './machine.ts';
+import { nextIdOf, registrationOf } from './registrations.ts';
+import type { Place, Program } from './truth.ts';
+
+/** The supervisor waits this long before it starts a program again that has crashed by itself. */
+const restartPauseMs = 4_000;
+
+/** A process that ends has this long to deregister. */
+const farewellMs = 500;
+
+const phases = ['starting', 'broken', 'crashed', 'killed', 'hung', 'stopped', 'power'] as const;
+
+interface Life extends ClientProcess {
+  readonly id: string;
+  kept?: KeptRegistration;
+}
+
+/** Runs the processes of one place, as a unit of systemd does, and tells the truth what they do. */
+export class Unit {
+  readonly place: Place;
+  readonly machine: Machine;
+  program: Program;
+  /** It is false after an operator has removed the service from the host. */
+  isEnabled = true;
+  readonly #fleet: Fleet;
+  #life: Life | null = null;
+
+  constructor(fleet: Fleet, machine: Machine, place: Place, program: Program) {
+    this.#fleet = fleet;
+    this.machine = machine;
+    this.place = place;
+    this.program = program;
+  }
+
+  get runs(): boolean {
+    return this.#life !== null;
+  }
+
+  /** The name and the id of the latest process. */
+  get key(): { readonly name: string; readonly id: string } {
+    return { name: this.place.service.name, id: this.place.ids.at(-1) ?? '' };
+  }
+
+  install(program: Program): void {
+    this.program = program;
+    this.place.installed.push({ atMs: this.#fleet.truth.nowMs, program });
+    this.machine.writeFiles();
+  }
+
+  start(): void {
+    if (this.#life || !this.isEnabled || !this.machine.isOn) return;
+    const { startMs, livesMs } = this.program;
+    const { health } = this.place.service;
+    const life: Life = { ...this.machine.spawn(), id: nextIdOf(this.place) };
+    const after = (delayMs: number, work: () => void) =>
+      life.process.clock.after(delayMs, () => this.#life === life && work());
+    this.#life = life;
+    this.#enter(startMs === Infinity ? 'broken' : 'starting');
+    if (health !== 'heartbeats') void this.#register(life);
+    after(startMs, () => {
+      this.place.end('starting');
+      if (health === 'heartbeats') void this.#register(life);
+      after(livesMs + 100, () => {
+        this.die('crashed');
+        this.#fleet.world.after(restartPauseMs, () => this.start());
+      });
+    });
+  }
+
+  /** A process that has `crashed` or was `stopped` deregisters, unless it hangs. In the other cases, it just vanishes. */
+  die(how: 'crashed' | 'stopped' | 'killed' | 'power'): void {
+    const life = this.#life;
+    if (!life) return;
+    this.#life = null;
+    const { process, client, kept } = life;
+    this.#enter(process.isPaused ? 'killed' : how);
+    this.place.end('drained', 'warning');
+    if (!this.place.has('crashed', 'stopped')) {
+      process.kill();
+      return;
+    }
+    void kept?.stop({ reason: how === 'crashed' ? 'exit code 1' : undefined });
+    if (how === 'stopped' && this.place.service.health === 'probes') client.deregister(this.key).catch(expectRefusal);
+    process.clock.after(farewellMs, () => process.kill());
+  }
+
+  hang(forMs: number): void {
+    const life = this.#life;
+    if (!life || life.process.isPaused) return;
+    const spell = this.place.begin('hung');
+    life.process.pause();
+    this.#fleet.world.after(forMs, () => {
+      this.place.close(spell);
+      life.process.resume();
+    });
+  }
+
+  /** Resolves when the new process has begun, and does not wait until it is ready. */
+  async restart(program?: Program): Promise<void> {
+    this.die('stopped');
+    await this.#fleet.sleep(farewellMs);
+    if (program) this.install(program);
+    this.start();
+  }
+
+  remove(): void {
+    this.isEnabled = false;
+    this.die('stopped');
+    this.place.set('stopped', true);
+    this.machine.writeFiles();
+  }
+
+  #enter(phase: (typeof phases)[number]): void {
+    this.place.set(phase, true);
+    this.place.end(...phases.filter((each) => each !== phase));
+  }
+
+  async #register(life: Life): Promise<void> {
+    const { service, ids } = this.place;
+    const { client, id } = life;
+    ids.push(id);
+    if (service.health === 'agent') return;
+    const body = registrationOf(service, id, this.machine.address, this.program);
+    if (service.health === 'probes') {
+      while (!(await client.registerQuietly(body).catch(expectRefusal))) await sleep(client.calls.environment, 1_000);
+      return;
+    }
+    life.kept = await client.keepRegistered(body, { keepTrying: true, onFailure() {}, onSuperseded() {} });
+  }
+}
