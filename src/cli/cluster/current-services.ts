@@ -1,8 +1,7 @@
-import { findingsOf, has } from '../../model/advice/findings.ts';
 import type { Overview } from '../../model/overview.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
 import { upToDateMs } from '../../node/log/replicated-log.ts';
-import type { View } from './member-views.ts';
+import { isFromMemberFarBehind, type View } from './member-views.ts';
 
 /** What `status` shows besides the members. */
 export interface Services {
@@ -25,7 +24,7 @@ export async function currentServices(first: View, findAll: () => Promise<readon
 
 /** The reads are stale, so that the command does not wait for a cluster that is in trouble. */
 async function servicesAt({ member, options, status }: View): Promise<Services> {
-  if (status && has(findingsOf(status), 'far-behind', status.node)) {
+  if (status && isFromMemberFarBehind(status)) {
     return { ...noServices, ageMs: Number.POSITIVE_INFINITY };
   }
   const stale = { ...options, consistency: 'stale' } as const;

@@ -103,6 +103,10 @@ export function isFromRemovedMember(status: ClusterStatus): boolean {
   return has(findingsOf(status), 'removed', status.node);
 }
 
+export function isFromMemberFarBehind(status: ClusterStatus): boolean {
+  return has(findingsOf(status), 'far-behind', status.node);
+}
+
 /** Whether the status comes from an active member, which is neither removed nor still waiting to join. */
 function isFromActiveMember({ node, members }: ClusterStatus): boolean {
   return members.some(({ id, role }) => id === node && role !== 'waiting');
@@ -110,7 +114,8 @@ function isFromActiveMember({ node, members }: ClusterStatus): boolean {
 
 /**
  * Picks the most reliable status. It prefers, in this order: a member that was not removed, a member that knows a
- * leader, an active member, the highest term, and the fewest peers that were never contacted.
+ * leader, an active member, a member that is not far behind, the highest term, and the fewest peers that were never
+ * contacted.
  */
 export function bestOf(views: readonly View[], url: string): ClusterStatus {
   const [best] = views
@@ -120,6 +125,7 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
         Number(isFromRemovedMember(a)) - Number(isFromRemovedMember(b)) ||
         Number(b.leader !== null) - Number(a.leader !== null) ||
         Number(isFromActiveMember(b)) - Number(isFromActiveMember(a)) ||
+        Number(isFromMemberFarBehind(a)) - Number(isFromMemberFarBehind(b)) ||
         b.term - a.term ||
         countUnheard(a) - countUnheard(b),
     );

@@ -74,6 +74,16 @@ test('does not call a member ok whose disk is slow or hangs', async () => {
   ]);
 });
 
+test('blames only the given member if it is far behind', async () => {
+  const slow = finding('disk-slow', ['node-1'], 500, false);
+  responses = [[slow, finding('far-behind', ['node-1'])], [slow], [slow]].map((findings) => ({ findings }));
+  expect(await complaints()).toEqual([
+    1,
+    `cluster: problem: ${slow.message}`,
+    expect.stringMatching(/^node-1: problem: .* is far behind/),
+  ]);
+});
+
 test('blames the given member if it is the one without a leader', async () => {
   responses[0] = { leader: null, advice: 'Check the firewall.' };
   expect(await complaints()).toEqual([
