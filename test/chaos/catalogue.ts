@@ -2,6 +2,7 @@ import type { Fault } from './fault.ts';
 import { clientFaults } from './faults/clients.ts';
 import { clockFaults } from './faults/clocks.ts';
 import { diskFaults } from './faults/disks.ts';
+import { laggingFollowerFault } from './faults/lagging-follower.ts';
 import { memberFaults } from './faults/members.ts';
 import { networkFaults } from './faults/networks.ts';
 import { processFaults } from './faults/processes.ts';
@@ -13,6 +14,7 @@ export const allFaults: readonly Fault[] = [
   ...clientFaults,
   ...diskFaults,
   ...slowMemberFaults,
+  laggingFollowerFault,
   ...clockFaults,
   ...memberFaults,
 ];

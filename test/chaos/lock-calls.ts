@@ -82,7 +82,7 @@ export function restLockCalls(
     setDraining: ({ name, id }, draining) =>
       send('PATCH', `services/${name}/${id}/maintenance`, { 200: () => true, 409: () => false }, { draining }),
     drainingOf: (service) =>
-      send('GET', `services/${service}`, {
+      send('GET', `services/${service}/instances`, {
         200: (records: InstanceRecord[]) => records.flatMap(({ id, draining }) => (draining ? [id] : [])),
       }),
   };

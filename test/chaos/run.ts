@@ -76,6 +76,8 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
     const changes = changesIn(faults);
     const checkResult = checkTraffic(traffic, changes);
     stage.locks.histories.check();
+    stage.drains.check();
+    if (stage.drains.history.responses === 0) traffic.violation('no guarded drain got a response');
     const leases = stage.leases.counts;
     for (const reason of thinness(steps, faults, traffic.counts, leases, end.certainKeys)) traffic.violation(reason);
     const hasFailed = traffic.violations.length > 0;
@@ -161,13 +163,18 @@ async function untilLocksAreGranted({ locks }: Stage): Promise<void> {
   });
 }
 
-function keep({ cluster, traffic, locks }: Stage, seed: string, changes: Readonly<Record<string, unknown>>): string {
+function keep(
+  { cluster, traffic, locks, drains }: Stage,
+  seed: string,
+  changes: Readonly<Record<string, unknown>>,
+): string {
   const directory = join(tmpdir(), `manifest-chaos-${seed}`);
   mkdirSync(directory, { recursive: true });
   traffic.recorder.writeTo(join(directory, 'history.jsonl'), 'registry', changes);
   for (const [name, { recorder, model }] of Object.entries({
     keys: locks.histories.keys,
     locks: locks.histories.locks,
+    drains: drains.history,
   }))
     recorder.writeTo(join(directory, `${name}.jsonl`), model.name);
   for (const name of readdirSync(cluster.processes.directory).filter((each) => each.endsWith('.log'))) {

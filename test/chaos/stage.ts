@@ -1,5 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
+import { DrainClients } from '../simulation/locks/drain-clients.ts';
 import { LockClients } from '../simulation/locks/lock-clients.ts';
+import type { Surroundings } from '../simulation/locks/surroundings.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { ChaosCluster } from './chaos-cluster.ts';
 import { ClientLoop } from './client-loop.ts';
@@ -25,6 +27,7 @@ export class Stage {
   readonly traffic = new Traffic('shared');
   readonly leases: LeaseWatch;
   readonly locks: LockClients;
+  readonly drains: DrainClients;
   readonly observers: Observers;
   readonly #clientLoops: readonly ClientLoop[];
 
@@ -34,17 +37,8 @@ export class Stage {
     this.leases = new LeaseWatch(urls, grpcAddresses, new SimulatedRandom(`${seed}/leases`), (text) =>
       this.traffic.violation(text),
     );
-    const random = new SimulatedRandom(`${seed}/locks`);
-    this.locks = new LockClients(
-      {
-        calls: restLockCalls(urls, random, (text) => this.traffic.violation(text)),
-        random,
-        nowMs: () => performance.now(),
-        sleep: (ms) => setTimeout(ms),
-        violate: (check, message) => this.traffic.violation(`${check}: ${message}`),
-      },
-      { lifeSeconds, thinkMs: 100 },
-    );
+    this.locks = new LockClients(this.#surroundings(`${seed}/locks`), { lifeSeconds, thinkMs: 100 });
+    this.drains = new DrainClients(this.#surroundings(`${seed}/drains`));
     this.observers = new Observers(cluster, (text) => this.traffic.violation(text));
     this.#clientLoops = this.#faces().flatMap(({ name, make }) =>
       Array.from({ length: clientsOfAKind }, (_, i) => {
@@ -63,6 +57,7 @@ export class Stage {
     for (const loop of this.#clientLoops) loop.start();
     this.leases.start();
     this.locks.start();
+    this.drains.start(100);
   }
 
   /** Takes every disturbance back and starts whoever is down. Resolves when all members serve. */
@@ -79,7 +74,18 @@ export class Stage {
   }
 
   async stopClients(): Promise<void> {
-    await Promise.all([...this.#clientLoops, this.locks].map((clients) => clients.stop()));
+    await Promise.all([...this.#clientLoops, this.locks, this.drains].map((clients) => clients.stop()));
+  }
+
+  #surroundings(seed: string): Surroundings {
+    const random = new SimulatedRandom(seed);
+    return {
+      calls: restLockCalls(this.cluster.processes.urls, random, (text) => this.traffic.violation(text)),
+      random,
+      nowMs: () => performance.now(),
+      sleep: (ms) => setTimeout(ms),
+      violate: (check, message) => this.traffic.violation(`${check}: ${message}`),
+    };
   }
 
   #faces(): { readonly name: string; readonly make: () => Face }[] {

@@ -3,6 +3,7 @@ import type { InstanceRecord } from '../../../src/model/records.ts';
 import { call, registration } from '../../process/rest.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';
+import { insist } from './insist.ts';
 
 /** With this delay, some calls at the member time out and others succeed, so the member never looks simply failed. */
 const writeDelayMs = 2_200;
@@ -26,11 +27,11 @@ class Witness {
 
   register(id: string, timeoutMs: number): Promise<unknown> {
     const ttl = { heartbeat_interval: timeoutMs / 2_000, unhealthy_after: timeoutMs / 1_000, remove_after: 600 };
-    return this.#ask('POST', '/v1/services', registration(service, id, { ttl }));
+    return insist(this.#url, 'POST', '/v1/services', registration(service, id, { ttl }));
   }
 
   async idsUp(): Promise<readonly string[]> {
-    const records = (await this.#ask('GET', `${path}/instances`)) as readonly InstanceRecord[];
+    const records: readonly InstanceRecord[] = (await insist(this.#url, 'GET', `${path}/instances`)).body;
     return records.filter(({ status }) => status === 'up').map(({ id }) => id);
   }
 
@@ -42,16 +43,7 @@ class Witness {
   }
 
   async clear(): Promise<void> {
-    for (const id of ['dead', 'running']) await this.#ask('DELETE', `${path}/${id}`);
-  }
-
-  async #ask(method: 'GET' | 'POST' | 'DELETE', target: string, body?: unknown): Promise<unknown> {
-    const attempt = async () => {
-      const response = await call(this.#url, method, target, body).catch(() => undefined);
-      // An earlier attempt of a deletion can have succeeded without a response.
-      return response && response.status < (method === 'DELETE' ? 500 : 300) ? response : undefined;
-    };
-    return (await waitFor(attempt, { timeoutMs: 60_000, what: `${method} ${target} at a healthy member` })).body;
+    for (const id of ['dead', 'running']) await insist(this.#url, 'DELETE', `${path}/${id}`);
   }
 }
 
