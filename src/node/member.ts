@@ -284,6 +284,7 @@ export class Member {
     if (this.#parts.founding.isServing)
       this.#parts.leases.tick(elapsedMs, this.#context.raft.status(), this.#context.state);
     this.#parts.replica.calls.tick();
+    this.#parts.watchDisks(elapsedMs);
     if (!this.#hasCaughtUp && this.#parts.replica.caughtUpAtMs !== null) {
       this.#hasCaughtUp = true;
       this.#environment.caughtUp?.();

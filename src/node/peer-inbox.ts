@@ -60,6 +60,12 @@ export function receive(
     case 'history-page':
       parts.historyCopier?.receive(from, message);
       return;
+    case 'renewals-request':
+      parts.renewals.respond(from, message);
+      return;
+    case 'renewals-response':
+      parts.bypass.receive(message);
+      break;
     case 'confirm-checks':
     case 'checks-confirmed':
       parts.checks.confirmations.receive(from, message);

@@ -9,6 +9,7 @@ import type {
   SnapshotMeta,
 } from '../raft/types.ts';
 import type { Lane } from './lanes.ts';
+import type { RenewalsRequest, RenewalsResponse } from './renewal-messages.ts';
 
 /**
  * One client write on its way to the leader. `command` is an encoded registry command without the leader's timestamp.
@@ -279,6 +280,8 @@ export type PeerMessage =
   | RaftMessage
   | ForwardCommands
   | ForwardRejected
+  | RenewalsRequest
+  | RenewalsResponse
   | SnapshotChunk
   | SnapshotAck
   | MemberReport

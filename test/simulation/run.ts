@@ -56,6 +56,7 @@ import { SimulatedRandom } from './random.ts';
 import { RegionsRun } from './regions-run.ts';
 import { RestoringRun } from './restoring-run.ts';
 import { type FaultKind, hasSteadyLeaders, type Overrides, type Scenario, scenarioOf } from './scenario.ts';
+import { SlowDiskRun } from './slow-disk-run.ts';
 import { SlowLinkRun } from './slow-link-run.ts';
 import { SourcesRun } from './sources-run.ts';
 import { TokensRun } from './tokens-run.ts';
@@ -87,6 +88,7 @@ const operatorRuns = {
   restoring: RestoringRun,
   'old-copy': OldCopyRun,
   'hanging-disk': HangingDiskRun,
+  'slow-disk': SlowDiskRun,
   'slow-link': SlowLinkRun,
   healing: HealingRun,
   overload: OverloadRun,

@@ -138,6 +138,7 @@ export const worldKinds = [
   'agents',
   'fleet',
   'drains',
+  'slow-disk',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
@@ -149,6 +150,7 @@ const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
   'hanging-disk': ['locks'],
   'slow-link': ['sources'],
   healing: ['drains'],
+  founding: ['slow-disk'],
 };
 
 /** Worlds with faults have the most checks, so they get more turns. `fleet` runs only when it is named. */

@@ -248,6 +248,32 @@ const generators: Generators = {
   'checks-confirmed': (random) => ({
     results: random.list(() => ({ id: random.count(), status: random.text(), output: random.text() })),
   }),
+  'renewals-request': (random) => ({
+    requestIds: random.list(() => random.text()),
+    lookups: random.list(() => ({
+      lookupId: random.text(),
+      name: random.text(),
+      id: random.text(),
+      ...random.oneOf([{}, { leaseId: random.count() }]),
+      limit: random.oneOf([null, { environments: [] }, { environments: [random.text()] }]),
+    })),
+  }),
+  'renewals-response': (random) => ({
+    results: random.list(() => ({
+      requestId: random.text(),
+      index: random.count(),
+      outcomes: random.list(() => ({
+        status: random.text(),
+        lastHeartbeatMs: random.count(),
+        heartbeatInterval: random.uint32() / 8,
+        unhealthyAfter: random.uint32() / 8,
+        removeAfter: random.uint32() / 8,
+        ...random.oneOf([{}, { leaderToken: random.count() }]),
+      })),
+      outcomeNumbers: random.list(() => random.uint32()),
+    })),
+    found: random.list(() => ({ lookupId: random.text(), leaseId: random.count() })),
+  }),
   'different-history': (random) => ({ term: random.count(), appliedIndex: random.count() }),
   introduction: (random) => ({
     configured: [random.text(), random.text()],
