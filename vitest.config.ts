@@ -1,4 +1,4 @@
-import { availableParallelism } from 'node:os';
+import { availableParallelism, totalmem } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import LongestFirst from './test/durations/longest-first.ts';
 import SlowestFiles from './test/durations/slowest-files.ts';
@@ -15,8 +15,12 @@ const withoutProcesses = ['*', '!(process|ui)/**/*'];
  */
 const workers = (more: number) => Math.min(2 * availableParallelism() + more, 20);
 
+/** A larger heap saves a tenth of a worker's CPU time, and costs it 250 MB. */
+const largerHeap = ['--min-semi-space-size=64', '--max-semi-space-size=64', '--initial-old-space-size=512'];
+const execArgv = totalmem() / workers(1) > 2 ** 31 ? [...v8Flags, ...largerHeap] : v8Flags;
+
 // Some tests compute for ten seconds, and the workers share the cores.
-const unitOptions = { execArgv: v8Flags, isolate: false, testTimeout: 60_000 };
+const unitOptions = { execArgv, isolate: false, testTimeout: 60_000 };
 
 /** Options for tests that start members and browsers. */
 const processOptions = {

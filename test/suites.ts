@@ -164,7 +164,7 @@ interface OnRequest {
 export const onRequest: readonly OnRequest[] = [
   {
     file: 'simulation/simulation',
-    titles: ['under the fresh seed', 'in several worlds under seed'],
+    titles: ['under the fresh seed', 'in several worlds under seed', 'which once caused a false alarm'],
     coveredBy: ['simulation/simulation'],
     knownBug: null,
   },
@@ -231,8 +231,14 @@ export const onRequest: readonly OnRequest[] = [
   })),
   {
     file: 'process/recovery',
-    titles: ['comes back by snapshot'],
-    coveredBy: ['process/watch', 'node/member', 'node/log/snapshot-transfers'],
+    titles: ['comes back by snapshot', 'a member whose disk fills up ends'],
+    coveredBy: [
+      'storage/full-disk',
+      'storage/failed-write',
+      'process/watch',
+      'node/member',
+      'node/log/snapshot-transfers',
+    ],
     knownBug: 'A restored snapshot does not wake the reads that wait for it',
   },
   {
@@ -353,5 +359,27 @@ export const onRequest: readonly OnRequest[] = [
     titles: ['lets services that need attention stay where they are'],
     coveredBy: ['ui/services', 'ui/overview'],
     knownBug: null,
+  },
+  {
+    file: 'process/watch',
+    titles: ['a watch resumes from the changes on disk'],
+    coveredBy: ['process/watch', 'process/released-data', 'history/archive/archived-changes'],
+    knownBug: null,
+  },
+  {
+    file: 'process/installation',
+    titles: ['after the steps for a lost majority'],
+    coveredBy: ['process/installation', 'process/backup', 'process/printed-commands'],
+    knownBug: null,
+  },
+  {
+    file: 'process/mcp-conformance',
+    coveredBy: ['api/mcp/protocol', 'process/mcp', 'api/host-check'],
+    knownBug: null,
+  },
+  {
+    file: 'process/why',
+    coveredBy: ['views/why/causes', 'cli/commands/instances/why', 'process/readme'],
+    knownBug: 'The explanation of an outage takes a crash for a planned stop',
   },
 ];

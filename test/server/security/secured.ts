@@ -5,6 +5,7 @@ import { Agent, request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { createSecureContext } from 'node:tls';
 import { pino } from 'pino';
 import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { readOptions } from '../../../src/config/options.ts';
@@ -14,6 +15,8 @@ import { clusterSecret, freePorts } from '../../process/cluster.ts';
 import { waitFor } from '../../process/wait-for.ts';
 
 export const ca = clientAuthorities([clusterSecret]);
+/** All requests share this context, so that the CA is parsed only once. */
+const secureContext = createSecureContext({ ca });
 export const adminToken = adminTokenOf(clusterSecret);
 
 export const instanceOf = (name: string) => ({ name, id: `${name}-1`, version: '1.0.0', interfaces: { CLI: name } });
@@ -25,7 +28,7 @@ export async function open(url: string, token: string | null, method = 'GET', bo
     ...(body !== undefined && { 'content-type': 'application/json' }),
     ...more,
   };
-  const agent = new Agent({ ca, keepAlive: true });
+  const agent = new Agent({ secureContext, keepAlive: true });
   const sent = request(url, { method, headers, agent }).end(JSON.stringify(body));
   const [response] = (await once(sent, 'response')) as [IncomingMessage];
   return response.once('close', () => agent.destroy());
