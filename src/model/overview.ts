@@ -1,6 +1,6 @@
 import type { NodeProblem } from './nodes/node-problems.ts';
 import type { Environment, Status } from './records.ts';
-import type { Verdict, VerdictState } from './verdict.ts';
+import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
 
 /**
  * The verdict decides whether a service has a problem. The kind says which of its instances are affected:
@@ -18,7 +18,8 @@ import type { Verdict, VerdictState } from './verdict.ts';
  *   least a minute.
  * - `unserved`: it has none of these problems, but an interface such as DNS returns no instance of it, for example
  *   because all instances are draining. This also applies if it has candidates, and none of them can lead.
- * - `below_minimum`: it has none of these problems, but fewer instances serve than its `min_up` asks for.
+ * - `below_minimum`: it has none of these problems, but fewer instances serve than its `min_up` asks for, or a restart is
+ *   overdue.
  */
 export type ProblemKind = 'missing' | 'down' | 'unhealthy' | 'expired' | 'flapping' | 'unserved' | 'below_minimum';
 
@@ -78,7 +79,7 @@ export interface Problem {
   /** The last instance that the service had, if it has none now; otherwise, or if that instance is unknown, `null`. */
   readonly last_seen: { readonly id: string; readonly version: string; readonly at: string } | null;
   /**
-   * The number of instances that were up over the last 30 minutes: the first value, and the latest 60 changes. If the
+   * The number of instances that served over the last 30 minutes: the first value, and the latest 60 changes. If the
    * service is down only in production, only instances in production count.
    */
   readonly up_history: readonly { readonly at: string; readonly up: number }[];
@@ -113,6 +114,19 @@ export interface DrainedNode {
   readonly text: string;
 }
 
+/** Instances that fell silent together, and so probably have one cause. */
+export interface Silence {
+  /** What the instances share, and where to look, in a sentence for people. */
+  readonly text: string;
+  readonly since: string;
+  readonly instances: number;
+  /** At most 100 of the affected services. */
+  readonly services: readonly string[];
+}
+
+/** Mentions the starting or failed instances of a service that needs no attention. */
+export type ServiceNote = MinimumNote;
+
 /** What is registered, and what needs attention. */
 export interface Overview {
   /** Time of this overview, by the clock of the leader. */
@@ -124,6 +138,16 @@ export interface Overview {
   readonly instances_up: number;
   readonly instances_unhealthy: number;
   readonly instances_unknown: number;
+  /** The number of instances that are up or presumed up, and do not drain. Members of earlier releases omit it. */
+  readonly instances_serving?: number | undefined;
+  /** At most 10 drained instances, without those that only drain with their node. This field and the total are absent without any. */
+  readonly drained_instances?: readonly DrainedInstance[] | undefined;
+  readonly drained_instances_total?: number | undefined;
+  /** At most 10 groups, with the largest first. A single silent node is in `node_problems`. The field is absent without any. */
+  readonly silences?: readonly Silence[] | undefined;
+  /** At most 10 notes, sorted by service. This field and the total are absent without notes. */
+  readonly service_notes?: readonly ServiceNote[] | undefined;
+  readonly service_notes_total?: number | undefined;
   /** At most 10 failed regions. The region with the most failed instances comes first. */
   readonly failed_regions: readonly FailedRegion[];
   /**

@@ -37,8 +37,7 @@ export type TrafficInterface = keyof TrafficRow;
  * - `presumed`: the instance was `up` until a restart of the cluster made it `unknown`, and its next heartbeat or result is
  *   not overdue yet.
  * - `unknown`: the instance was observed before, but nothing shows that it still runs.
- * - `unchecked`: the instance is `unknown`, because one of its checks has never had a result, or was critical before a
- *   restart of the cluster.
+ * - `unchecked`: the instance is `unknown`, because one of its checks has never had a result.
  * - `unhealthy`: the instance has this status, or is presumed to be unhealthy after a restart of the cluster.
  */
 export type HealthState = 'up' | 'warning' | 'presumed' | 'unknown' | 'unchecked' | 'unhealthy';
@@ -58,6 +57,37 @@ export const traffic: Readonly<Record<TrafficState, TrafficRow>> = {
   draining: { clients: 2, dns: 3, xds: 3, consul: 'critical', prometheus: 1, mcp: 2 },
   maintenance: { clients: 2, dns: never, xds: never, consul: 'critical', prometheus: 1, mcp: 2 },
 };
+
+/** What an instance means for the verdict, the guard of drains and every report. */
+export interface Standing {
+  readonly serves: boolean;
+  /** A warning does not count, because Consul's `?passing` omits the instance. A presumption is too weak to allow a drain. */
+  readonly countsTowardsMinimum: boolean;
+  /** Only the history shows whether such an instance has failed after it served, or is still starting. */
+  readonly hasFailed: boolean;
+}
+
+/** These columns of the table belong to no interface. */
+const standings: Readonly<Record<TrafficState, Standing>> = {
+  up: { serves: true, countsTowardsMinimum: true, hasFailed: false },
+  warning: { serves: true, countsTowardsMinimum: false, hasFailed: false },
+  presumed: { serves: true, countsTowardsMinimum: false, hasFailed: false },
+  unknown: { serves: false, countsTowardsMinimum: false, hasFailed: false },
+  unchecked: { serves: false, countsTowardsMinimum: false, hasFailed: false },
+  unhealthy: { serves: false, countsTowardsMinimum: false, hasFailed: true },
+  draining: { serves: false, countsTowardsMinimum: false, hasFailed: false },
+  maintenance: { serves: false, countsTowardsMinimum: false, hasFailed: false },
+};
+
+/** Classifies an instance or its record. A drain does not hide a failure. */
+export function standingOf(instance: Instance | InstanceRecord): Standing {
+  const { health, drain } = conditionOfAny(instance);
+  return standings[drain && !standings[health].hasFailed ? drain : health];
+}
+
+export function conditionOfAny(instance: Instance | InstanceRecord): Condition {
+  return 'registration' in instance ? conditionOf(instance) : conditionOfRecord(instance);
+}
 
 /** The names of the interfaces in the manual and in messages. */
 export const interfaceNames: Readonly<Record<TrafficInterface, string>> = {
@@ -109,8 +139,7 @@ export function isTakenAsUp({ status, presumed }: { status: string; presumed?: P
 
 /** Returns whether an instance is taken as up and does not drain. */
 export function isServing(instance: Instance | InstanceRecord | null | undefined): boolean {
-  if (!instance || !isTakenAsUp(instance)) return false;
-  return !('registration' in instance ? instance.maintenance?.draining : instance.draining);
+  return !!instance && standingOf(instance).serves;
 }
 
 function runningState(presumed: Presumption | undefined, hasWarning: boolean | undefined): HealthState {
@@ -139,7 +168,7 @@ export function conditionOfRecord(record: InstanceRecord): Condition {
   const drain = !draining ? null : maintenance ? 'maintenance' : 'draining';
   if (isTakenAsUp(record)) return { health: runningState(presumed, warning || checks?.some(isWarning)), drain };
   const isNew = checks?.some((check) => check.status === 'unknown' && check.since <= registered_at);
-  if (status === 'unknown' && isNew) return { health: 'unchecked', drain };
+  if (status === 'unknown' && presumed === undefined && isNew) return { health: 'unchecked', drain };
   return { health: status === 'unknown' && presumed !== 'unhealthy' ? status : 'unhealthy', drain };
 }
 

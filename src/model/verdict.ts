@@ -5,6 +5,7 @@
 
 import type { Unserved } from './overview.ts';
 import type { Environment } from './records.ts';
+import { reachedAmong } from './selector/reach.ts';
 
 interface StateRow {
   /** What people read. `verdictText` adds the environment and the region. */
@@ -26,7 +27,7 @@ export const verdictStates = {
   draining: { word: 'draining', needsAttention: true, serves: true },
   /** The local instances have failed, and a peer region serves. */
   failed_over: { word: 'failed over', needsAttention: true, serves: true },
-  /** Some instances have failed, and others serve. */
+  /** Instances serve, but a failed one is not replaced, or a rollout has left less than half of them. */
   degraded: { word: 'partly down', needsAttention: true, serves: true },
   /** Instances stop and start again and again. */
   flapping: { word: 'flapping', needsAttention: true, serves: true },
@@ -34,7 +35,9 @@ export const verdictStates = {
   unserved: { word: 'partly served', needsAttention: true, serves: true },
   /** Nothing has failed, but fewer instances serve than the service's `min_up` asks for. */
   below_minimum: { word: 'below its minimum', needsAttention: true, serves: true },
-  /** All instances serve, apart from those that start, stop or drain. */
+  /** Nothing has failed, but a safe restart has not ended its drain in time. */
+  restart_overdue: { word: 'stuck in a restart', needsAttention: true, serves: true },
+  /** As many instances serve as before, apart from those that were stopped or drained. */
   up: { word: 'up', needsAttention: false, serves: true },
   /** No local instance has failed or serves, and a peer region serves. */
   remote: { word: 'up', needsAttention: false, serves: true },
@@ -55,7 +58,9 @@ export interface Failure {
   readonly kind: (typeof failureKinds)[number];
   /** The id of the instance. */
   readonly instance: string;
-  /** The reason of a crash, such as `exit code 7`. */
+  /** The name of the instance for people, such as `web on h1`. The field is absent if that name is the id. */
+  readonly label?: string | undefined;
+  /** The reason of a crash, such as `exit code 7`, or the beginning of the failed check's output. */
   readonly reason?: string | undefined;
   /**
    * The address from which the responding member has refused heartbeats for this instance. Any caller can send such a
@@ -66,19 +71,50 @@ export interface Failure {
   readonly node?: string | undefined;
 }
 
+/** A listed instance that is drained, or in maintenance. */
+export interface DrainedInstance {
+  readonly service: string;
+  readonly id: string;
+  /** The name of the instance for people, such as `web on h1`. */
+  readonly label: string;
+  readonly environment?: Environment | undefined;
+  /** When the drain began. The field is absent if the registry has not recorded that. */
+  readonly since?: string | undefined;
+  readonly reason?: string | undefined;
+  /** True if a safe restart of the instance or of its node holds the drain. */
+  readonly restart: boolean;
+  /** True if that restart should have ended by now. */
+  readonly overdue: boolean;
+}
+
 /** The verdict on a service in one environment. */
 export interface EnvironmentVerdict {
   /** A later release can add states. */
   readonly state: VerdictState;
   readonly needs_attention: boolean;
-  /** Instances without an environment count as production. The field is absent if the service names no environment. */
+  /**
+   * Instances without an environment count as production. Their verdict lacks the field if the service names no
+   * environment, or has other instances that name production.
+   */
   readonly environment?: Environment | undefined;
+  /** True if the instances only count as production, so that the verdict holds for every environment without its own. */
+  readonly environment_assumed?: boolean | undefined;
   /** The number of local instances that are up and do not drain. */
   readonly serving: number;
   /** The number of local instances that are unhealthy, or that crashed or expired in the last hour and were not replaced. */
   readonly failed: number;
   /** The greatest `metadata.min_up` among the local instances. The field is absent if none of them declares a minimum. */
   readonly min_up?: number | undefined;
+  /** The number of instances that count towards `min_up`, if it differs from `serving`, for example because of warnings. */
+  readonly counting?: number | undefined;
+  /** The number of new or restarted instances that are not ready yet. The field is absent without any. */
+  readonly starting?: number | undefined;
+  /** The version of the newest instance that has not become ready, if it states one. */
+  readonly starting_version?: string | undefined;
+  /** How many instances served before the new ones started. The field is present only while fewer serve. */
+  readonly served_before?: number | undefined;
+  /** At most 10 drained instances, with restarts first, and then the oldest drain. The field is absent without any. */
+  readonly drained?: readonly DrainedInstance[] | undefined;
   /** One of the failed instances. */
   readonly failure?: Failure | undefined;
   /** The nearest peer region that serves in place of this region. For `down` and `unknown`, the region with that state. */
@@ -100,25 +136,26 @@ export function verdictsOf({ others = [], ...first }: Verdict): readonly Environ
   return [first, ...others];
 }
 
-/** Narrows a verdict to one environment. A service that names no environment serves them all. */
+function namedEnvironmentOf({ environment, environment_assumed }: EnvironmentVerdict): Environment | undefined {
+  return environment_assumed ? undefined : environment;
+}
+
+/** Narrows a verdict to one environment. The result is about the instances that a caller there reaches. */
 export function verdictIn(verdict: Verdict, environment: string | undefined): Verdict {
   if (environment === undefined) return verdict;
-  const all = verdictsOf(verdict);
-  const found = all.find((each) => each.environment === environment) ?? all.find((each) => !each.environment);
+  const [found] = reachedAmong(verdictsOf(verdict), environment, namedEnvironmentOf);
   return found ?? { ...notRunning, environment: environment as Environment };
 }
 
 /**
- * Returns the verdict on a dependency as its dependent sees it. A service in production needs the dependency there.
- * Any environment can be enough for other services, so they see one that serves, unless they have their own.
+ * Returns the verdict on a dependency as its dependent sees it. A dependent in several environments gets the view from
+ * production, or else from the one that matters most. A dependent without an environment reaches all instances.
  */
 export function verdictFor(dependent: Verdict | undefined, dependency: Verdict): Verdict {
-  const own = dependent ? verdictsOf(dependent).map(({ environment }) => environment) : [];
+  const own = dependent ? verdictsOf(dependent).flatMap((each) => namedEnvironmentOf(each) ?? []) : [];
   const all = verdictsOf(dependency);
-  const shared = all.find(({ environment }) => own.includes(environment));
-  const chosen = own.includes('production')
-    ? verdictIn(dependency, 'production')
-    : (shared ?? all.find(serves) ?? all[0]);
+  const caller = own.includes('production') ? 'production' : own[0];
+  const chosen = caller ? verdictIn(dependency, caller) : (all.find(serves) ?? all[0]);
   const others = all.filter(({ environment }) => environment !== chosen?.environment);
   return chosen && others.length > 0 ? { ...chosen, others } : dependency;
 }
@@ -133,24 +170,38 @@ export function serves({ state, needs_attention }: EnvironmentVerdict): boolean 
  * environment only if the service has another state elsewhere.
  */
 export function verdictText({ state, environment, region, others = [] }: Verdict): string {
-  const differs = state !== 'up' && environment !== undefined && others.some((each) => each.state !== state);
-  const words = `${rowOf(state)?.word ?? state}${differs ? ` in ${environment}` : ''}`;
+  const differs = state !== 'up' && others.some((each) => each.state !== state);
+  const where = environment ? ` in ${environment}` : ' without an environment';
+  const words = `${rowOf(state)?.word ?? state}${differs ? where : ''}`;
   if (region === undefined) return words;
   if (state === 'failed_over') return `${words} to the region ${region}`;
   return state === 'draining' ? `${words}, and up in the region ${region}` : `${words} in the region ${region}`;
 }
 
 /** Returns a failure in a few words, such as "billing-2 crashed (exit code 7)". The reason is a client's text. */
-export function failureText({ kind, instance, reason, refused_from, node }: Failure): string {
-  if (node !== undefined) return `${instance} failed with its node ${node}`;
+export function failureText({ kind, instance, label = instance, reason, refused_from, node }: Failure): string {
+  if (node !== undefined) return `${label} failed with its node${label === instance ? ` ${node}` : ''}`;
   const what = {
     crash: `crashed (${reason})`,
-    check: 'failed a check',
+    check: reason ? `failed a check (${reason})` : 'failed a check',
     heartbeats: refused_from ? `has no accepted heartbeat (refused from ${refused_from})` : 'sent no heartbeat',
     source: 'failed in its source',
     restart: 'has not returned from its restart',
   };
-  return `${instance} ${what[kind] ?? 'failed'}`;
+  return `${label} ${what[kind] ?? 'failed'}`;
+}
+
+/** Returns a phrase such as "3 instances of version 2.0.0 are not ready yet (4 served before)", or `null` if none starts. */
+export function startingText({ starting, starting_version, served_before }: EnvironmentVerdict): string | null {
+  const before = served_before ? ` (${served_before} served before)` : '';
+  if (!starting) return starting_version ? `version ${starting_version} has not become ready${before}` : null;
+  const version = starting_version ? ` of version ${starting_version}` : '';
+  return `${starting === 1 ? `1 instance${version} is` : `${starting} instances${version} are`} not ready yet${before}`;
+}
+
+/** Returns the number of serving instances in all environments of a verdict. */
+export function servingOf(verdict: Verdict): number {
+  return verdictsOf(verdict).reduce((sum, { serving }) => sum + serving, 0);
 }
 
 /** Returns whether a failure says more than the counts and the checks that a report shows beside it. */

@@ -1,7 +1,6 @@
 /**
- * Decides which instances a client in an environment uses (docs/environments.md). It uses the instances of that
- * environment, and the instances without an environment only if the service has none in it. The client applies this rule
- * itself, so the rule also holds with members of older releases. `own_environment.py` has the same rule for Python.
+ * Limits a client to the instances that its environment reaches (`model/selector/reach.ts`). The client applies that rule
+ * itself, so the rule also holds with members of older releases.
  *
  * With `datacenter: 'nearest'`, the client searches all regions for its environment before it falls back.
  */
@@ -10,6 +9,7 @@ import { RegistryError } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { Environment, InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, datacenterOf, nearestDatacenter, placeOf } from '../../model/regions/datacenters.ts';
+import { isReached } from '../../model/selector/reach.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 
 /** The validation of registrations has the same list, but the client must not load its library. */
@@ -31,7 +31,7 @@ export function isIn(record: InstanceRecord, environment: Environment): boolean 
 
 /** @param hasOwn whether the service has an instance in the environment, whatever its status is */
 export function isUsed(record: InstanceRecord, environment: Environment, hasOwn: boolean): boolean {
-  return isIn(record, environment) || (!hasOwn && record.metadata?.environment === undefined);
+  return isReached(record.metadata?.environment, environment, hasOwn);
 }
 
 /** Returns the filter to send. It asks for all regions instead of the nearest, which may have only other environments. */

@@ -5,7 +5,7 @@
 
 import type { Instance } from '../machine.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
-import { type Condition, conditionOf, conditionOfRecord } from '../traffic.ts';
+import { conditionOfAny, standingOf } from '../traffic.ts';
 import { minUpOf } from './min-up.ts';
 
 export type AnyInstance = Instance | InstanceRecord;
@@ -64,10 +64,11 @@ export function minimumOf(instances: Iterable<AnyInstance>, environment: Environ
  * instance with a warning does not count, because Consul's `?passing` omits it.
  */
 export function whyNotCounted(instance: AnyInstance): WhyNotCounted | null {
-  const { health, drain } = conditionOfAny(instance);
-  if (drain) return 'draining';
-  if (instance.status === 'up') return health === 'warning' ? 'warning' : null;
-  return health === 'unhealthy' ? 'unhealthy' : 'unknown';
+  const { countsTowardsMinimum, serves, hasFailed } = standingOf(instance);
+  if (countsTowardsMinimum) return null;
+  if (conditionOfAny(instance).drain) return 'draining';
+  if (hasFailed) return 'unhealthy';
+  return serves && !instance.presumed ? 'warning' : 'unknown';
 }
 
 /**
@@ -77,7 +78,7 @@ export function whyNotCounted(instance: AnyInstance): WhyNotCounted | null {
  */
 export function isGuarded(instance: AnyInstance): boolean {
   const { health, drain } = conditionOfAny(instance);
-  return drain === null && health !== 'unhealthy' && health !== 'unchecked';
+  return drain === null && !standingOf(instance).hasFailed && health !== 'unchecked';
 }
 
 /**
@@ -121,10 +122,6 @@ export function shortfallOf(
 
 function registrationOf(instance: AnyInstance): Pick<InstanceRecord, 'name' | 'id' | 'metadata' | 'datacenter'> {
   return 'registration' in instance ? instance.registration : instance;
-}
-
-function conditionOfAny(instance: AnyInstance): Condition {
-  return 'registration' in instance ? conditionOf(instance) : conditionOfRecord(instance);
 }
 
 function isLocal(instance: AnyInstance): boolean {

@@ -8,8 +8,9 @@ import { agentCheckId, nodeNameOf } from './nodes.ts';
  * - `heartbeats`: the agent of the node has stopped sending heartbeats.
  * - `check`: a check of the node is critical.
  * - `conflict`: the agent of another machine asks for the node's name, and is refused.
+ * - `services`: the agent runs, but all of the node's services have failed, and there are several.
  */
-export const nodeProblemKinds = ['heartbeats', 'check', 'conflict'] as const;
+export const nodeProblemKinds = ['heartbeats', 'check', 'conflict', 'services'] as const;
 
 /** A node that needs attention. */
 export interface NodeProblem {
@@ -31,6 +32,7 @@ export function nodeProblemText({ kind, check, claimed_from, services }: NodePro
   const what = {
     heartbeats: 'its agent stopped sending heartbeats',
     check: `its check ${check} fails`,
+    services: 'its agent runs, but all its services fail',
     conflict: `the agent at ${claimed_from} asks for the same name, so give one of them another node_name`,
   };
   const effect = services > 0 ? `, and ${services} ${services === 1 ? 'service' : 'services'} lost an instance` : '';

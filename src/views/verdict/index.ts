@@ -95,10 +95,13 @@ export class Verdicts {
     return yield* findingFailuresOf(service, catalog.service(service), history, nowMs);
   }
 
-  /** @param known the result of `findingFailuresOf`, if the caller has it already */
-  *judging(service: string, known?: RecentFailures): Sliced<Verdict> {
+  /**
+   * @param known the result of `findingFailuresOf`, if the caller has it already
+   * @param failedIds receives the ids of the instances that the verdict counts as failed
+   */
+  *judging(service: string, known?: RecentFailures, failedIds?: Set<string>): Sliced<Verdict> {
     const key = this.#isOnlyNeeded(service) ? keyOfNeeds(this.#records.catalog, service) : null;
-    if (key === null) return yield* this.#judging(service, known);
+    if (key === null) return yield* this.#judging(service, known, failedIds);
     const verdict = this.#byNeeds.get(key) ?? (yield* this.#judging(service, known));
     // The service may have registered between two slices.
     if (this.#isOnlyNeeded(service)) this.#byNeeds.set(key, verdict);
@@ -112,7 +115,7 @@ export class Verdicts {
     return true;
   }
 
-  *#judging(service: string, known?: RecentFailures): Sliced<Verdict> {
+  *#judging(service: string, known?: RecentFailures, failedIds?: Set<string>): Sliced<Verdict> {
     const { catalog, history, nowMs } = this.#records;
     const failures = known ?? (yield* this.findingFailuresOf(service));
     const listed = catalog.service(service);
@@ -136,6 +139,7 @@ export class Verdicts {
       const lost = failures.expired.filter(({ instance }) => environmentOf(instance) === environment);
       const unhealthy = tally.unhealthy.filter((id) => !starting.has(id));
       const failed = [...unhealthy, ...lost.map(({ instance }) => instance.registration.id)];
+      for (const id of failed) failedIds?.add(id);
       const { state, region } = stateOf({
         tally,
         failed,

@@ -1,7 +1,14 @@
 import { z } from 'zod';
 import { environments, instanceId } from '../../../model/validation/registration-schemas.ts';
-import { type Failure, failureKinds, type Verdict, type VerdictState, verdictStates } from '../../../model/verdict.ts';
-import { count, fieldsOf } from './fields.ts';
+import {
+  type DrainedInstance,
+  type Failure,
+  failureKinds,
+  type Verdict,
+  type VerdictState,
+  verdictStates,
+} from '../../../model/verdict.ts';
+import { count, fieldsOf, timestamp } from './fields.ts';
 
 export const unserved = z.object({
   interfaces: z
@@ -15,9 +22,21 @@ export const unserved = z.object({
 const failure = fieldsOf<Failure>()({
   kind: z.enum(failureKinds).describe('What the registry has recorded.'),
   instance: instanceId,
-  reason: z.string().optional().describe('The reason of a crash, such as exit code 7.'),
+  label: z.string().optional().describe('Its name for people, such as web on h1. Absent if that name is the id.'),
+  reason: z.string().optional().describe('The reason of a crash, such as exit code 7, or the output of the check.'),
   refused_from: z.string().optional().describe('The address from which this member has refused its heartbeats.'),
   node: z.string().optional().describe('The node of the instance, if the instance failed through its node.'),
+});
+
+export const drainedInstance = fieldsOf<DrainedInstance>()({
+  service: z.string().describe('Name of the service.'),
+  id: instanceId,
+  label: z.string().describe('Name of the instance for people, such as web on h1.'),
+  environment: z.enum(environments).optional(),
+  since: timestamp.optional().describe('When the drain began, if the registry has recorded that.'),
+  reason: z.string().optional().describe('Why the instance is drained.'),
+  restart: z.boolean().describe('Whether a safe restart holds the drain.'),
+  overdue: z.boolean().describe('Whether that restart should have ended by now.'),
 });
 
 const inOneEnvironment = {
@@ -25,10 +44,19 @@ const inOneEnvironment = {
     .enum(Object.keys(verdictStates) as [VerdictState, ...VerdictState[]])
     .describe('docs/verdicts.md explains the states. A later release can add states.'),
   needs_attention: z.boolean(),
-  environment: z.enum(environments).optional().describe('Absent if the service names no environment.'),
+  environment: z.enum(environments).optional().describe('Absent if the instances name no environment.'),
   serving: count.describe('Local instances that are up and do not drain.'),
   failed: count.describe('Local instances that are unhealthy, or were lost in the last hour and not replaced.'),
   min_up: count.optional().describe('The minimum of serving instances, if the service declares one in its metadata.'),
+  environment_assumed: z
+    .boolean()
+    .optional()
+    .describe('True if the instances name no environment, and only count as production.'),
+  counting: count.optional().describe('Instances that count towards min_up, if that number differs from serving.'),
+  starting: count.optional().describe('New or restarted instances that are not ready yet.'),
+  starting_version: z.string().optional().describe('The version of the newest instance that has not become ready.'),
+  served_before: count.optional().describe('Instances that served before the new ones started, if fewer serve now.'),
+  drained: z.array(drainedInstance).optional().describe('At most 10 drained instances, with restarts first.'),
   failure: failure.optional().describe('One of the failed instances.'),
   region: z.string().optional().describe('The peer region that serves instead, or that has this state.'),
   unserved: unserved.optional().describe('Present if an interface returns no instance of this environment.'),

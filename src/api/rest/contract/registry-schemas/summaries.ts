@@ -9,11 +9,12 @@ import type {
   Overview,
   Problem,
   SearchHit,
+  Silence,
 } from '../../../../model/overview.ts';
 import type { ServiceSummary } from '../../../../model/service.ts';
 import { environments, instanceId, serviceName } from '../../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
-import { unserved, verdict } from '../verdict-schema.ts';
+import { drainedInstance, unserved, verdict } from '../verdict-schema.ts';
 import { dependencies, id, name, status, version } from './common-fields.ts';
 
 export const catalog = z.array(
@@ -51,6 +52,12 @@ export const searchHits = z.array(
     services: count.optional().describe('Number of services with this tag, owner or region.'),
   }),
 );
+
+const serviceNote = fieldsOf<MinimumNote>()({
+  service: z.string().describe('Name of the service.'),
+  environment: z.enum(environments).optional().describe('Absent if the service names no environment.'),
+  text: z.string().describe('Sentences for people. They can change between releases.'),
+});
 
 const problem = fieldsOf<Problem>()({
   service: name,
@@ -154,14 +161,32 @@ export const overview = fieldsOf<Overview>()({
     .optional()
     .describe('Nodes that are drained or in maintenance, at most 10, the oldest drain first. Absent if there is none.'),
   drained_nodes_total: count.optional().describe('Number of all such nodes. Absent if there is none.'),
-  minimum_notes: z
+  instances_serving: count.optional().describe('Instances that are up or presumed up, and do not drain.'),
+  drained_instances: z
+    .array(drainedInstance)
+    .optional()
+    .describe('At most 10 drained instances, without those that only drain with their node. Absent if there is none.'),
+  drained_instances_total: count.optional().describe('Number of all such instances. Absent if there is none.'),
+  silences: z
     .array(
-      fieldsOf<MinimumNote>()({
-        service: z.string().describe('Name of the service.'),
-        environment: z.enum(environments).optional().describe('Absent if the service names no environment.'),
-        text: z.string().describe('Sentences for people. They can change between releases.'),
+      fieldsOf<Silence>()({
+        text: z.string().describe('What the instances share, for people. The words can change between releases.'),
+        since: timestamp.describe('When the first of them became unhealthy.'),
+        instances: count,
+        services: z.array(z.string()).describe('At most 100 of the affected services.'),
       }),
     )
+    .optional()
+    .describe('Groups of instances that fell silent together, at most 10. Absent if there is none.'),
+  service_notes: z
+    .array(serviceNote)
+    .optional()
+    .describe(
+      'The starting or failed instances of at most 10 services that need no attention. Absent if there is none.',
+    ),
+  service_notes_total: count.optional().describe('Number of all such notes. Absent if there is none.'),
+  minimum_notes: z
+    .array(serviceNote)
     .optional()
     .describe(
       'Why a service is below its `min_up`, or that its minimum blocks every drain. At most 10. Absent if there is none.',
