@@ -87,9 +87,10 @@ test.each(Object.entries(builds))('the command line of %s works', async (build, 
     await run(`update ${name} a --version 2.0.0`);
     await run(`drain ${name} a`);
     for (const line of ['services', 'history']) expect(await run(line)).toContain(name);
-    // The command verifies the backup, which it cannot do for a later feature level. `docs/upgrade.md` warns of this.
+    // Before 0.3.0, the command verifies the backup, which it cannot do for a later feature level. `docs/upgrade.md` warns of this.
     const saved = run(`snapshot save ${join(cluster.directory, name)}`, secret);
-    await expect(saved).rejects.toThrow('this release supports levels up to');
+    if (build === 'level 10') expect(await saved).toContain('node-1');
+    else await expect(saved).rejects.toThrow('this release supports levels up to');
   }
   await run(`deregister ${name} a`);
   expect(await run('list')).not.toContain(name);

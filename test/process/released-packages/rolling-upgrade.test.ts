@@ -72,7 +72,13 @@ test.each([
 
 async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10): Promise<void> {
   const old = await buildPackage(builds[`level ${level}`]);
-  const env = { ...patientRequests, MANIFEST_SECURE: String(mode === 'secure'), MANIFEST_DNS_ALLOW: '127.0.0.0/8' };
+  const env = {
+    ...patientRequests,
+    MANIFEST_SECURE: String(mode === 'secure'),
+    MANIFEST_DNS_ALLOW: '127.0.0.0/8',
+    // Each release must also start from a snapshot that the other one has written.
+    MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20',
+  };
   const cluster = await Cluster.start({ manual: true, env });
   onTestFinished(() => cluster.stop());
   const members = [...cluster.members.keys()];
@@ -176,7 +182,12 @@ async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10
     // Each restart ends a leadership, so that old and new members both lead a mixed cluster.
     await until('the transfer', async () => (await send(i, 'PUT', `cluster/leader/node-${i + 1}`)) === '');
     await loadGoesOn();
-    expect((await send(i, 'GET', 'cluster')).feature_level).toBe(level);
+    const { feature_level, state } = await send(i, 'GET', 'cluster');
+    expect(feature_level).toBe(level);
+    await until(
+      'a new snapshot',
+      async () => (await send(i, 'GET', 'cluster')).members[i].figures.snapshot_index > state.applied_index,
+    );
     expect(await cluster.kill(i, 'SIGTERM')).toBe(0);
     start(i, program);
     await until('the restarted member', async () => Array.isArray(await send(i, 'GET', 'services')));
