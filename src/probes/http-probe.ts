@@ -1,6 +1,6 @@
 import { type IncomingMessage, request } from 'node:http';
 import { version } from '../base/runtime/version.ts';
-import { asOutput, type Check, type CheckResult } from '../model/checks/checks.ts';
+import { asOutput, type Check, type CheckResult, maxOutputBytes } from '../model/checks/checks.ts';
 import { endpointOf } from '../model/endpoints.ts';
 import { type Attempt, ProbeEnd } from './attempt.ts';
 import { type HttpRequest, type Redirect, withoutSecrets, withRedirect } from './redirects.ts';
@@ -17,6 +17,14 @@ export const maxHeaderBytes = 256 * 1024;
 
 /** How long a probe waits for the end of a body. Only the status counts, and a body can be a stream that never ends. */
 const bodyMs = 50;
+
+export interface ProbeOptions {
+  /**
+   * If true, the output of an HTTP check that does not pass has the URL and the start of the body. Set it only for checks that the owner of
+   * this machine wrote. Otherwise whoever registers a check could read pages that only this machine can reach.
+   */
+  readonly showsResponse?: boolean;
+}
 
 export interface HttpResponse extends IncomingMessage {
   /** The URL that has sent this response. */
@@ -89,16 +97,32 @@ export function resultOfStatus({ statusCode = 0 }: IncomingMessage): CheckResult
   return { status, output: `HTTP ${statusCode}` };
 }
 
-export async function probeHttp(check: Check, attempt: Attempt): Promise<CheckResult> {
+/** Adds the URL and the body to a result. The URL loses its password and its query, which can hold a secret. */
+function withResponse({ status, output }: CheckResult, { target, method = 'GET' }: Check, body: Buffer): CheckResult {
+  const { origin, pathname } = new URL(target);
+  const text = body.toString().trim();
+  return { status, output: asOutput(`${output} from ${method} ${origin}${pathname}${text && `: ${text}`}`) };
+}
+
+export async function probeHttp(
+  check: Check,
+  attempt: Attempt,
+  { showsResponse }: ProbeOptions = {},
+): Promise<CheckResult> {
   const response = await fetchHead(check.target, check, attempt);
+  const start: Buffer[] = [];
   // The probe reads a short body to its end. Otherwise the target may log a broken connection each time.
   await new Promise((resolve) => {
     let bytes = 0;
     if (!response.complete) setTimeout(resolve, bodyMs);
-    response.once('close', resolve).on('data', ({ length }: Buffer) => {
-      bytes += length;
+    response.once('close', resolve).on('data', (chunk: Buffer) => {
+      if (showsResponse && bytes < maxOutputBytes) start.push(chunk);
+      bytes += chunk.length;
       if (bytes >= maxResponseBytes) response.destroy();
     });
   });
-  return withRedirect(resultOfStatus(response), response.redirect, check);
+  const result = resultOfStatus(response);
+  // The body of a passing check often has a time or a counter, and each change of an output is a write to the registry.
+  const isShown = showsResponse && result.status !== 'passing' && !response.redirect?.hasLeftOrigin;
+  return withRedirect(isShown ? withResponse(result, check, Buffer.concat(start)) : result, response.redirect, check);
 }

@@ -3,7 +3,7 @@ import type { Probes, Registrant, Verdict } from '../model/checks/probes.ts';
 import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
 import { Attempt, ProbeEnd } from './attempt.ts';
 import { probeGrpc } from './grpc-probe.ts';
-import { probeHttp } from './http-probe.ts';
+import { type ProbeOptions, probeHttp } from './http-probe.ts';
 import { probeMcp } from './mcp-probe.ts';
 import { LookupError, NameLookups, type Resolver } from './name-lookups.ts';
 import { resultOfError } from './probe-errors.ts';
@@ -22,7 +22,9 @@ const lateMs = 1_000;
 /** How long a registration waits for the lookup of a target's name. */
 const vetMs = 2_000;
 
-const protocols: Readonly<Record<string, (check: Check, attempt: Attempt) => Promise<ProbeResult>>> = {
+const protocols: Readonly<
+  Record<string, (check: Check, attempt: Attempt, options: ProbeOptions) => Promise<ProbeResult>>
+> = {
   http: probeHttp,
   mcp: probeMcp,
   grpc: probeGrpc,
@@ -65,7 +67,7 @@ export class Prober implements Probes {
     return Promise.race([judging.catch(() => unresolved as Verdict), timeout]);
   }
 
-  async probe(check: Check, registrant: Registrant): Promise<ProbeResult | null> {
+  async probe(check: Check, registrant: Registrant, options: ProbeOptions = {}): Promise<ProbeResult | null> {
     if (this.#atOnce >= maxAtOnce) return null;
     const timeoutMs = check.timeout * 1_000;
     const attempt = new Attempt(check, (endpoint) => this.#allowedAddresses(endpoint, registrant));
@@ -82,7 +84,7 @@ export class Prober implements Probes {
     };
     this.#atOnce++;
     try {
-      return await Promise.race([this.#try(attempt, restartTimeout), timeout]);
+      return await Promise.race([this.#try(attempt, options, restartTimeout), timeout]);
     } catch (error) {
       if (error instanceof ProbeEnd) return error.result;
       if (!(error instanceof LookupError)) return withRedirect(resultOfError(error), attempt.redirect, check);
@@ -96,13 +98,13 @@ export class Prober implements Probes {
     }
   }
 
-  async #try(attempt: Attempt, restartTimeout: () => void): Promise<ProbeResult | null> {
+  async #try(attempt: Attempt, options: ProbeOptions, restartTimeout: () => void): Promise<ProbeResult | null> {
     const refusal = await attempt.admit(attempt.endpoint);
     // The target was allowed when it was registered. That the rule or the name has changed says nothing about the instance.
     if (refusal !== null) return { status: 'unknown', output: asOutput(`The target is not allowed. ${refusal}`) };
     // A slow name server must not use up the time of the target.
     restartTimeout();
-    return (await protocols[attempt.check.type]?.(attempt.check, attempt)) ?? null;
+    return (await protocols[attempt.check.type]?.(attempt.check, attempt, options)) ?? null;
   }
 
   #resultOfTimeout({ passed, pendingHost, timedOut, check }: Attempt): ProbeResult {

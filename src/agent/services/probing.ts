@@ -12,7 +12,11 @@ export function systemProbe(environment: Environment): Probe {
     if (check.args) return runScript(check, environment, signal);
     // Programs that listen on all addresses often name that address in their check, which then means this machine.
     const target = check.options.target.replace(/(?<=^|^https?:\/\/)0\.0\.0\.0(?=[:/]|$)/, '127.0.0.1');
-    const result = await prober.probe({ ...check.options, target }, { address: '127.0.0.1', isLocal: true });
+    const result = await prober.probe(
+      { ...check.options, target },
+      { address: '127.0.0.1', isLocal: true },
+      { showsResponse: check.isFromFile },
+    );
     // No other machine can take over a check that this one cannot probe, so the check fails.
     return result && { status: result.status === 'unknown' ? 'critical' : result.status, output: result.output };
   };

@@ -38,6 +38,14 @@ test('probes HTTP and TCP on loopback', async () => {
   expect(await probed({ TCP: `:${port}` })).toMatchObject({ status: 'passing' });
 });
 
+test('shows the URL and the response of a failed HTTP check only if a local file defines the check', async () => {
+  const port = await portOf(createServer((_, response) => response.writeHead(503).end('pool exhausted\n')));
+  const url = `http://127.0.0.1:${port}/health`;
+  expect((await probed({ HTTP: `${url}?key=secret` }))?.output).toBe(`HTTP 503 from GET ${url}: pool exhausted`);
+  const overHttp = { ...checkOf({ HTTP: url }), isFromFile: false };
+  expect((await systemProbe(systemEnvironment)(overHttp, new AbortController().signal))?.output).toBe('HTTP 503');
+});
+
 test('sends the name of a gRPC service as protobuf does, also a long one', async () => {
   const service = 's'.repeat(300);
   const expected = protobuf.Writer.create().uint32(0x0a).string(service).finish();
