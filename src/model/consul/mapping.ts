@@ -71,7 +71,19 @@ function metadataOf({ meta, tags }: ServiceDefinition): Metadata {
   const valid = fitting([...new Set(tags.filter(isTag))]).slice(0, maxIndexedValues);
   // These keys decide who may change the instance and when, so they are kept however large the rest of `Meta` is.
   const guards = entries.filter(([key]) => key === 'environment' || key === 'min_up');
-  return { ...Object.fromEntries([...fitting(entries), ...guards]), ...(valid.length > 0 && { tags: valid }) };
+  const dependencies = dependenciesIn(meta.dependencies ?? '');
+  const needs = dependencies.length > 0 ? [['dependencies', dependencies] as const] : [];
+  return {
+    ...Object.fromEntries([...fitting([...needs, ...entries]), ...guards]),
+    ...(valid.length > 0 && { tags: valid }),
+  };
+}
+
+/** `Meta` has only texts, so it lists the names of the needed services with commas between them. */
+function dependenciesIn(text: string): string[] {
+  const names = new Set(text.split(',').map((name) => nativeName(name.trim())));
+  const valid = [...names].filter((name) => metadataSchema.safeParse({ dependencies: [name] }).success);
+  return valid.slice(0, maxIndexedValues);
 }
 
 function fitting<T>(values: readonly T[]): T[] {

@@ -191,3 +191,9 @@ test('any name, address, tag and meta makes a valid instance, from which the ser
     expect(toDefinition(registration)).toMatchObject({ ...service, checks: checks.map(({ name }) => ({ name })) });
   }
 });
+
+test('reads Meta.dependencies as names with commas between them', () => {
+  const needs = (dependencies: string) => registered({ Name: 'shop', Meta: { dependencies } }).metadata.dependencies;
+  expect(needs('pg, My_Cache,,pg')).toEqual(['pg', 'my-cache']);
+  expect(needs(' ')).toBeUndefined();
+});
