@@ -103,7 +103,7 @@ export class Call implements Permissions {
   }
 
   /**
-   * @param target the parameters of the request's path, if they can name an instance
+   * @param target the input or the parameters of the request's path, if they can name an instance
    * @throws RegistryError if the caller lacks the right, or the budget has no room
    */
   admit(operation: Operation, lane: CallLane = operation.lane, target?: unknown): void {
@@ -221,7 +221,7 @@ export class Call implements Permissions {
     const lane = freshness?.longPoll ? 'watch' : operation.lane;
     // A long poll frees the memory that an earlier read of this call reserved, so that other responses need not wait.
     if (lane === 'watch') this.#endResponse?.();
-    if (operation !== this.#operation || lane !== this.#ticket?.lane) this.admit(operation, lane);
+    if (operation !== this.#operation || lane !== this.#ticket?.lane) this.admit(operation, lane, input);
     if (this.#identifying) return this.#identifying.then(() => this.run(operation, input, freshness));
     const { tokens } = this.#pipeline.services;
     // A member that was disconnected may not know that a token was deleted, so it catches up first. Calls that work
@@ -236,7 +236,7 @@ export class Call implements Permissions {
   #run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
     const { services } = this.#pipeline;
     // The token may have expired or been deleted since the headers arrived, so it is checked again.
-    const end = this.#endOfToken(operation.onlyRenews?.(input) ?? false);
+    const end = this.#endOfToken(operation.onlyRenews?.(input) ?? false, input);
     if (end) throw end;
     if (operation.right !== 'write') {
       const keptBytes = this.#bodyBytes + (operation.workBytes?.(input) ?? 0);
@@ -299,9 +299,9 @@ export class Call implements Permissions {
     return this.#identity.hash !== undefined || this.#identity.expiresAtMs !== null;
   }
 
-  #endOfToken(isRenewal = this.#operation?.onlyRenews !== undefined): RegistryError | null {
+  #endOfToken(isRenewal = this.#operation?.onlyRenews !== undefined, target?: unknown): RegistryError | null {
     const end = this.#pipeline.services.access.endOf(this.#identity, isRenewal);
-    return end && this.#rejected(end);
+    return end && this.#rejected(end, target);
   }
 
   /** Counts and logs this call once, however many instances of its batch are refused. */

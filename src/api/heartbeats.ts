@@ -10,6 +10,9 @@ import type { Permissions, Services } from './operation-context.ts';
 /** The estimated memory that one heartbeat of a batch uses in the worst case, which is an unknown instance. */
 const bytesPerHeartbeat = 1_200;
 
+/** If a whole batch is refused, only this many of its entries are noted, so that a refusal stays cheap under overload. */
+const maxNotedOfBatch = 100;
+
 export async function renewOne(
   { registry, metrics }: Services,
   target: unknown,
@@ -21,6 +24,7 @@ export async function renewOne(
     return result;
   } catch (error) {
     if (!isCallersMistake(error)) metrics?.heartbeatsServed(0, 1);
+    if (error instanceof RegistryError) noteRefusal(registry, options.client, error.code, target);
     throw error;
   }
 }
@@ -45,14 +49,16 @@ export async function renewAll(
   options: ServedOptions,
   caller: Permissions,
 ): Promise<HeartbeatsResult> {
-  const { metrics } = services;
+  const { registry, metrics } = services;
   try {
     const result = await renewAllowed(services, instances, options, caller);
+    for (const each of result.failed) noteRefusal(registry, options.client, each.error, each);
     const failed = result.failed.filter(({ error }) => error !== 'validation_error');
     if (!isAttempt || result.renewed === instances.length) metrics?.heartbeatsServed(result.renewed, failed.length);
     return result;
   } catch (error) {
     if (!isCallersMistake(error)) metrics?.heartbeatsServed(0, instances.length);
+    if (error instanceof RegistryError) noteRefusals(registry, options.client, error.code, instances);
     throw error;
   }
 }
@@ -122,19 +128,36 @@ export function checkBatchLength(length: number, limit: number): void {
 }
 
 /**
- * Gives the registry a heartbeat of an instance that was refused because of its token, as evidence for its reports.
- * @param target the part of the request that can name the instance, not yet validated
+ * Gives the registry the heartbeats of a call that was refused before it ran, as evidence for its reports.
+ * @param target the part of the request that can name the instances, not yet validated
  */
 export function noteRefusedHeartbeat(
   { registry }: Services,
-  operation: { readonly lane: string; readonly right: string },
+  operation: { readonly lane: string; readonly right: string; readonly subject?: string | undefined },
   address: string,
   { code }: RegistryError,
   target: unknown,
 ): void {
-  if (operation.lane !== 'heartbeat' || operation.right !== 'write') return;
-  if (code !== 'unauthorized' && code !== 'forbidden') return;
+  if (operation.lane !== 'heartbeat' || operation.right !== 'write' || operation.subject === 'lock') return;
+  const { instances } = Object(target);
+  noteRefusals(registry, address, code, Array.isArray(instances) ? instances : [target]);
+}
+
+type Registry = Services['registry'];
+
+function noteRefusals(
+  registry: Registry,
+  address: string | undefined,
+  code: string,
+  targets: readonly unknown[],
+): void {
+  for (const target of targets.slice(0, maxNotedOfBatch)) noteRefusal(registry, address, code, target);
+}
+
+function noteRefusal(registry: Registry, address: string | undefined, code: string, target: unknown): void {
   const { name, id } = Object(target);
   const instance = typeof name === 'string' && typeof id === 'string' ? { name, id } : { name: '', id: '' };
-  registry.noteRefusedHeartbeat?.({ address, ...instance, lacksRight: code === 'forbidden' });
+  const lacksRight = code === 'forbidden';
+  const error = lacksRight || code === 'unauthorized' ? undefined : code;
+  registry.noteRefusedHeartbeat?.({ address: address ?? '', ...instance, lacksRight, error });
 }

@@ -12,7 +12,8 @@ const pauseMs = 600_000;
 const maxReported = 50;
 const reportedMs = 5_000;
 
-const unnamed = keyOf({ name: '', id: '' });
+/** The keys of refusals that name no instance. Those of a token are kept apart, so that no other error hides them. */
+const unnamed = { token: 'token', other: 'other' } as const;
 
 /** Remembers the heartbeats that this member has refused, and those that the other members have reported. */
 export class RefusalRecord implements Refusals {
@@ -43,16 +44,21 @@ export class RefusalRecord implements Refusals {
   /**
    * A refused batch names no instance. It is attributed to one only if it came from an IPv4 address in the instance's
    * registration, or if the refusals began within two heartbeat intervals after the last accepted heartbeat.
+   * Only a refused token is attributed by that time, because errors such as a missing leader reach all senders at once.
    */
   of(instance: Instance, noticedMs = Number.POSITIVE_INFINITY): RefusedHeartbeats | undefined {
     const { lastHeartbeatMs, registration } = instance;
     const key = keyOf(registration);
-    const fits = ({ firstMs, lastMs }: RefusedHeartbeats) => lastMs > lastHeartbeatMs && firstMs <= noticedMs;
+    // An error that passed early, as during an election, left the instance enough time for another heartbeat.
+    const lateMs = lastHeartbeatMs + 500 * registration.ttl.unhealthy_after;
+    const fits = ({ firstMs, lastMs, error }: RefusedHeartbeats) =>
+      lastMs > (error ? lateMs : lastHeartbeatMs) && firstMs <= noticedMs;
     let fromItsHost: RefusedHeartbeats | undefined;
     let whenDue: RefusedHeartbeats | undefined;
     for (const refusals of this.#addresses.values()) {
-      const [named, batch] = [refusals.get(key), refusals.get(unnamed)];
+      const [named, batch, other] = [refusals.get(key), refusals.get(unnamed.token), refusals.get(unnamed.other)];
       if (named && !named.isRival && fits(named)) return named;
+      if (other && fits(other) && runsAt(instance, other.address)) fromItsHost ??= other;
       if (!batch || batch.isRival || !fits(batch)) continue;
       const delayMs = batch.firstMs - lastHeartbeatMs;
       if (runsAt(instance, batch.address)) fromItsHost = batch;
@@ -86,7 +92,8 @@ export class RefusalRecord implements Refusals {
   }
 }
 
-function keyOf({ name, id }: Pick<RefusedHeartbeats, 'name' | 'id'>): string {
+function keyOf({ name, id, error }: Pick<RefusedHeartbeats, 'name' | 'id' | 'error'>): string {
+  if (name === '') return error ? unnamed.other : unnamed.token;
   return `${name}/${id}`;
 }
 

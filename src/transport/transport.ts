@@ -166,6 +166,7 @@ interface ReportedRefusal {
   readonly name: string;
   readonly id: string;
   readonly lacksRight: boolean;
+  readonly error?: string | undefined;
   readonly isRival?: boolean | undefined;
   readonly firstMs: number;
   readonly lastMs: number;

@@ -35,3 +35,12 @@ test('one address displaces no other, and the number of addresses is limited', (
   for (let host = 0; host < 200; host++) record.add(refusal(`10.0.1.${host}`), 500_000);
   expect(record.of(instance)).toBeUndefined();
 });
+
+test('an error that passed early, as in an election, does not explain a later silence', () => {
+  const record = new RefusalRecord();
+  const leaderless = { ...refusal('10.0.0.9', 'sms', 'a'), error: 'no_leader' };
+  record.add(leaderless, 11_000);
+  expect(record.of(instance)).toBeUndefined();
+  record.add(leaderless, 21_000);
+  expect(record.of(instance)?.error).toBe('no_leader');
+});

@@ -224,6 +224,7 @@ const generators: Generators = {
       name: random.text(),
       id: random.text(),
       lacksRight: random.boolean(),
+      error: random.boolean() ? 'lease_mismatch' : '',
       isRival: random.boolean(),
       firstMs: random.integer(100_000),
       lastMs: random.integer(100_000),

@@ -1,16 +1,18 @@
 import type { Instance } from '../machine.ts';
 
 /**
- * Heartbeats from one address that a member refused because of their token. Anybody can send such a heartbeat, so it is
+ * Heartbeats from one address that a member refused. Anybody can send such a heartbeat, so it is
  * evidence that a report shows with its address, and never the cause of an outage.
  */
 export interface RefusedHeartbeats {
   readonly address: string;
-  /** The instance that the heartbeats named. Both are empty for a batch, which is refused before it is read. */
+  /** The instance that the heartbeats named. Both are empty for a request that was refused before it was read. */
   readonly name: string;
   readonly id: string;
   /** True if the token was valid but lacked the right, and false if it was missing, unknown, deleted or expired. */
   readonly lacksRight: boolean;
+  /** The code of the error, such as `lease_mismatch`. It is absent or empty if the token was the reason. */
+  readonly error?: string | undefined;
   /**
    * True if the member refused no heartbeat, but a host agent at `address` that asked for the name of another node. The
    * instance is then the one that stands for that node.

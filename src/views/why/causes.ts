@@ -43,10 +43,12 @@ export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: Registry
   const { kind, release, instance } = loss;
   const isSilent = kind === 'heartbeats' || (kind === 'restart' && loss.removal?.type === 'expired');
   const refusal = isSilent ? refusals.of(instance, (kind === 'restart' ? loss.removal : loss.event)?.atMs) : undefined;
-  if (refusal) return { cause: 'heartbeats', clause: silenceClauseOf(instance), refusal };
+  const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
+  // A registry that is starting or has no leader refuses all heartbeats, which says nothing about this instance.
+  if (refusal && !(refusal.error && (gap || kind === 'restart')))
+    return { cause: 'heartbeats', clause: silenceClauseOf(instance), refusal };
   if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
   if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
-  const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   if (gap) return { cause: 'registry', clause: clauseOf(loss), guess: gapClauseOf(gap) };
   const ofNode = nodeClauseOf(loss);
   if (ofNode) return { cause: 'node', clause: ofNode };

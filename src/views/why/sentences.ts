@@ -115,11 +115,15 @@ export function silenceClauseOf({ registration, lastHeartbeatMs }: Instance): st
 }
 
 /** Describes refused heartbeats with their address. It does not claim that the instance itself sent them. */
-export function refusalClauseOf({ address, id, lacksRight }: RefusedHeartbeats, { registration }: Instance): string {
+export function refusalClauseOf(
+  { address, id, lacksRight, error }: RefusedHeartbeats,
+  { registration }: Instance,
+): string {
   const token = lacksRight ? 'their token lacked the right' : 'they had no valid token';
+  const reason = error ? `with the error ${error}` : `because ${token}`;
   return id
-    ? `the registry refused heartbeats for instance ${id} from ${address}, because ${token}`
-    : `the registry refused heartbeats from ${address} that may be those of instance ${registration.id}, because ${token}`;
+    ? `the registry refused heartbeats for instance ${id} from ${address}, ${reason}`
+    : `the registry refused heartbeats from ${address} that may be those of instance ${registration.id}, ${reason}`;
 }
 
 export function releaseClauseOf({ event, previousVersion }: Release): string {

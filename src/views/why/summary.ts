@@ -41,7 +41,7 @@ export function summaryOf(
     sentences.push(
       `${periodOf(story)}, and ${refusalClauseOf(refusal, loss.instance)}.`,
       `It accepted the last heartbeat of the instance at ${timeOf(loss.instance.lastHeartbeatMs)}.`,
-      'If the instance sends from that address, check its token.',
+      `If the instance sends from that address, check its ${refusal.error ? 'log for that error' : 'token'}.`,
     );
   } else if (root) {
     cause = 'dependency';
