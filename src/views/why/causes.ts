@@ -6,7 +6,7 @@ import type { RegistryEvent } from '../../model/machine.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
-import { clauseOf, releaseClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
+import { clauseOf, labelOf, refusalClauseOf, releaseClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
@@ -41,8 +41,7 @@ export interface RegistryFacts {
 export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: RegistryFacts): OwnCause {
   const { loss, losses } = outage;
   const { kind, release, instance } = loss;
-  const isSilent = kind === 'heartbeats' || (kind === 'restart' && loss.removal?.type === 'expired');
-  const refusal = isSilent ? refusals.of(instance, (kind === 'restart' ? loss.removal : loss.event)?.atMs) : undefined;
+  const refusal = refusalOf(loss, refusals);
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   // A registry that is starting or has no leader refuses all heartbeats, which says nothing about this instance.
   if (refusal && !(refusal.error && (gap || kind === 'restart')))
@@ -74,13 +73,24 @@ export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: Registry
   return { cause: causeOfKind[kind], clause: clauseOf(loss) };
 }
 
+/** Describes what was recorded about one instance and its node, without a guess. */
+export function ownClauseOf(loss: Loss, { refusals }: Pick<RegistryFacts, 'refusals'>): string {
+  const refusal = refusalOf(loss, refusals);
+  return refusal ? refusalClauseOf(refusal, loss.instance) : (nodeClauseOf(loss) ?? clauseOf(loss));
+}
+
+function refusalOf({ kind, instance, event, removal }: Loss, refusals: Refusals): RefusedHeartbeats | undefined {
+  if (kind === 'heartbeats') return refusals.of(instance, event?.atMs);
+  return kind === 'restart' && removal?.type === 'expired' ? refusals.of(instance, removal.atMs) : undefined;
+}
+
 function restartClauseOf(loss: Loss): string {
   const { event, removal, instance } = loss;
   const restart = registryClauseOf(event);
   if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss)}`;
   const { source } = instance.registration;
   if (source !== undefined) return `${restart}, and the source ${source} was not renewed after that`;
-  return `${restart}, and instance ${instance.registration.id} sent no heartbeat after that`;
+  return `${restart}, and instance ${labelOf(instance)} sent no heartbeat after that`;
 }
 
 /** Says what made a status `unknown`. The event has a reason only if that was not a restart. */

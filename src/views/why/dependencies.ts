@@ -1,7 +1,7 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import { environmentOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
-import { serves, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
+import { isReached } from '../../model/selector/reach.ts';
+import { serves, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { Copies } from '../../registry/sources/copies.ts';
 import type { Verdicts } from '../verdict/index.ts';
@@ -130,11 +130,12 @@ function* findingServingRegion(
   { instance }: Loss,
   atMs: number,
 ): Sliced<string | undefined> {
-  const needed = environmentOf(instance);
+  const caller = instance.registration.metadata.environment;
   for (const [region, catalog] of [...copies.all()].sort(([one], [other]) => one.localeCompare(other))) {
-    for (const { instance: copy } of catalog.service(service)?.entries() ?? []) {
-      const { environment = needed } = copy.registration.metadata;
-      if (environment === needed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
+    const copied = catalog.service(service);
+    for (const { instance: copy } of copied?.entries() ?? []) {
+      const isUsed = !caller || isReached(copy.registration.metadata.environment, caller, !!copied?.sizeIn(caller));
+      if (isUsed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
       if (slice.isOver()) yield;
     }
   }
@@ -148,7 +149,7 @@ export function* describingDependencies(
   instance: Instance | undefined,
 ): Sliced<readonly string[]> {
   if (!instance) return [];
-  const environment = environmentOf(instance);
+  const { environment } = instance.registration.metadata;
   const names = new Set(dependenciesOf(instance).slice(0, maxDependencies));
   const namesByWords = new Map<string, string[]>();
   for (const name of names) {
@@ -157,9 +158,7 @@ export function* describingDependencies(
     for (const each of dependenciesOf(entry?.instance)) if (names.size < maxDependencies) names.add(each);
     if (name === instance.registration.name) continue;
     const whole = yield* verdicts.judging(name);
-    const own = verdictIn(whole, environment);
-    // Other environments may use a dependency that runs elsewhere, but production is assumed not to do that.
-    const verdict = own.state === 'stopped' && environment !== 'production' ? whole : own;
+    const verdict = environment ? verdictIn(whole, environment) : verdictFor(undefined, whole);
     if (serves(verdict) && verdict.region === undefined) continue;
     const words = verdictText({ ...verdict, others: verdictsOf(whole) });
     namesByWords.set(words, [...(namesByWords.get(words) ?? []), name]);

@@ -1,14 +1,13 @@
 /** Describes the instances that drain now. The verdict excuses a restart for a while, but `why` names its failure at once. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { environmentOf } from '../../model/drains/guard.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import type { Environment } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { isFailureKind, kindOfState, type Loss } from './losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from './node-cause.ts';
-import { clauseOf, counted, listOf, sentence } from './sentences.ts';
+import { clauseOf, labelOf, sentence, subjectOf, timeOf } from './sentences.ts';
+import type { Timeline } from './timeline.ts';
 
 const maxSentences = 3;
 
@@ -18,7 +17,7 @@ const maxSentences = 3;
  */
 export function* findingDrained(
   service: ListedService | undefined,
-  environment: Environment | undefined,
+  timeline: Timeline,
   events: readonly RegistryEvent[],
 ): Sliced<readonly Loss[]> {
   const beginnings = new Map<string, RegistryEvent>();
@@ -31,33 +30,33 @@ export function* findingDrained(
   const drained: Loss[] = [];
   for (const instance of service?.sorted() ?? []) {
     if (slice.isOver()) yield;
-    if (!instance.maintenance?.draining || (environment && environmentOf(instance) !== environment)) continue;
+    if (!instance.maintenance?.draining || !timeline.includes(instance)) continue;
     const event = beginnings.get(instance.registration.id);
     drained.push({ kind: kindOfState(instance) ?? 'drain', instance, event, release: undefined });
   }
   return drained;
 }
 
-export function hasFailed({ kind }: Loss): boolean {
+function hasFailed({ kind }: Loss): boolean {
   return isFailureKind(kind);
 }
 
 /** Says who drained the instances. The instances that drain with one node share a sentence. */
 export function* describingDrains(catalog: ReadonlyCatalog, drained: readonly Loss[]): Sliced<readonly string[]> {
   const groups = new Map<string | Loss, string[]>();
-  let more = 0;
+  const rest: string[] = [];
   for (const loss of drained) {
     if (slice.isOver()) yield;
     const key = maintenanceClauseOf(catalog, loss.instance) ?? loss;
     if (!groups.has(key) && groups.size < maxSentences) groups.set(key, []);
-    if (!groups.get(key)?.push(loss.instance.registration.id)) more++;
+    if (!groups.get(key)?.push(labelOf(loss.instance))) rest.push(labelOf(loss.instance));
   }
-  const sentences = [...groups].map(([key, ids]) =>
+  const sentences = [...groups].map(([key, labels]) =>
     typeof key === 'string'
-      ? `${subjectOf(ids)} ${ids.length > 1 ? 'were' : 'was'} drained, because ${key}.`
-      : sentence(clauseOf({ ...key, kind: 'drain' })),
+      ? `${subjectOf(labels)} ${labels.length > 1 ? 'were' : 'was'} drained, because ${key}.`
+      : `${sentence(clauseOf({ ...key, kind: 'drain' }))}${key.event ? ` That was at ${timeOf(key.event.atMs)}.` : ''}`,
   );
-  if (more > 0) sentences.push(`${counted(more, 'other instance')} ${more === 1 ? 'drains' : 'drain'} too.`);
+  if (rest.length > 0) sentences.push(`${subjectOf(rest)} ${rest.length === 1 ? 'drains' : 'drain'} too.`);
   return sentences;
 }
 
@@ -66,13 +65,11 @@ export function sentencesOnFailures(drained: readonly Loss[]): readonly string[]
   const groups = new Map<string, string[]>();
   for (const loss of drained.filter(hasFailed).slice(0, 100)) {
     const clause = nodeClauseOf(loss) ?? clauseOf({ ...loss, event: undefined });
-    groups.set(clause, [...(groups.get(clause) ?? []), loss.instance.registration.id]);
+    groups.set(clause, [...(groups.get(clause) ?? []), labelOf(loss.instance)]);
   }
   return [...groups]
     .slice(0, maxSentences)
-    .map(([clause, ids]) => `${subjectOf(ids)} ${ids.length > 1 ? 'are' : 'is'} drained and not up: ${clause}.`);
-}
-
-function subjectOf(ids: readonly string[]): string {
-  return `${ids.length > 1 ? 'Instances' : 'Instance'} ${listOf(ids)}`;
+    .map(
+      ([clause, labels]) => `${subjectOf(labels)} ${labels.length > 1 ? 'are' : 'is'} drained and not up: ${clause}.`,
+    );
 }

@@ -3,6 +3,7 @@ import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Fact } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
+import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, isRemoval, type Loss } from './losses.ts';
@@ -10,6 +11,7 @@ import { nodeClauseOf } from './node-cause.ts';
 import { findingLast, type Outage } from './outages.ts';
 import {
   clauseOf,
+  labelOf,
   refusalClauseOf,
   releaseClauseOf,
   removalClauseOf,
@@ -53,9 +55,7 @@ export function* collectingFacts({
   };
   const addLoss = (kind: Fact['kind'], loss: Loss) => {
     const ofNode = nodeClauseOf(loss);
-    const clause = ofNode
-      ? `instance ${loss.instance.registration.id} stopped serving, because ${ofNode}`
-      : clauseOf(loss);
+    const clause = ofNode ? `instance ${labelOf(loss.instance)} stopped serving, because ${ofNode}` : clauseOf(loss);
     add(kind, loss.event, loss === outage.loss && refusal ? silenceClauseOf(loss.instance) : clause);
   };
   const { loss, losses, loop, end, timeline } = outage;
@@ -94,8 +94,7 @@ export function* collectingFacts({
   ) {
     if (slice.isOver(events[at]?.type === 'updated' ? longStep : 1)) yield;
     const event = events[at] as RegistryEvent;
-    const isInScope = !outage.environment || event.instance.registration.metadata.environment === outage.environment;
-    const clause = isInScope && updateClauseOf(event);
+    const clause = timeline.includes(event.instance) && updateClauseOf(event);
     if (clause) add('change', event, clause);
     if (clause) updates++;
   }
@@ -127,10 +126,10 @@ export function* collectingFacts({
 }
 
 function endClauseOf({ type, instance, previous, actor }: RegistryEvent): string {
-  const { id, version } = instance.registration;
-  if (type === 'deregistered' || type === 'expired') return `instance ${id} was removed, and other instances served`;
-  if (previous?.maintenance?.draining) return `instance ${id} was undrained${actor ? ` by ${actor}` : ''}`;
-  return `instance ${id} was up${previous ? ' again' : ''}, with version ${version}`;
+  const [label, version] = [labelOf(instance), statedVersion(instance.registration.version)];
+  if (type === 'deregistered' || type === 'expired') return `instance ${label} was removed, and other instances served`;
+  if (previous?.maintenance?.draining) return `instance ${label} was undrained${actor ? ` by ${actor}` : ''}`;
+  return `instance ${label} was up${previous ? ' again' : ''}${version ? `, with version ${version}` : ''}`;
 }
 
 export function startMsOf({ at, since = at }: ClusterEvent): number {

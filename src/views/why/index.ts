@@ -18,12 +18,14 @@ import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { findingNodeProblems } from '../nodes.ts';
 import { type Records, Verdicts } from '../verdict/index.ts';
-import { ownCauseOf, registryClauseOf } from './causes.ts';
+import { describingAbsent } from './absent.ts';
+import { type OwnCause, ownCauseOf, registryClauseOf } from './causes.ts';
 import { describingDependencies, findFailedDependencies } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts } from './facts.ts';
 import { type Inquiry, type Investigation, investigate } from './investigation.ts';
 import { findLeaders } from './leaders.ts';
+import { isCrash, type Loss } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
 import { findNodeCause, summaryOfNodes } from './node-cause.ts';
 import { isPassing, type Outage } from './outages.ts';
@@ -94,9 +96,7 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
     const summary = summaryOfNodes(await reader.run(findingNodeProblems(catalog, refusals, nowMs)));
     return { service, summary, ...(present && { verdict: present.verdict }), facts: [], affected: [] };
   }
-  // If one of several environments needs attention, the explanation is about that environment.
-  const { needs_attention, others, environment } = present?.verdict ?? {};
-  const focused = needs_attention && others ? { ...inquiry, environment } : inquiry;
+  const focused = present ? focusedOn(present, inquiry) : inquiry;
   const investigation = await investigate({ catalog, reader }, focused);
   const outage = await explainOutage(means, focused, investigation, present);
   const budget = { left: budgets.leaders };
@@ -115,11 +115,27 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
 interface Present {
   readonly verdicts: Verdicts;
   readonly verdict: Verdict;
+  /** The ids of the instances that count as failed, in all environments. */
+  readonly failed: ReadonlySet<string>;
 }
 
 function* findingPresent(records: Records, { service, environment }: Inquiry): Sliced<Present> {
   const verdicts = yield* Verdicts.preparing(records);
-  return { verdicts, verdict: verdictIn(yield* verdicts.judging(service), environment) };
+  const failed = new Set<string>();
+  return { verdicts, failed, verdict: verdictIn(yield* verdicts.judging(service, undefined, failed), environment) };
+}
+
+/** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
+function focusedOn({ verdict, failed }: Present, inquiry: Inquiry): Inquiry {
+  const { needs_attention, others, environment, environment_assumed } = verdict;
+  const isChosen = needs_attention && others !== undefined;
+  const isOfOne = isChosen || (inquiry.environment !== undefined && verdict.serving + verdict.failed > 0);
+  return {
+    ...inquiry,
+    ...(isChosen && { environment }),
+    ...(needs_attention && { failed }),
+    isUnnamed: isOfOne && (environment === undefined || environment_assumed),
+  };
 }
 
 async function explainOutage(
@@ -138,35 +154,50 @@ async function explainOutage(
   const outage = investigation.outage && endedBy(verdict, investigation.outage);
   const lasts = outage?.isCurrent === true && !outage.end && !hasLater;
   const warnings = present ? await reader.run(describingDependencies(catalog, present.verdicts, timeline.latest)) : [];
-  const evidence = verdict ? await reader.run(describingPresent(state, inquiry, investigation, verdict, lasts)) : [];
+  const describePresent = async (named: ReadonlySet<string> = new Set()) =>
+    verdict ? reader.run(describingPresent(state, refusals, inquiry, investigation, verdict, named)) : [];
   // A problem of the present is not explained by an outage that is over, unless the instances keep failing.
   if (!outage || (!lasts && !hasLater && verdict?.needs_attention && verdict.state !== 'flapping')) {
     const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents, verdict));
-    return { ...calm, summary: [calm.summary, ...evidence, ...warnings].join(' ') };
+    return { ...calm, summary: [calm.summary, ...(await describePresent()), ...warnings].join(' ') };
   }
   const recorded = ownCauseOf(outage, registry);
   const { refusal } = recorded;
   const mayBeNode = recorded.cause === 'node' || recorded.cause === 'drain';
   const node = mayBeNode ? await findNodeCause(sources, outage.loss, { left: budgets.node }) : undefined;
-  const own = node ? { ...recorded, clause: node.clause } : recorded;
-  // A dependency that failed at the same time was probably on the same node, and is no cause.
-  const chain =
-    refusal || node ? [] : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
-  const { affected, region } = await findSurroundings(sources, outage, { left: budgets.surroundings });
+  const { affected, region, ...around } = await findSurroundings(sources, outage, { left: budgets.surroundings });
+  const silence = refusal || recorded.cause === 'registry' || isCrash(outage.loss.removal) ? undefined : around.silence;
+  const own: OwnCause = node
+    ? { ...recorded, clause: node.clause }
+    : silence
+      ? { cause: 'heartbeats', clause: recorded.clause }
+      : recorded;
+  // Evidence about the instance and its host comes first. A dependency that failed at the same time shared their fate.
+  const failedFirst =
+    refusal || node || silence?.host
+      ? []
+      : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
+  const chain = silence?.others.includes(failedFirst.at(-1)?.service ?? '') ? [] : failedFirst;
   const { begin, end } = outage;
-  const outOf =
-    node && lasts && outage.isPartial && verdict?.state === 'degraded' ? verdict.serving + verdict.failed : undefined;
-  const words = lasts && outOf === undefined ? wordsFor(outage, verdict, inquiry) : undefined;
-  const { cause, sentences } = summaryOf(
-    { service, outage, lasts, words, searchedMs, chain, region: node ? undefined : region, node, outOf, ...registry },
+  const words = lasts ? wordsFor(outage, verdict, inquiry) : undefined;
+  const shared = { node, region: node ? undefined : region, silence: chain.length > 0 ? undefined : silence };
+  const { cause, sentences, named } = summaryOf(
+    { service, outage, lasts, words, searchedMs, chain, ...shared, ...registry },
     own,
   );
+  const evidence = await describePresent(lasts ? named : undefined);
+  const isOmitted = ({
+    instance: {
+      registration: { id },
+    },
+  }: Loss) => !named.has(id) && !(lasts && verdict && (inquiry.failed?.has(id) || catalog.find(service, id)));
+  const others = await reader.run(describingAbsent(outage.losses.filter(isOmitted), 'past', registry));
   const latest = timeline.downtimes.at(-1);
   const isOver = verdict !== undefined && !lasts;
   const restart = isOver && latest?.loss.kind === 'restart' && !isPassing(outage.loss) ? latest.begin : undefined;
   const summary = [
     ...(verdict && words === undefined ? [`${service} is ${verdictText(verdict)}${isOver ? ' now' : ''}.`] : []),
-    ...(isOver ? [...evidence, ...sentences] : [...sentences, ...evidence]),
+    ...(isOver ? [...evidence, ...sentences, ...others] : [...sentences, ...others, ...evidence]),
     ...(hasLater && !end ? ['The service has too many later changes to find the end of this outage.'] : []),
     ...(restart && restart.revision > (begin?.revision ?? 0)
       ? [`Later, its status was unknown for a while, because ${registryClauseOf(restart)} at ${timeOf(restart.atMs)}.`]

@@ -1,6 +1,6 @@
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
+import { standingOf } from '../../model/traffic.ts';
 import { heartbeatsMissing } from '../../registry/check-states.ts';
 import { isTerminating, startingMs } from '../verdict/rollouts.ts';
 
@@ -87,11 +87,11 @@ export function failingCheckOf({ registration, checks = [] }: Instance) {
 /** Returns why a listed instance does not serve, or `null` if it serves. */
 export function kindOfState(instance: Instance): LossKind | null {
   const hasSource = instance.registration.source !== undefined;
-  const isUnhealthy = instance.status === 'unhealthy' || instance.presumed === 'unhealthy';
-  if (isUnhealthy && hasSource) return isTerminating(instance) ? 'drain' : 'reported';
-  if (isUnhealthy) return failingCheckOf(instance) ? 'check' : 'heartbeats';
+  const { serves, hasFailed } = standingOf(instance);
+  if (serves) return null;
+  if (hasFailed && hasSource) return isTerminating(instance) ? 'drain' : 'reported';
+  if (hasFailed) return failingCheckOf(instance) ? 'check' : 'heartbeats';
   if (instance.maintenance?.draining) return 'drain';
-  if (isTakenAsUp(instance)) return null;
   if (hasSource) return 'unconfirmed';
   return instance.checks ? 'unchecked' : 'restart';
 }

@@ -2,8 +2,6 @@ import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { nearestName } from '../../base/text/nearest-name.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Explanation } from '../../model/causes/explanation.ts';
-import type { Instance } from '../../model/machine.ts';
-import { assumedEnvironment } from '../../model/records.ts';
 import { conditionOf } from '../../model/traffic.ts';
 import { type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -49,8 +47,6 @@ export function* explainingNoOutage(
     const unknown = `${subject} has no ${isAbroad ? 'local ' : ''}instance${where}, and the history shows none ${since}.`;
     return answer(similar ? `${unknown} Did you mean ${similar}?` : unknown);
   }
-  const isThere = ({ registration }: Instance) =>
-    !environment || (registration.metadata.environment ?? assumedEnvironment) === environment;
   if (atMs === undefined) {
     const words = verdict ? verdictText(verdict) : '';
     const state = `${service} is ${words}${words.endsWith(where) ? '' : where}`;
@@ -69,9 +65,11 @@ export function* explainingNoOutage(
   }
   const hadInstance =
     past.unseen > 0 ||
-    (yield* findingLast(past.initial, isThere)) >= 0 ||
-    (yield* findingLast(past.events, (event) => event.atMs <= atMs && !isRemoval(event) && isThere(event.instance))) >=
-      0;
+    (yield* findingLast(past.initial, timeline.includes)) >= 0 ||
+    (yield* findingLast(
+      past.events,
+      (event) => event.atMs <= atMs && !isRemoval(event) && timeline.includes(event.instance),
+    )) >= 0;
   const { downtimes } = timeline;
   const position = yield* findingLast(downtimes, ({ end }) => end !== undefined && end.atMs <= atMs);
   const [before, after] = [downtimes[position]?.begin, downtimes[position + 1]?.begin];

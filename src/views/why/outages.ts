@@ -1,6 +1,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { assumedEnvironment, type Environment } from '../../model/records.ts';
+import type { Environment } from '../../model/records.ts';
+import { isReached } from '../../model/selector/reach.ts';
 import { expiredMs } from '../service-past.ts';
 import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
@@ -37,8 +38,12 @@ export interface Question {
   readonly atMs: number | undefined;
   readonly nowMs: number;
   readonly environment: Environment | undefined;
-  /** If true, instances without an environment belong to any `environment`, and not only to production. */
+  /** If true, the question is about the instances without an environment, because the verdict is. */
+  readonly isUnnamed?: boolean | undefined;
+  /** If true, a question without an environment is about all instances together, because such a caller reaches them all. */
   readonly isForDependent?: boolean | undefined;
+  /** The ids of the instances for which the verdict asks for attention. Only a question about the present has them. */
+  readonly failed?: ReadonlySet<string> | undefined;
 }
 
 export interface Finding {
@@ -57,16 +62,19 @@ export function* findingOutage(past: ServicePast, question: Question): Sliced<Fi
     if (slice.isOver()) yield;
     environments.add(environmentOf(instance));
   }
-  const { environment, isForDependent } = question;
-  // Other environments may use a dependency that runs elsewhere, but production is assumed not to do that.
-  const usesAny = isForDependent && !environments.has(environment) && environment !== 'production';
+  const { environment, isForDependent, isUnnamed } = question;
   const namesNone = environments.size === 1 && environments.has(undefined);
-  const whole = yield* findingIn(past, question, usesAny || namesNone ? undefined : environment);
-  if (environment !== undefined || environments.size < 2) return whole;
+  const findingFor = (caller: Environment | undefined) =>
+    findingIn(past, question, caller, (instance) => {
+      const own = environmentOf(instance);
+      return isUnnamed ? own === undefined : !caller || isReached(own, caller, environments.has(caller));
+    });
+  const whole = yield* findingFor(namesNone ? undefined : environment);
+  if (environment !== undefined || isForDependent || isUnnamed || environments.size < 2) return whole;
   let best = whole;
   for (const each of ['production', 'staging', 'development'] as const) {
-    if (!environments.has(each) || (isForDependent && each !== 'production')) continue;
-    const found = yield* findingIn(past, question, each);
+    if (!environments.has(each)) continue;
+    const found = yield* findingFor(each);
     if (found.outage && isMoreTelling(found.outage, best.outage)) best = found;
   }
   return best;
@@ -87,13 +95,15 @@ function isMoreTelling(outage: Outage, best: Outage | undefined): boolean {
   );
 }
 
-function* findingIn(past: ServicePast, question: Question, environment: Environment | undefined): Sliced<Finding> {
-  const isIncluded = (instance: Instance) =>
-    environment === undefined ||
-    (environmentOf(instance) ?? (question.isForDependent ? environment : assumedEnvironment)) === environment;
+function* findingIn(
+  past: ServicePast,
+  question: Question,
+  environment: Environment | undefined,
+  isIncluded: (instance: Instance) => boolean,
+): Sliced<Finding> {
   const timeline = yield* new Timeline(isIncluded).replaying(past);
-  const { atMs, nowMs } = question;
-  const found = yield* atMs === undefined ? findingLatest(timeline, nowMs) : findingAt(timeline, atMs);
+  const { atMs } = question;
+  const found = yield* atMs === undefined ? findingLatest(timeline, question) : findingAt(timeline, atMs);
   return { timeline, outage: found && { ...found, environment, timeline } };
 }
 
@@ -111,20 +121,16 @@ function* findingAt(timeline: Timeline, atMs: number): Sliced<Found | undefined>
   return yield* describingPartial(timeline, losses[lost], true, atMs);
 }
 
-function* findingLatest(timeline: Timeline, nowMs: number): Sliced<Found | undefined> {
+function* findingLatest(timeline: Timeline, { nowMs, failed }: Question): Sliced<Found | undefined> {
   const { downtimes, losses } = timeline;
   if (downtimes.length > 0 && !downtimes.at(-1)?.end)
     return yield* describingDowntime(timeline, downtimes.length - 1, true);
+  const open = failed && (yield* describingFailed(timeline, failed));
+  if (open) return open;
   const real = yield* findingLast(downtimes, ({ loss }) => !isPassing(loss));
   const endRevision = downtimes[real]?.end?.revision ?? -1;
   const isLater = ({ event }: Loss) => (event?.revision ?? 0) > endRevision;
   const isLacking = (loss: Loss) => !loss.end && lacksAt(loss, nowMs);
-  // A failure that is still open comes first.
-  const open = yield* findingLast(
-    losses,
-    (loss) => isLacking(loss) && isFailureKind(loss.kind) && (isLater(loss) || !hasLeft(loss)),
-  );
-  if (open >= 0) return yield* describingPartial(timeline, losses[open], true, nowMs);
   const isTelling = (loss: Loss) =>
     isFailureKind(loss.kind) ? !isOnlyStarting(loss, nowMs) : isLacking(loss) && !isPassing(loss);
   const latest = losses[yield* findingLast(losses, (loss) => isLater(loss) && isTelling(loss))];
@@ -132,6 +138,19 @@ function* findingLatest(timeline: Timeline, nowMs: number): Sliced<Found | undef
   return downtimes.length > 0
     ? yield* describingDowntime(timeline, real >= 0 ? real : downtimes.length - 1, false)
     : undefined;
+}
+
+/** Describes the present partial outage. The latest kind of failure explains it, and an instance that starts comes last. */
+function* describingFailed(timeline: Timeline, failed: ReadonlySet<string>): Sliced<Found | undefined> {
+  const losses: Loss[] = [];
+  for (const loss of timeline.losses) {
+    if (slice.isOver()) yield;
+    const { id } = loss.instance.registration;
+    if (failed.has(id) && timeline.lastLossOf(id) === loss) losses.push(loss);
+  }
+  const latest = losses.findLast(({ kind, isStart }) => isFailureKind(kind) && !isStart) ?? losses.at(-1);
+  const loss = losses.find(({ kind, isStart }) => kind === latest?.kind && isStart === latest.isStart);
+  return loss && { isPartial: true, loss, losses, begin: loss.event, end: undefined, isCurrent: true };
 }
 
 /** Returns whether the status of an instance was only unknown for a while, as after each restart of the registry. */
@@ -190,7 +209,7 @@ function* describingDowntime(timeline: Timeline, position: number, isCurrent: bo
   return { isPartial: false, loss, losses, begin, end: last.end, isCurrent, loop, laterFailure: last.laterFailure };
 }
 
-/** Describes the partial outage that consists of a loss and of the similar losses that were open at the same time. */
+/** Describes the partial outage that consists of a loss and of the other losses that were open at the same time. */
 function* describingPartial(
   timeline: Timeline,
   chosen: Loss | undefined,
@@ -203,11 +222,11 @@ function* describingPartial(
   for (const loss of timeline.losses) {
     if (slice.isOver()) yield;
     const isOpen = lacksAt(loss, atMs) && (!loss.end || loss.end.atMs > atMs);
-    if (loss !== chosen && !(isOpen && loss.kind === chosen.kind)) continue;
+    if (loss !== chosen && !isOpen) continue;
     losses.push(loss);
-    end = end && loss.end && (loss.end.revision > end.revision ? loss.end : end);
+    if (loss.kind === chosen.kind) end = end && loss.end && (loss.end.revision > end.revision ? loss.end : end);
   }
-  const [loss = chosen] = losses;
+  const loss = losses.find(({ kind }) => kind === chosen.kind) ?? chosen;
   return { isPartial: true, loss, losses, begin: loss.event, end, isCurrent };
 }
 

@@ -3,6 +3,7 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
+import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
 import { environmentOf } from '../../model/drains/guard.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Unserved } from '../../model/overview.ts';
@@ -13,36 +14,45 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { describingMinimum } from '../minimums.ts';
 import { tallying } from '../verdict/tally.ts';
-import { describingDrains, findingDrained, hasFailed, sentencesOnFailures } from './drains.ts';
+import { describingAbsent, findingAbsent } from './absent.ts';
+import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import { isRemoval } from './losses.ts';
+import { isRemoval, type Loss } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { counted, listOf, quoted, timeOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
 export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage): boolean {
-  if (environment !== undefined && environment !== (verdict.environment ?? environment)) return false;
+  if (environment !== undefined && !verdict.environment_assumed && environment !== (verdict.environment ?? environment))
+    return false;
   if (isPartial) return verdict.state === 'degraded';
   return verdict.region === undefined && ['down', 'missing', 'unknown', 'draining'].includes(verdict.state);
 }
 
 /**
  * Returns the evidence of the verdict as sentences.
- * @param isExplained true if other sentences explain a current outage
+ * @param named the ids of the instances that the sentences on a lasting outage account for
  */
 export function* describingPresent(
   registry: Pick<RegistryState, 'catalog' | 'copies' | 'drainedTombstones'>,
-  { service, nowMs, environment }: Inquiry,
-  { past }: Investigation,
+  refusals: Refusals,
+  { service, nowMs, failed }: Inquiry,
+  { past, timeline }: Investigation,
   verdict: Verdict,
-  isExplained: boolean,
+  named: ReadonlySet<string>,
 ): Sliced<readonly string[]> {
   const { catalog, copies } = registry;
   const { state, region, failure, unserved } = verdict;
   const sentences: string[] = [];
+  const isOmitted = ({ instance }: Loss) => !named.has(instance.registration.id);
+  const absent = yield* findingAbsent(catalog.service(service), timeline, failed ?? []);
+  const drained = yield* findingDrained(catalog.service(service), timeline, past.events);
+  const out = absent.length + drained.length;
+  if (state === 'degraded') sentences.push(`It lacks ${out} of its ${out + verdict.serving} instances.`);
+  sentences.push(...(yield* describingAbsent(absent.filter(isOmitted), 'present', { refusals })));
   if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, verdict, nowMs));
-  else if (failure && !isExplained)
+  else if (failure && (failure.kind === 'restart' || out + named.size === 0))
     sentences.push(`Instance ${shortLine(failureText(failure), 3 * maxReasonCharacters)}.`);
   if (unserved && (state === 'unserved' || state === 'draining')) sentences.push(unservedSentenceOf(unserved));
   if (region !== undefined) sentences.push(yield* describingRegions(copies, service, verdict));
@@ -52,18 +62,21 @@ export function* describingPresent(
     );
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
-  const drained = yield* findingDrained(catalog.service(service), environment, past.events);
-  // Without a serving instance, the outage names the drain. Below the minimum, the sentences on the minimum do.
-  if (verdict.serving > 0 && verdict.serving >= (verdict.min_up ?? 0))
-    sentences.push(...(yield* describingDrains(catalog, isExplained ? drained.filter(hasFailed) : drained)));
-  // If other instances serve, a lasting outage is about the failure, and has named it.
-  if (!isExplained || verdict.serving === 0) sentences.push(...sentencesOnFailures(drained));
+  // Below the minimum, the sentences on the minimum name the drains.
+  if (verdict.serving >= (verdict.min_up ?? 0)) {
+    // While other instances serve, a lasting outage is about the failure of an instance, and not about its drain.
+    sentences.push(...(yield* describingDrains(catalog, verdict.serving > 0 ? drained : drained.filter(isOmitted))));
+  }
+  sentences.push(...sentencesOnFailures(verdict.serving > 0 ? drained.filter(isOmitted) : drained));
   const tombstones = registry.drainedTombstones(service);
   sentences.push(
     ...(yield* describingMinimum(catalog.service(service), verdict, past.events.toReversed(), tombstones)),
   );
   for (const other of verdictsOf(verdict).slice(1)) {
-    if (other.needs_attention) sentences.push(`In ${other.environment}, it is ${verdictText(other)}.`);
+    if (other.needs_attention)
+      sentences.push(
+        `${other.environment ? `In ${other.environment}` : 'Without an environment'}, it is ${verdictText(other)}.`,
+      );
   }
   return sentences;
 }

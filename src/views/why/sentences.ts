@@ -3,6 +3,7 @@ import { readReason } from '../../model/causes/recorded-reasons.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
+import { instanceLabel, statedVersion } from '../../model/nodes/instance-names.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
@@ -28,6 +29,14 @@ export function listOf(names: readonly string[]): string {
   return shown.length > 1 ? `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}` : shown.join('');
 }
 
+export function labelOf({ registration }: Instance): string {
+  return instanceLabel(registration);
+}
+
+export function subjectOf(labels: readonly string[]): string {
+  return `${labels.length > 1 ? 'Instances' : 'Instance'} ${listOf(labels)}`;
+}
+
 /** Marks text from a client as a quotation on one line. Its own quotation marks are escaped. */
 export function quoted(text: string): string {
   return JSON.stringify(shortLine(text, maxQuotedCharacters));
@@ -49,17 +58,16 @@ export function forcedIn(event: RegistryEvent | undefined): string {
 
 /** Describes why an instance stopped serving, as a clause that begins in lower case. */
 export function clauseOf({ kind, instance, event }: Loss): string {
-  const subject = `instance ${instance.registration.id}`;
+  const subject = `instance ${labelOf(instance)}`;
   const { source } = instance.registration;
   switch (kind) {
     case 'crash':
       return `${subject} crashed with ${shortLine(event?.reason ?? '', maxQuotedCharacters)}`;
     case 'check': {
       const { id = '', type, target, output } = failingCheckOf(instance) ?? {};
-      const node = nodeNameOf(instance.registration);
-      if (node !== undefined) {
+      if (nodeNameOf(instance.registration) !== undefined) {
         const result = output ? ` with ${quoted(output)}` : '';
-        return `the check ${shortLine(id, maxQuotedCharacters)} of ${subject} on ${node} failed${result}`;
+        return `the check ${shortLine(id, maxQuotedCharacters)} of ${subject} failed${result}`;
       }
       // A check of Consul's API is critical until its first report.
       if (type === 'ttl' && !output && event?.type === 'registered') return `${subject} had not reported its ttl check`;
@@ -90,7 +98,7 @@ export function clauseOf({ kind, instance, event }: Loss): string {
 
 export function removalClauseOf(event: RegistryEvent): string {
   const { type, instance, reason } = event;
-  const subject = `instance ${instance.registration.id}`;
+  const subject = `instance ${labelOf(instance)}`;
   const { source } = instance.registration;
   if (isSourceExpiry(event)) return `${subject} was removed, because the source ${source} was not renewed`;
   if (source !== undefined && type === 'deregistered') {
@@ -111,7 +119,7 @@ export function removalClauseOf(event: RegistryEvent): string {
 
 /** Describes missing heartbeats of an instance that may have sent some, which were refused. */
 export function silenceClauseOf({ registration, lastHeartbeatMs }: Instance): string {
-  return `the registry accepted no heartbeat of instance ${registration.id} after ${timeOf(lastHeartbeatMs)}`;
+  return `the registry accepted no heartbeat of instance ${instanceLabel(registration)} after ${timeOf(lastHeartbeatMs)}`;
 }
 
 /** Describes refused heartbeats with their address. It does not claim that the instance itself sent them. */
@@ -122,12 +130,14 @@ export function refusalClauseOf(
   const token = lacksRight ? 'their token lacked the right' : 'they had no valid token';
   const reason = error ? `with the error ${error}` : `because ${token}`;
   return id
-    ? `the registry refused heartbeats for instance ${id} from ${address}, ${reason}`
-    : `the registry refused heartbeats from ${address} that may be those of instance ${registration.id}, ${reason}`;
+    ? `the registry refused heartbeats for instance ${instanceLabel(registration)} from ${address}, ${reason}`
+    : `the registry refused heartbeats from ${address} that may be those of instance ${instanceLabel(registration)}, ${reason}`;
 }
 
 export function releaseClauseOf({ event, previousVersion }: Release): string {
-  return `version ${event.instance.registration.version} was registered${byWhom(event)} to follow ${previousVersion}`;
+  const [version, previous] = [event.instance.registration.version, previousVersion].map(statedVersion);
+  const subject = version ? `version ${version}` : 'an instance without a version';
+  return `${subject} was registered${byWhom(event)}${previous ? ` to follow ${previous}` : ''}`;
 }
 
 /** Describes a change of an instance's registration or weight. It returns `null` for any other event. */
@@ -140,5 +150,5 @@ export function updateClauseOf(event: RegistryEvent): string | null {
   const [weight, previousWeight] = [instance, previous].map(({ maintenance }) => maintenance?.weight ?? defaultWeight);
   if (weight !== previousWeight) fields.push('weight');
   if (fields.length === 0) return null;
-  return `instance ${instance.registration.id} got a change of its ${listOf(fields)}${byWhom(event)}`;
+  return `instance ${labelOf(instance)} got a change of its ${listOf(fields)}${byWhom(event)}`;
 }

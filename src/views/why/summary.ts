@@ -7,7 +7,18 @@ import type { FailedDependency } from './dependencies.ts';
 import { earliestMsOf, isCrash, isFailureKind, type Loss } from './losses.ts';
 import type { NodeCause } from './node-cause.ts';
 import { isPassing, type Outage } from './outages.ts';
-import { clauseOf, counted, listOf, quoted, refusalClauseOf, removalClauseOf, sentence, timeOf } from './sentences.ts';
+import {
+  clauseOf,
+  counted,
+  labelOf,
+  listOf,
+  quoted,
+  refusalClauseOf,
+  removalClauseOf,
+  sentence,
+  timeOf,
+} from './sentences.ts';
+import { silenceSentenceOf } from './shared-silence.ts';
 import type { Surroundings } from './surroundings.ts';
 
 export interface Story extends RegistryFacts {
@@ -22,16 +33,18 @@ export interface Story extends RegistryFacts {
   readonly chain: readonly FailedDependency[];
   readonly region: Surroundings['region'];
   readonly node: NodeCause | undefined;
-  /** The number of the service's instances, if it has lost only some of them with a node, and still lacks them. */
-  readonly outOf: number | undefined;
+  readonly silence: Surroundings['silence'];
 }
 
-/** States when an outage was and what was recorded. A cause that follows only from the order in time comes second. */
+/**
+ * States when an outage was and what was recorded. A cause that follows only from the order in time comes second.
+ * The result has the ids of the instances that its sentences account for.
+ */
 export function summaryOf(
   story: Story,
   own: OwnCause,
-): { readonly cause: Cause | undefined; readonly sentences: readonly string[] } {
-  const { outage, chain, region, node, clusterEvents } = story;
+): { readonly cause: Cause | undefined; readonly sentences: readonly string[]; readonly named: ReadonlySet<string> } {
+  const { outage, chain, region, node, silence, clusterEvents } = story;
   const { loss, losses, loop, begin } = outage;
   const { refusal } = own;
   const root = chain.at(-1);
@@ -77,7 +90,8 @@ export function summaryOf(
     sentences.push(
       'The registry restarted after that heartbeat, and presumed the instance to be up until the next one was overdue.',
     );
-  if (cause === 'heartbeats' && !region && !crash && !refusal)
+  if (silence && !region && !(node && silence.host)) sentences.push(silenceSentenceOf(silence));
+  if (cause === 'heartbeats' && !silence && !region && !crash && !refusal)
     sentences.push('The history does not show why the heartbeats stopped.');
   if (cause === 'source' && story.lasts && loss.kind === 'unconfirmed' && !sequel)
     sentences.push('The instance itself may still run. "chora-manifest sources" shows the state of its source.');
@@ -89,16 +103,18 @@ export function summaryOf(
     sentences.push(`${counted(node.others, 'other service')} lost an instance on ${node.node} too.`);
   const isWithNode = ({ kind, instance }: Loss) => kind === 'drain' && nodeNameOf(instance.registration) === node?.node;
   const drained = node && loss.kind === 'drain' ? losses.filter(isWithNode) : [];
-  const ids = new Set(drained.map(({ instance }) => instance.registration.id));
-  if (ids.size > 1) sentences.push(`The drain took out the instances ${listOf([...ids].sort())}.`);
-  ids.add(loss.instance.registration.id);
-  const others = losses.filter((each) => !ids.has(each.instance.registration.id) && !isCounted(each, story)).length;
-  if (others > 0) sentences.push(`${counted(others, 'other instance')} did not serve either.`);
+  const labels = drained.map(({ instance }) => labelOf(instance)).sort();
+  if (labels.length > 1) sentences.push(`The drain took out the instances ${listOf(labels)}.`);
+  const named = new Set(
+    [loss, ...drained, earlier ?? loss, (!loop && laterFailure) || loss].map(
+      ({ instance }) => instance.registration.id,
+    ),
+  );
   if (region)
     sentences.push(
       `In the region ${quoted(region.name)}, instances of ${listOf(region.others)} failed at the same time.`,
     );
-  return { cause, sentences };
+  return { cause, sentences, named };
 }
 
 function likely(guess: string): string {
@@ -122,20 +138,11 @@ function sentencesOnDependency(story: Story, root: FailedDependency): readonly s
   ];
 }
 
-/** Returns whether a loss is one of those that `periodOf` counts for the node. */
-function isCounted({ instance }: Loss, { node, outOf }: Story): boolean {
-  return outOf !== undefined && nodeNameOf(instance.registration) === node?.node;
-}
-
 function periodOf(story: Story): string {
-  const { service, outage, lasts, words, searchedMs, outOf } = story;
+  const { service, outage, lasts, words, searchedMs } = story;
   const { isPartial, environment, begin, end, loss } = outage;
   const where = environment ? ` in ${environment}` : '';
   const from = begin ? timeOf(begin.atMs) : `before ${timeOf(searchedMs)}`;
-  if (outOf !== undefined) {
-    const lost = outage.losses.filter((each) => isCounted(each, story)).length;
-    return `${service} lost ${lost} of ${outOf} instances${where} ${begin ? 'at ' : ''}${from}`;
-  }
   if (words !== undefined) return `${service} has been ${words} since ${from}`;
   // The verdict has the word for the present, so this sentence only states the fact.
   if (lasts) return `${isPartial ? 'Not every' : 'No'} local instance has served${where} since ${from}`;

@@ -1,11 +1,13 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
+import { isReached } from '../../model/selector/reach.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { Budget, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
 import { cameFirst, isFailureKind, kindOfChange, type Loss, latestMsOf } from './losses.ts';
 import type { Outage } from './outages.ts';
+import { findingSharedSilence, type SharedSilence } from './shared-silence.ts';
 
 /** The most events of other services that one walk examines. */
 const maxEvents = 10_000;
@@ -31,6 +33,7 @@ export interface Surroundings {
   readonly affected: readonly Loss[];
   /** It is set if the instances of several services failed together, and mostly in the region of the outage. */
   readonly region: { readonly name: string; readonly others: readonly string[] } | undefined;
+  readonly silence?: SharedSilence | undefined;
 }
 
 export async function findSurroundings(sources: Sources, outage: Outage, budget: Budget): Promise<Surroundings> {
@@ -54,7 +57,7 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
   const isAffected = (failure: Loss) => {
     const [own, other] = [loss, failure].map(({ instance }) => instance.registration.metadata.environment);
     return (
-      (!own || !other || own === other || (!outage.isPartial && !outage.environment && other !== 'production')) &&
+      (!other || isReached(own, other, !!catalog.service(nameOf(loss))?.sizeIn(other))) &&
       cameFirst(loss, failure) &&
       latestMsOf(failure) <= endMs
     );
@@ -71,7 +74,12 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
     ).failures.find(isAffected);
     if (failure) affected.set(service, failure);
   }
-  return { affected: [...affected.values()], region: await reader.run(findingRegion(loss, failures, affected)) };
+  const silence = await reader.run(findingSharedSilence(loss, failures));
+  return {
+    affected: [...affected.values()],
+    silence,
+    region: await reader.run(findingRegion(loss, failures, affected)),
+  };
 }
 
 function nameOf({ instance }: Loss): string {

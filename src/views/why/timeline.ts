@@ -49,9 +49,11 @@ export class Timeline {
   readonly releases: Release[] = [];
   /** The latest known instance, whose registration names the dependencies even if the service is gone. */
   latest: Instance | undefined;
-  readonly #isIncluded: (instance: Instance) => boolean;
+  /** Returns whether the question is about an instance. */
+  readonly includes: (instance: Instance) => boolean;
   #serving = 0;
   readonly #open = new Map<string, Loss>();
+  readonly #last = new Map<string, Loss>();
   /** The losses of removed instances. Each new instance replaces the latest of them. */
   readonly #vacancies: Loss[] = [];
   /** When instances were added that replaced no removed instance. */
@@ -66,14 +68,14 @@ export class Timeline {
   #version: string | undefined;
 
   constructor(isIncluded: (instance: Instance) => boolean) {
-    this.#isIncluded = isIncluded;
+    this.includes = isIncluded;
   }
 
   *replaying({ events, initial, unseen }: ServicePast): Sliced<this> {
     this.#serving = unseen;
     for (const instance of initial) {
       if (slice.isOver()) yield;
-      if (!this.#isIncluded(instance)) continue;
+      if (!this.includes(instance)) continue;
       this.latest = instance;
       this.#version = instance.registration.version;
       this.#count(instance, 1);
@@ -89,10 +91,18 @@ export class Timeline {
     return this;
   }
 
+  lastLossOf(id: string): Loss | undefined {
+    return this.#last.get(id);
+  }
+
+  isStarting(id: string): boolean {
+    return this.#starting.has(id);
+  }
+
   #apply(event: RegistryEvent): void {
     const { instance } = event;
-    const before = event.previous && this.#isIncluded(event.previous) ? event.previous : null;
-    const isIncluded = this.#isIncluded(instance);
+    const before = event.previous && this.includes(event.previous) ? event.previous : null;
+    const isIncluded = this.includes(instance);
     if (!before && !isIncluded) return;
     const after = isIncluded && !isRemoval(event) ? instance : null;
     this.latest = instance;
@@ -176,6 +186,7 @@ export class Timeline {
     const isStart = (isNew || restarts || reboots) && !(event && isRemoval(event));
     const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart, stoppedMs };
     this.losses.push(loss);
+    this.#last.set(instance.registration.id, loss);
     this.#open.set(instance.registration.id, loss);
     return loss;
   }

@@ -138,7 +138,7 @@ describe('releases', () => {
     stage.wait(10);
     stage.crash('api/old');
     stage.crash('api/new');
-    await expectWhy('api', 'crash', '1 other instance');
+    await expectWhy('api', 'crash', 'Also, instance old crashed');
     stage.start('api/new', { version: '3.0.0' });
     stage.drain('api/new');
     await expectWhy('api', 'drain', 'drained');

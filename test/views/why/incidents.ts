@@ -13,6 +13,7 @@ import { MachineDriver, registration } from '../../registry/machine-driver.ts';
 
 interface StartOptions extends Metadata {
   readonly version?: string;
+  readonly host?: string;
   readonly hasCheck?: boolean;
   readonly role?: Pick<Registration, 'candidate' | 'confirms_handover'>;
 }
@@ -51,10 +52,16 @@ export class Incidents extends MachineDriver {
     this.heartbeat(...up.map(({ leaseId }) => leaseId).sort((one, other) => one - other));
   }
 
-  start(instance: string, { version = '1.0.0', hasCheck, role, ...metadata }: StartOptions = {}): void {
+  start(instance: string, { version = '1.0.0', host, hasCheck, role, ...metadata }: StartOptions = {}): void {
     const { name, id } = keyOf(instance);
     const checks = [{ id: 'http', type: 'http', target: 'http://10.0.0.9/health', interval: 10, timeout: 2 }] as const;
-    const record = { ...registration(name, id, metadata), version, ...role, ...(hasCheck && { checks }) };
+    const record = {
+      ...registration(name, id, metadata),
+      ...(host && { interfaces: { REST: `http://${host}:80` } }),
+      version,
+      ...role,
+      ...(hasCheck && { checks }),
+    };
     this.apply({ type: 'register', registration: record, validateDependencies: false, actor: 'deploy (10.0.0.7)' });
   }
 

@@ -72,16 +72,28 @@ class Hosts extends Incidents {
 }
 
 describe('a node in the reports', () => {
+  it('does not hide the instances that are out for other reasons', async () => {
+    const hosts = new Hosts();
+    hosts.set('shop/shop-2', 'own', 'critical', 'pool exhausted');
+    hosts.drain('shop/shop-3');
+    hosts.killWeb4();
+    const { summary } = await hosts.why('shop');
+    expect(summary).toContain('the agent of web-4 stopped');
+    expect(summary).toContain('It lacks 3 of its 4 instances.');
+    expect(summary).toContain('shop-2 on web-2 failed with "pool exhausted"');
+    expect(summary).toContain('shop-3 on web-3 was drained');
+  });
+
   it('is the one cause of all that a dead host takes with it', async () => {
     const hosts = new Hosts();
     hosts.killWeb4();
     const why = await hosts.why('shop');
     expect(why.summary).toContain(
-      `shop lost 1 of 4 instances at ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
+      `shop has been partly down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too. It lacks 1 of its 4 instances.`,
     );
     expect(why).toMatchObject({ cause: 'node', verdict: { state: 'degraded', failure: { node: 'web-4' } } });
     expect((await hosts.why('db')).summary).toBe(
-      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
+      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too. It lacks 1 of its 4 instances.`,
     );
     const status = renderOverview(hosts.overview, false);
     expect(status).toContain(
@@ -138,7 +150,7 @@ describe('a node in the reports', () => {
     for (const instance of Hosts.onWeb4.slice(1)) maintain(instance);
     const clause = 'because the node web-4 went into maintenance with the reason "new kernel".';
     expect((await hosts.why('mail')).summary).toContain(`${clause} 1 other service lost an instance on web-4 too.`);
-    expect((await hosts.why('shop')).summary).toContain(`Instance shop-4 was drained, ${clause}`);
+    expect((await hosts.why('shop')).summary).toContain(`Instance shop-4 on web-4 was drained, ${clause}`);
     expect(hosts.overview).not.toHaveProperty('node_problems');
   });
 

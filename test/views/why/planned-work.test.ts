@@ -167,8 +167,10 @@ describe('a drained node', () => {
     stage.change('k8s', { removals: [{ name: 'front', id: 'copy' }] });
     stage.wait(180);
     drain();
-    expect.soft(await summaryOf('shop')).toContain('Instances s1 and s2 were drained, because the node n1 was drained');
-    expect.soft(await summaryOf('front')).toContain('The drain took out the instances f1 and f2.');
+    expect
+      .soft(await summaryOf('shop'))
+      .toContain('Instances s1 on n1 and s2 on n1 were drained, because the node n1 was drained');
+    expect.soft(await summaryOf('front')).toContain('The drain took out the instances f1 on n1 and f2 on n1.');
     expect(JSON.stringify(await stage.why('front'))).not.toMatch(/copy|did not serve either/);
   });
 
@@ -217,7 +219,7 @@ describe('a drained node', () => {
     stage.wait(601);
     expect(status()).toContain('partly down; s1 failed with its node n1');
     expect(status()).toContain('force-leave');
-    expect(await summaryOf('shop')).toMatch(/shop lost 2 of 3 instances/);
+    expect(await summaryOf('shop')).toMatch(/It lacks 2 of its 3 instances/);
     expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');
   });
 });

@@ -1,0 +1,71 @@
+import { describe, expect, it } from 'vitest';
+import { Incidents } from './incidents.ts';
+
+function startChecked(stage: Incidents, instance: string, version: string, failure?: string): void {
+  stage.start(instance, { version, hasCheck: true });
+  stage.report(instance, failure ? 'critical' : 'passing', failure);
+}
+
+describe('instances that do not serve', () => {
+  it('are named with their version and their output while they start', async () => {
+    const stage = new Incidents();
+    for (const id of 'abcd') startChecked(stage, `shop/${id}`, '1.0.0');
+    stage.wait(900);
+    for (const id of 'ef') startChecked(stage, `shop/${id}`, '2.0.0', 'HTTP 503');
+    const { summary, cause } = await stage.why('shop');
+    expect(summary).toMatch(/^shop is up.* Instances e and f of version 2.0.0 do not serve yet.*HTTP 503/);
+    expect(cause).toBeUndefined();
+  });
+
+  it('keep their cause when a rollout exchanges another instance', async () => {
+    const stage = new Incidents();
+    for (const id of 'abc') stage.start(`shop/${id}`);
+    stage.wait(900);
+    stage.crash('shop/a');
+    stage.wait(10);
+    stage.stop('shop/b');
+    stage.start('shop/d');
+    stage.wait(10);
+    const why = await stage.why('shop');
+    expect([why.verdict?.state, why.cause, why.ended_at]).toEqual(['degraded', 'crash', undefined]);
+  });
+
+  it('have no version unless somebody stated one', async () => {
+    const stage = new Incidents();
+    startChecked(stage, 'shop', '0.0.0');
+    stage.report('shop', 'critical');
+    stage.report('shop', 'passing');
+    expect((await stage.why('shop')).facts.at(-1)?.text).toBe('Instance a was up again.');
+  });
+});
+
+describe('instances that fall silent together', () => {
+  it.each([
+    [['h1', 'h2', 'h3'], 'the network to the registry'],
+    [['h1', 'h1', 'h1'], 'their host h1'],
+  ])('on %j point to %s, and not to a dependency', async (hosts, suspect) => {
+    const stage = new Incidents();
+    const names = ['db', 'mail', 'shop'];
+    for (const [at, host] of hosts.entries()) stage.start(`${names[at]}`, { host, dependencies: at > 0 ? ['db'] : [] });
+    stage.wait(900);
+    stage.wait(40, ...names);
+    for (const name of names) stage.lapse(name);
+    const { summary, cause } = await stage.why('shop');
+    expect(summary).toContain(`db and mail fell silent at the same time, so the likely cause is ${suspect}`);
+    expect(cause).toBe('heartbeats');
+  });
+});
+
+describe('a dependency', () => {
+  it('is down if the own environment has only a failed instance, whatever serves without an environment', async () => {
+    const stage = new Incidents();
+    stage.start('db/shared');
+    stage.start('db/own', { environment: 'production' });
+    stage.start('web', { environment: 'production', dependencies: ['db'] });
+    stage.wait(900);
+    stage.wait(40, 'db/own');
+    stage.lapse('db/own');
+    stage.crash('web');
+    expect((await stage.why('web')).cause).toBe('dependency');
+  });
+});
