@@ -89,11 +89,11 @@ describe('a node in the reports', () => {
     hosts.killWeb4();
     const why = await hosts.why('shop');
     expect(why.summary).toContain(
-      `shop has been partly down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too. It lacks 1 of its 4 instances.`,
+      `shop has been partly down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
     );
     expect(why).toMatchObject({ cause: 'node', verdict: { state: 'degraded', failure: { node: 'web-4' } } });
     expect((await hosts.why('db')).summary).toBe(
-      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too. It lacks 1 of its 4 instances.`,
+      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
     );
     const status = renderOverview(hosts.overview, false);
     expect(status).toContain(
