@@ -21,6 +21,8 @@ const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>>
   // The names with a slash cannot be the first part of a route, so no URL opens these pages directly.
   'services/one': () => import('./pages/service/service-page.tsx'),
   '/gate': () => import('./access/gate.tsx'),
+  'nodes/one': () => import('./pages/nodes/node-page.tsx'),
+  nodes: () => import('./pages/nodes/nodes-page.tsx'),
   graph: () => import('./pages/graph/graph-page.tsx'),
   locks: () => import('./pages/locks/locks-page.tsx'),
   keys: () => import('./pages/keys/keys-page.tsx'),
@@ -98,12 +100,12 @@ function usePage(name: string): Page | null {
  * warning themselves, beside their filters.
  */
 function ignoredParameters({ page, subject, query }: Route): readonly string[] {
-  if (page === '' || page === 'tokens') return unknownParameters(query, []);
+  if (page === '' || page === 'tokens' || page === 'nodes') return unknownParameters(query, []);
   if (page === 'audit') return unknownParameters(query, ['before']);
   if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor', 'session']);
   if (page === 'keys') return unknownParameters(query, ['folder', 'key', 'new']);
   if (page === 'graph') return unknownParameters(query, ['show']);
-  if (page === 'cluster') return unknownParameters(query, ['member', 'node']);
+  if (page === 'cluster') return unknownParameters(query, ['member']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
 }
 
@@ -124,7 +126,7 @@ function Registry() {
   // A member that can report only its status would leave other pages empty, so show the cluster page, which says what
   // to do.
   const Page = usePage(
-    isStatusOnly.value ? 'cluster' : page === 'services' && subject !== null ? 'services/one' : page,
+    isStatusOnly.value ? 'cluster' : subject !== null && `${page}/one` in pages ? `${page}/one` : page,
   );
   const main = useRef<HTMLElement>(null);
   const isFirst = useRef(true);

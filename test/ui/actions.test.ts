@@ -59,7 +59,7 @@ describeInBrowser('the actions on an instance', () => {
     await registry.update({ name: 'billing', id: 'billing-1', metadata: { min_up: 'two' } });
     await page.getByText('billing-1: This min_up guards no drain').waitFor();
     await registry.update({ name: 'billing', id: 'billing-1', metadata: { min_up: 2 } });
-    await page.getByText('Minimum 2 up.').waitFor();
+    await page.getByText('Minimum 2.').waitFor();
     await button(page, 'Drain billing-1').press('Enter');
     await dialog.getByText('only billing-2 would remain. The registry will refuse this drain').waitFor();
     await button(page, 'Drain').press('Enter');

@@ -135,7 +135,7 @@ describeInBrowser('the page of the cluster', () => {
     await page.route(/\/v1\/cluster(\?.*)?$/, (route) => hang(route).catch(() => undefined));
     await page.reload();
     await headline(page, /^Writes fail: .* services?\. ?$/).waitFor();
-    await page.getByText('instances were up.').waitFor();
+    await page.getByText('instances were serving.').waitFor();
     await page.getByRole('link', { name: 'Writes fail' }).click();
     await page.locator('.cluster').getByRole('heading', { name: 'Writes fail: too few disks respond.' }).waitFor();
   });

@@ -41,12 +41,12 @@ describeInBrowser('a service with no instance up', () => {
     expect(await icons('tbody').first().getAttribute('aria-label')).toBe('down');
 
     await open('Graph', /^ledger is down\. 5 services start in 2 steps\. stripe-proxy is missing\.$/);
-    expect(await page.locator('.startup .node').first().getAttribute('title')).toBe('ledger: down, 0 of 3 up');
+    expect(await page.locator('.startup .node').first().getAttribute('title')).toBe('ledger: down, 0 of 3 serving');
     await page.locator('.sheet .node.down').waitFor();
     await expectAccessible(page);
 
     await open('Services', /^ledger is down\. 5 services, /);
-    await open('ledger', /^ledger is down\. 0 of 3 instances up\. Version 1\.0\.0/);
+    await open('ledger', /^ledger is down\. 0 of 3 instances serving\. Version 1\.0\.0/);
     expect(await page.locator('.service-instances td:last-child time').first().textContent()).toMatch(/^1\d min ago$/);
   });
 });

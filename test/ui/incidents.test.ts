@@ -21,9 +21,9 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByRole('link', { name: 'billing' }).click();
     await page.locator('.related').getByRole('img', { name: 'partly down' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).first().click();
-    await page.locator('.startup').getByRole('link', { name: '1 of 3 up' }).waitFor();
+    await page.locator('.startup').getByRole('link', { name: '1 of 3 serving' }).waitFor();
     await page.getByRole('combobox', { name: 'Search' }).fill('database');
-    await page.getByRole('option', { name: 'partly down database 1 of 3 up' }).waitFor();
+    await page.getByRole('option', { name: 'partly down database 1 of 3 serving' }).waitFor();
     expect(page.errors).toEqual([]);
   });
 

@@ -25,7 +25,7 @@ describeInBrowser('a service that is not among the worst 100 problems', () => {
     const lastProblem = async () => (await registry.overview()).problems[100]?.service;
     await expect.poll(lastProblem, { timeout: 20_000 }).toBe('pdf-export');
     await using page = await openUi(registry.url);
-    await page.getByTitle('billing: 1 of 1 up').waitFor();
+    await page.getByTitle('billing: 1 of 1 serving').waitFor();
     expect(await page.getByTitle('pdf-export: missing').count()).toBe(1);
   });
 });

@@ -43,21 +43,19 @@ describeInBrowser('the overview', () => {
     await headline(page, '2 services need attention.', '4 instances of 3 services.').waitFor();
     const problems = page.locator('.problems li');
     expect(await problems.allInnerTexts()).toEqual([
-      expect.stringMatching(
-        /^billing partly down: 1 of 3 unhealthy\s+At risk: reports\. billing-3 is removed in 2 h\./,
-      ),
+      expect.stringMatching(/^billing partly down: 2 of 3 serving\s+At risk: reports\. billing-3 is removed in 2 h\./),
       expect.stringMatching(/^pdf missing: no instances registered\s+Breaks reports\./),
     ]);
     expect(
       await page.locator('.strip a').evaluateAll((links) => links.map((link) => link.getAttribute('title'))),
-    ).toEqual(['billing: partly down, 2 of 3 up', 'pdf: missing', 'reports: 1 of 1 up']);
+    ).toEqual(['billing: partly down, 2 of 3 serving', 'pdf: missing', 'reports: 1 of 1 serving']);
     await expectAccessible(page);
 
     // Recovers without a reload.
     await client.register({ name: 'billing', id: 'billing-3', version: '1.0.0', interfaces, ttl: patient });
     await client.register({ name: 'pdf', version: '1.0.0', interfaces, ttl: patient });
     await headline(page, 'All services are up.', '5 instances of 3 services.').waitFor();
-    await page.getByText('All 5 instances are up.').waitFor();
+    await page.getByText('All 5 instances are serving.').waitFor();
     expect(page.errors).toEqual([]);
   });
 
@@ -78,9 +76,9 @@ describeInBrowser('the overview', () => {
     await page.getByText('Region eu-2 no instance up').waitFor();
     expect(await page.locator('.problems li').allInnerTexts()).toEqual([
       expect.stringMatching(/^Region eu-2 no instance up\s+Instances of 3 services unhealthy or removed\.\s+\d+ s/),
-      expect.stringMatching(/^billing partly down: 1 of 2 unhealthy/),
-      expect.stringMatching(/^shop partly down: 1 of 2 unhealthy/),
-      expect.stringMatching(/^web partly down: 1 of 2 unhealthy/),
+      expect.stringMatching(/^billing partly down: 1 of 2 serving/),
+      expect.stringMatching(/^shop partly down: 1 of 2 serving/),
+      expect.stringMatching(/^web partly down: 1 of 2 serving/),
     ]);
     await registry.register({
       name: 'web',
@@ -159,13 +157,13 @@ describeInBrowser('the overview', () => {
     await client.register({ name: 'web', id: 'web-2', version: '1.0.0', interfaces, ttl: short });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 1 up').waitFor();
-    expect(await page.locator('.strip a').getAttribute('title')).toBe('web: partly down, 1 of 2 up');
+    await page.getByText('1 instance removed after a failure, 1 serving').waitFor();
+    expect(await page.locator('.strip a').getAttribute('title')).toBe('web: partly down, 1 of 2 serving');
     expect(await page.locator('.strip .missing').count()).toBe(1);
     await page.getByRole('link', { name: 'Services' }).click();
     await page.locator('table.services').getByRole('img', { name: 'partly down' }).waitFor();
     await page.locator('table.services').getByRole('link', { name: 'web' }).click();
-    await headline(page, 'web is partly down. 1 instance removed after a failure, 1 up.').waitFor();
+    await headline(page, 'web is partly down. 1 instance removed after a failure, 1 serving.').waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
     await headline(page, 'web is down. Its only instance is unhealthy, 1 instance removed after a failure').waitFor();
@@ -179,7 +177,7 @@ describeInBrowser('the overview', () => {
     ]);
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 201 up').waitFor();
+    await page.getByText('1 instance removed after a failure, 201 serving').waitFor();
     expect(await page.locator('.strip span.warn').allTextContents()).toEqual(['web']);
   });
 
@@ -262,7 +260,7 @@ describeInBrowser('the overview', () => {
     await using registry = await startWith(instancesOf('web', 2).map((web, i) => ({ ...web, ttl: i ? ttl : patient })));
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 1 up').waitFor();
+    await page.getByText('1 instance removed after a failure, 1 serving').waitFor();
     for (let i = 0; i < 2; i++) {
       await registry.advance(2_000_000);
       await registry.heartbeat({ name: 'web', id: 'web-1' });
@@ -284,7 +282,7 @@ describeInBrowser('the overview', () => {
       await registry.advance(10_000);
     }
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 1 up').waitFor();
+    await page.getByText('1 instance removed after a failure, 1 serving').waitFor();
     await page.getByText('The next one is removed in 50 min.').waitFor();
   });
 
@@ -300,7 +298,7 @@ describeInBrowser('the overview', () => {
     }
     await using page = await openUi(registry.url);
     await headline(page, '1 service needs attention.', '3 instances of 2 services.').waitFor();
-    const problem = page.locator('.problems li', { hasText: 'billing flapping: 1 instance keeps failing, 2 up' });
+    const problem = page.locator('.problems li', { hasText: 'billing flapping: 1 instance keeps failing, 2 serving' });
     await problem.getByText('At risk: web.').waitFor();
 
     await page.goto(`${registry.url}/ui/#/services?status=attention`);
@@ -311,7 +309,7 @@ describeInBrowser('the overview', () => {
       await registry.deregister({ name: 'web', id: `worker-${i}` });
     }
     await page.goto(`${registry.url}/ui/#/services/web`);
-    await headline(page, 'web is flapping. New instances keep stopping, 1 up.').waitFor();
+    await headline(page, 'web is flapping. New instances keep stopping, 1 serving.').waitFor();
 
     // After a restart of the cluster, clients can still call the instances that are left.
     const overview = await registry.overview();
@@ -322,7 +320,7 @@ describeInBrowser('the overview', () => {
     });
     await page.goto(`${registry.url}/ui/#/`);
     await page.reload();
-    await page.getByText('removed after a failure, 0 up').first().waitFor();
+    await page.getByText('removed after a failure, 0 serving').first().waitFor();
     await page.getByText('At risk: web.').waitFor();
   });
 
@@ -334,7 +332,7 @@ describeInBrowser('the overview', () => {
       await registry.deregister({ name: 'jobs', id: `worker-${i}` });
     }
     await using page = await openUi(registry.url);
-    const problem = page.locator('.problems li', { hasText: 'jobs flapping: new instances keep stopping, 0 up' });
+    const problem = page.locator('.problems li', { hasText: 'jobs flapping: new instances keep stopping, 0 serving' });
     await problem.getByText('Breaks web.').waitFor();
     expect(await problem.getByRole('link', { name: 'Show impact' }).getAttribute('href')).toMatch(/^#\/graph\/./);
   });
@@ -385,7 +383,7 @@ describeInBrowser('the overview', () => {
     await movePointerPast();
     await expect.poll(focused).toBe('shop');
     for (const name of ['shop', 'web']) await registry.heartbeat({ name, id: `${name}-1` });
-    await page.getByText('All 3 instances are up.').waitFor();
+    await page.getByText('All 3 instances are serving.').waitFor();
     await movePointerPast();
     await expect.poll(focused).toBe('Timeline');
   });

@@ -29,7 +29,7 @@ describeInBrowser('the action of a problem', () => {
     await using page = await openUi(registry.url);
     expect(await open(page, 'How to start', 'ledger')).toContain('wait ledger --environment production');
     expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
-      /^ledger missing in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\. The list covers all environments\./,
+      /^ledger missing in production\s+None registered in production, 2 of 2 serving in staging\.\s+Breaks billing in production\. The list covers all environments\./,
     );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);
@@ -37,7 +37,7 @@ describeInBrowser('the action of a problem', () => {
     await page.goto(`${registry.url}/ui/#/services/ledger`);
     await page.getByRole('heading', { name: 'missing in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/graph`);
-    await page.locator('.startup').getByRole('link', { name: 'missing in production, 2 of 2 up' }).waitFor();
+    await page.locator('.startup').getByRole('link', { name: 'missing in production, 2 of 2 serving' }).waitFor();
     expect(await page.locator('h1').textContent()).toContain('ledger is missing in production.');
     await page.goto(`${registry.url}/ui/#/services`);
     const outage = page.getByRole('row', { name: 'ledger' }).getByText('missing in production');

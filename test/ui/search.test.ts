@@ -184,7 +184,7 @@ describeInBrowser('the search', () => {
     await page.getByText('14 results').waitFor();
     expect(await page.getByRole('option').count()).toBe(14);
     await field.fill('batch');
-    await page.getByRole('option', { name: 'partly down batch 12 of 14 up' }).waitFor();
+    await page.getByRole('option', { name: 'partly down batch 12 of 14 serving' }).waitFor();
   });
 
   it('keeps the text while another window has the focus', async () => {

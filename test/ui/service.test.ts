@@ -133,7 +133,7 @@ describeInBrowser('the page of a service', () => {
       await using page = await openUi(registry.url, { path: '/services/billing', theme, size });
       await headline(
         page,
-        'billing is partly down. 2 of 3 instances up. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
+        'billing is partly down. 2 of 3 instances serving. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
       ).waitFor();
       const [summary] = await registry.catalog({ services: ['billing'] });
       expect(summary).toMatchObject({ versions: ['1.1.0', '1.0.0'], instances: 3, instances_up: 2, dependents: 1 });
@@ -234,7 +234,7 @@ describeInBrowser('the page of a service', () => {
     await using registry = await startWith([...instancesOf('billing', 2), { ...late, version: '1.0.0' }]);
     await registry.advance(3_000);
     await using page = await openUi(registry.url, { path: '/services/billing', size: 'phone' });
-    const up = headline(page).getByText('2 of 3 instances up', { exact: true });
+    const up = headline(page).getByText('2 of 3 instances serving', { exact: true });
     const divided = await up.evaluate((text) => {
       const isDivided = (width: number) => {
         (text.parentElement as HTMLElement).style.width = `${width}px`;
@@ -414,7 +414,7 @@ describeInBrowser('the page of a service', () => {
   it('shows the other instances of a large service on request', async () => {
     await using registry = await startWith(fleet);
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await headline(page, 'mail is up. 14 of 14 instances up. Version 1.0.0.').waitFor();
+    await headline(page, 'mail is up. 14 of 14 instances serving. Version 1.0.0.').waitFor();
     expect(await page.locator('tbody tr').count()).toBe(12);
     await page.getByRole('button', { name: 'Show 2 more' }).focus();
     await page.keyboard.press('Enter');
@@ -427,7 +427,7 @@ describeInBrowser('the page of a service', () => {
     const old = instancesOf('mail', 30).slice(27, 29);
     await using registry = await startWith(instancesOf('mail', 30, { version: '1.1.0' }).toSpliced(27, 2, ...old));
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await headline(page, '30 of 30 instances up. Versions 1.1.0 and 1.0.0.').waitFor();
+    await headline(page, '30 of 30 instances serving. Versions 1.1.0 and 1.0.0.').waitFor();
     const ids = await page.locator('tbody button').allTextContents();
     expect(ids.slice(0, 3)).toEqual(['mail-28', 'mail-29', 'mail-1']);
   });

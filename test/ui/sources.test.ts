@@ -3,33 +3,8 @@ import { call } from '../process/rest.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startMemberWith } from './registry.ts';
 
-/** Registers a node with a failing check, and follows it from the search to its instance, and from the overview back. */
-async function expectNodeIn(page: Awaited<ReturnType<typeof openUi>>, url: string): Promise<void> {
-  const node = { name: 'web-4', address: '10.0.0.4', meta: { rack: 'a' }, version: '0.3.0' };
-  const checks = [
-    { id: 'disk', name: '', notes: '', kind: 'script', status: 'critical', output: 'full', of_node: true },
-  ];
-  for (const service of [null, { Name: 'shop', Port: 80 }])
-    await call(url, 'PUT', '/v1/agent/hosted', { node, service, checks, maintenance: null });
-  await page.getByRole('row', { name: 'web-4 10.0.0.4 unhealthy: check disk fails: full 0.3.0' }).waitFor();
-  await page.getByRole('combobox', { name: 'Search' }).fill('web-4');
-  await page.getByRole('option', { name: /web-4 node$/ }).click();
-  const shop = page.getByRole('list', { name: 'Instances on web-4' }).getByRole('link', { name: 'shop' });
-  await shop.waitFor();
-  await expectAccessible(page);
-  await shop.click();
-  await page.locator('.service-instances').getByRole('link', { name: 'web-4' }).waitFor();
-  await page.goto(`${url}/ui/#/`);
-  await page.getByRole('link', { name: 'Node web-4' }).waitFor();
-  await call(url, 'PATCH', '/v1/nodes/web-4/maintenance', { draining: true, reason: 'new disk' });
-  await page.getByText(/^Node web-4: drained since .* with the reason "new disk"$/).waitFor();
-  await page.getByRole('link', { name: 'Node web-4' }).first().click();
-  await shop.waitFor();
-  await page.getByRole('row', { name: 'web-4 10.0.0.4 unhealthy, draining: check disk' }).waitFor();
-}
-
 describeInBrowser('sources in the web UI', () => {
-  it('mark an instance, offer no deregistration, and show their size, age and holder beside the nodes', async () => {
+  it('mark an instance, offer no deregistration, and show their size, age and holder', async () => {
     await using registry = await startMemberWith([]);
     const opening = { kind: 'kubernetes', holder: 'sync-1', holder_id: 'a'.repeat(16), takeover_after: 300 };
     const { lease_id } = Object((await call(registry.url, 'PUT', '/v1/sources/prod', opening)).body);
@@ -46,7 +21,6 @@ describeInBrowser('sources in the web UI', () => {
     await change({ close: true });
     await page.getByRole('row', { name: /^prod kubernetes behind none 1 / }).waitFor();
     await expectAccessible(page);
-    await expectNodeIn(page, registry.url);
     expect(page.errors).toEqual([]);
   });
 
@@ -65,7 +39,7 @@ describeInBrowser('sources in the web UI', () => {
     await call(registry.url, 'POST', '/v1/sources/us/changes', { lease_id, put, omitted, in_sync: true });
     await using page = await openUi(registry.url, { path: '/services/web' });
     const copies = page.getByRole('region', { name: 'In other regions' });
-    await copies.getByRole('heading', { name: /^us 1 of 1 up · the copy is .* old$/ }).waitFor();
+    await copies.getByRole('heading', { name: /^us 1 of 1 serving · the copy is .* old$/ }).waitFor();
     await headline(page, 'web is up in the region us. It is not registered in this region.').waitFor();
     expect(await copies.getByRole('button').count()).toBe(0);
     await expectAccessible(page);

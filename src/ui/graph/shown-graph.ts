@@ -4,12 +4,12 @@ import { GraphMaker } from '../../model/dependency-graph.ts';
 import type { Problem } from '../../model/overview.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import type { IconName } from '../parts/icon-shapes.ts';
-import { isOutage, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
+import { isOutage, servingCount, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
 
 export interface ShownService {
   readonly icon: IconName;
-  /** The state of the service as text, such as `partly down, 3 of 4 up`. */
+  /** The state of the service as text, such as `partly down, 3 of 4 serving`. */
   readonly state: string;
   /** This is true if the service has no instance in this region. */
   readonly isAbsent: boolean;
@@ -74,11 +74,12 @@ export function servicesOf(
   const steps = new Map(startup_order.flatMap((names, i) => names.map((name) => [name, i + 1] as const)));
   return new Map(
     services.map((service) => {
-      const { name, instances, instances_up: up } = service;
+      const { name, instances } = service;
       const problem = problemOf.get(name);
       const verdict = verdictOfService(service, problem);
       const { icon, text } = shownVerdict(verdict);
-      const counts = instances > 0 && `${up} of ${instances + (problem?.instances_expired ?? 0)} up`;
+      const counts =
+        instances > 0 && `${servingCount(service)} of ${instances + (problem?.instances_expired ?? 0)} serving`;
       const state = verdict.state === 'up' && counts ? counts : [text, counts].filter(Boolean).join(', ');
       const isDown = problem !== undefined && isOutage(problem);
       return [name, { icon, state, isAbsent: instances === 0, isDown, step: steps.get(name) ?? 1 }];

@@ -1,9 +1,9 @@
 import { unservedText } from '../../model/advice/unserved.ts';
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
-import type { Problem } from '../../model/overview.ts';
-import { verdictText } from '../../model/verdict.ts';
-import { breaksCallers, isDownInProduction, verdictOfProblem } from '../parts/shown-verdict.ts';
-import { count, counted } from '../parts/time.tsx';
+import type { Overview, Problem } from '../../model/overview.ts';
+import { startingText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
+import { breaksCallers, isDownInProduction, servingCount, verdictOfProblem } from '../parts/shown-verdict.ts';
+import { capitalised, count, counted } from '../parts/words.ts';
 
 /** Returns the verdict on a service and its details, as a phrase that follows the name of the service. */
 export function summaryOf(problem: Problem): string {
@@ -15,32 +15,55 @@ export function summaryOf(problem: Problem): string {
 /** Returns which instances of a service have the problem, and which interfaces have no instance to return. */
 export function detailsOf(problem: Problem): string {
   const { kind, unserved } = problem;
-  const below = problem.verdict && belowMinimumText(problem.verdict);
-  if (!unserved) return kind === 'below_minimum' && below ? below : failureOf(problem);
-  return kind === 'unserved' ? `it has ${unservedText(unserved)}` : `${failureOf(problem)}; ${unservedText(unserved)}`;
+  const counts = countsOf(problem);
+  if (!unserved) return counts;
+  return kind === 'unserved' ? `it has ${unservedText(unserved)}` : `${counts}; ${unservedText(unserved)}`;
 }
 
-function failureOf({ kind, instances, instances_up: up, instances_expired: expired, ...problem }: Problem): string {
+function countsOf(problem: Problem): string {
+  const { kind, instances, instances_expired: expired } = problem;
+  const serving = count(servingCount(problem));
   if (kind === 'missing') {
     return `no instances registered${expired > 0 ? `, ${count(expired)} removed after a failure` : ''}`;
   }
   const removed = `${counted(expired, 'instance')} removed after a failure`;
-  if (kind === 'expired') return `${removed}, ${count(up)} up`;
+  if (kind === 'expired') return `${removed}, ${serving} serving`;
   if (kind === 'flapping') {
     const { affected_total: failing } = problem;
     // More ids fail than are registered if a process gets a new id at each start. Short jobs look the same.
-    if (failing > instances) return `new instances keep stopping, ${count(up)} up`;
-    return `${counted(failing, 'instance')} ${failing === 1 ? 'keeps' : 'keep'} failing, ${count(up)} up`;
+    if (failing > instances) return `new instances keep stopping, ${serving} serving`;
+    return `${counted(failing, 'instance')} ${failing === 1 ? 'keeps' : 'keep'} failing, ${serving} serving`;
   }
-  const registered =
-    kind === 'unhealthy'
-      ? `${count(problem.affected_total)} of ${count(instances)} unhealthy`
-      : kind !== 'down' || up > 0
-        ? `${count(up)} of ${count(instances)} up`
-        : instances === 1
-          ? 'its only instance is unhealthy'
-          : `none of ${count(instances)} up`;
-  return expired > 0 ? `${registered}, ${removed}` : registered;
+  return `${serving} of ${count(instances + expired)} serving${expired > 0 ? `, ${removed}` : ''}`;
+}
+
+/** Returns a sentence for each broken minimum of a service, and for the instances that are not ready. */
+export function remarksOf(verdict: Verdict): readonly string[] {
+  return verdictsOf(verdict).flatMap((each) => {
+    const where = verdict.others && each.environment ? ` in ${each.environment}` : '';
+    const [below, starting] = [belowMinimumText(each), startingText(each)];
+    return [below && `Below its minimum${where}: ${below}.`, starting && `${capitalised(starting)}${where}.`].flatMap(
+      (sentence) => sentence ?? [],
+    );
+  });
+}
+
+/** Returns whether the line of a silence says enough about a service. An outage that breaks others keeps its own row. */
+export function isToldBySilence(problem: Problem, { silences = [] }: Pick<Overview, 'silences'>): boolean {
+  const { service, verdict, dependents_total } = problem;
+  if (verdict?.failure?.kind !== 'heartbeats' || !silences.some(({ services }) => services.includes(service)))
+    return false;
+  return breaksCallers(verdict) ? dependents_total === 0 : remarksOf(verdict).length === 0;
+}
+
+/** Counts the serving instances of the whole registry. @param isCurrent false if the numbers can be outdated */
+export function servingSentence(overview: Overview, isCurrent: boolean): string {
+  const { instances, instances_up, instances_serving: serving = instances_up } = overview;
+  const [is, are] = isCurrent ? ['is', 'are'] : ['was', 'were'];
+  if (instances === 0) return 'No instances are registered.';
+  if (serving < instances)
+    return `${count(serving)} of ${counted(instances, 'instance')} ${serving === 1 ? is : are} serving.`;
+  return instances === 1 ? `The only instance ${is} serving.` : `All ${count(instances)} instances ${are} serving.`;
 }
 
 export function breaksDependents(problem: Problem): boolean {

@@ -1,5 +1,5 @@
 import type { Overview } from '../../model/overview.ts';
-import { counted } from './time.tsx';
+import { counted } from './words.ts';
 
 /**
  * Counts the services, including those that need attention and have no instances. Otherwise "4 services; 4 need attention"

@@ -4,7 +4,7 @@ import { hasLeader } from '../live/freshness.ts';
 import { linkTo } from '../route.ts';
 import { classOfName } from './short-name.tsx';
 import { isOutage, worstOutages } from './shown-verdict.ts';
-import { count, counted } from './time.tsx';
+import { count, counted } from './words.ts';
 
 /** A headline has room for two names of services. More services are shown as a number. */
 const maxNames = 2;

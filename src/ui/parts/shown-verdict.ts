@@ -8,9 +8,11 @@ import type { Problem, ProblemKind } from '../../model/overview.ts';
 import {
   type EnvironmentVerdict,
   serves,
+  servingOf,
   type Verdict,
   type VerdictState,
   verdictFor,
+  verdictIn,
   verdictStates,
   verdictsOf,
   verdictText,
@@ -35,6 +37,7 @@ const looks: Readonly<Record<VerdictState, Omit<ShownVerdict, 'text'>>> = {
   flapping: { icon: 'degraded', colour: 'warn' },
   unserved: { icon: 'degraded', colour: 'warn' },
   below_minimum: { icon: 'degraded', colour: 'warn' },
+  restart_overdue: { icon: 'degraded', colour: 'warn' },
   up: { icon: 'up', colour: '' },
   remote: { icon: 'remote', colour: '' },
   stopped: { icon: 'deregistered', colour: 'soft' },
@@ -75,6 +78,14 @@ export function verdictOfService({ verdict, status }: Judged, problem?: JudgedPr
   if (verdict) return verdict;
   if (problem) return verdictOfProblem(problem);
   return verdictWith(status === 'unhealthy' ? 'down' : statesOfEarlierWords[status]);
+}
+
+/** Returns how many instances of a service serve. Without a verdict, the number that is up comes closest. */
+export function servingCount(
+  { verdict, instances_up }: Pick<Problem, 'verdict' | 'instances_up'>,
+  environment?: string,
+): number {
+  return verdict ? servingOf(verdictIn(verdict, environment)) : instances_up;
 }
 
 /** Returns whether callers fail. They still call `unknown` instances, for example after a restart of the cluster. */

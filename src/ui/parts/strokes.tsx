@@ -15,8 +15,8 @@ interface StrokesProps {
 }
 
 /**
- * Draws one stroke for each instance. An instance that is up has a full stroke, an unhealthy instance has a stroke that
- * is shifted down, and an unknown instance has only the two ends. Screen readers get the numbers from the text beside
+ * Draws one stroke for each instance. A serving instance has a full stroke, an unhealthy instance has a stroke that
+ * is shifted down, and any other instance has only the two ends. Screen readers get the numbers from the text beside
  * it.
  */
 export function Strokes({ up, unhealthy = 0, unknown = 0, missing = 0, ...look }: StrokesProps) {

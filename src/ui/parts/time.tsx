@@ -103,14 +103,3 @@ const utcTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
 export function withLocalTimes(text: string): string {
   return text.replace(utcTime, (time) => (Number.isNaN(Date.parse(time)) ? time : clockTime(time)));
 }
-
-const countFormat = new Intl.NumberFormat('en');
-
-export function count(value: number): string {
-  return countFormat.format(value);
-}
-
-/** Formats a number with its noun, such as `3 services`. @param many the plural, if it is irregular */
-export function counted(value: number, one: string, many = `${one}s`): string {
-  return `${count(value)} ${value === 1 ? one : many}`;
-}

@@ -170,7 +170,7 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
     const shown = servicesOf(withMissing(graph, problems), problems).get(service);
     if (environment || !shown) return null;
     // The state ends with the counts, which stand alone if the service is up.
-    return [shown.state.replace(/(^|, )\d+ of \d+ up$/, '') || 'up', verdictText(verdict)];
+    return [shown.state.replace(/(^|, )\d+ of \d+ serving$/, '') || 'up', verdictText(verdict)];
   },
   async 'the metrics'({ overview, service, environment, verdict }) {
     if (environment) return null;

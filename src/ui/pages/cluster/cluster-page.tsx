@@ -17,13 +17,13 @@ import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { NamesOf } from '../../parts/short-name.tsx';
-import { count, counted, duration, Since, secondsSince } from '../../parts/time.tsx';
+import { duration, Since, secondsSince } from '../../parts/time.tsx';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { Page } from '../page.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
 import { memberCommands } from './member-commands.ts';
-import { Nodes } from './nodes.tsx';
 import { OtherMembers } from './other-members.tsx';
 import { Sources } from './sources.tsx';
 import './cluster.css';
@@ -45,7 +45,6 @@ const Cluster: Page = ({ query }) => {
       <div class="members">
         <Members members={status.members} />
       </div>
-      <Nodes selected={query.node} />
       <Sources datacenter={status.datacenter} />
       {figures && (
         <section class="load">

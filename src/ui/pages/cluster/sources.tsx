@@ -1,7 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { byDistance, sourceNow, useSources } from '../../parts/sources.ts';
-import { count, duration } from '../../parts/time.tsx';
+import { duration } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 
 const regionWords = { title: 'Peer regions', name: 'Region', detail: 'Distance', holder: 'Follower', age: 'Lag' };
 const sourceWords = { title: 'Sources', name: 'Source', detail: 'Kind', holder: 'Holder', age: 'In sync' };

@@ -25,7 +25,7 @@ import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { hasOutages, Outages } from '../../parts/outages.tsx';
 import { classOfName } from '../../parts/short-name.tsx';
-import { count, counted } from '../../parts/time.tsx';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo, route } from '../../route.ts';
 import type { Page } from '../page.ts';
 import './graph.css';

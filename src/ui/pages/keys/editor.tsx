@@ -4,7 +4,7 @@ import { listablePrefix } from '../../consul/key-names.ts';
 import { readKey, writeKey } from '../../consul/keys.ts';
 import { type Format, isSameValue, toBytes } from '../../consul/values.ts';
 import { failureText } from '../../parts/actions/failure-text.ts';
-import { count } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import type { Draft } from './drafts.ts';
 import { Value } from './value.tsx';
 import '../../parts/actions/confirmation.css';

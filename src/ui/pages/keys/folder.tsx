@@ -7,7 +7,7 @@ import { listFolder } from '../../consul/keys.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
-import { count, counted } from '../../parts/time.tsx';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 
 /** A folder can have 100,000 names. The page reads all of them for its filter, but renders only this many. */

@@ -12,7 +12,7 @@ import { failureText } from '../../parts/actions/failure-text.ts';
 import { callerText } from '../../parts/actions/rights.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
-import { counted } from '../../parts/time.tsx';
+import { counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import { draftOf } from './drafts.ts';
 import { Editor } from './editor.tsx';

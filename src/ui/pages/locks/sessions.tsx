@@ -6,7 +6,8 @@ import { readablePrefixes, writablePrefixes } from '../../consul/key-rights.ts';
 import { useRead } from '../../consul/use-read.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
-import { count, exactDuration } from '../../parts/time.tsx';
+import { exactDuration } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 
 /** The list has no pages, so the pause between two reads also grows by a millisecond for each session. */

@@ -1,10 +1,11 @@
 import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
+import { isServing } from '../../../model/traffic.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { isDownInProduction } from '../../parts/shown-verdict.ts';
+import { isDownInProduction, servingCount } from '../../parts/shown-verdict.ts';
 import { cliProgram, command } from '../cli-program.ts';
 
 interface Action {
@@ -19,7 +20,7 @@ interface Action {
  * @param failing the ids of the affected instances that can be drained
  */
 export function actionFor(problem: Problem, failing = problem.affected): Action {
-  const { service, kind, instances, instances_up: up, affected_total: total } = problem;
+  const { service, kind, instances, affected_total: total } = problem;
   const node = problem.verdict?.failure?.node;
   if (node !== undefined) {
     const advice = `The node ${node} has failed, so look at that machine and its agent. Its instances return by themselves when the node works again.`;
@@ -37,6 +38,16 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
       commands: [command('why', [service], ...filter), command('wait', [service], ...filter, '--timeout 10m')],
     };
   }
+  const overdue = problem.verdict?.drained?.filter((each) => each.overdue) ?? [];
+  if (problem.verdict?.state === 'restart_overdue') {
+    const advice =
+      'The restart was probably interrupted, and can block other restarts. Run its command again. If the instance works, you can end its drain instead:';
+    return {
+      title: 'How to finish',
+      advice,
+      commands: overdue.map(({ id }) => command('drain', [service, id], '--undo')),
+    };
+  }
   if (kind === 'unserved' || kind === 'below_minimum') {
     const advice =
       'Start another instance, or undrain one on the page of the service. If the registry has no result for an instance, wait for its heartbeat or look at its checks or its source. This command shows the state of each instance.';
@@ -49,7 +60,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   }
   // Draining is suggested only for flapping instances, and only if clients have another instance to call. Clients skip
   // an unhealthy instance anyway.
-  if (kind === 'unhealthy' || up === 0 || failing.length === 0 || total >= instances) {
+  if (kind === 'unhealthy' || servingCount(problem) === 0 || failing.length === 0 || total >= instances) {
     const noDrain =
       kind === 'flapping'
         ? 'Draining does not help: the failing instances are gone or drained already, or no other one in their environment can take their requests. '
@@ -72,7 +83,7 @@ function drainable(
   registered: readonly InstanceRecord[],
 ): readonly string[] {
   const inService = registered.filter(({ draining }) => !draining);
-  const others = inService.filter(({ id, status }) => status === 'up' && !affected.includes(id));
+  const others = inService.filter((each) => isServing(each) && !affected.includes(each.id));
   // The overview names only the first few failing instances, so `others` may include the remaining ones. It must have
   // more instances than that remainder.
   const hasHealthy = (failing: InstanceRecord) =>

@@ -14,12 +14,14 @@ import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
+import { NodeAttention } from '../../parts/node-attention.tsx';
 import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
 import { classOfName, NamesOf } from '../../parts/short-name.tsx';
-import { count, counted } from '../../parts/time.tsx';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { Page } from '../page.ts';
 import { Empty } from './overview-empty.tsx';
+import { Notes } from './overview-notes.tsx';
 import { Problems } from './overview-problems.tsx';
 import { maxServicesInStrip, Strip } from './overview-strip.tsx';
 import './overview.css';
@@ -48,7 +50,10 @@ const Overview: Page = () => {
       <Headline status={status} overview={overview} />
       <Strip overview={overview} services={catalog.services} />
       <div class="overview">
-        <Problems status={status} overview={overview} />
+        <div class="findings">
+          <Problems status={status} overview={overview} />
+          <Notes overview={overview} />
+        </div>
         <div class="changes">
           <ChangeList view={changes} limit={changesShown}>
             <a class="action" href={linkTo('timeline')}>
@@ -116,6 +121,7 @@ function Headline({ status, overview }: HeadlineProps) {
           </>
         )}
         . {problems > 0 && (!canWrite || showsOutages(overview)) && <NeedAttention services={problems} />}
+        {problems > 0 && overview.node_problems && [' ', <NodeAttention key="nodes" overview={overview} />]}
       </PageTitle>
     </div>
   );
@@ -133,14 +139,7 @@ function Statement({ status, overview }: HeadlineProps) {
   if (writeBlockers(status).length > 0) return <WritesFail />;
   if (showsOutages(overview)) return <Outages problems={overview.problems} />;
   if (problems > 0) return <NeedAttention services={problems} />;
-  const nodes = overview.node_problems_total;
-  if (nodes) {
-    return (
-      <a class="warn" href={linkTo('cluster')}>
-        {counted(nodes, 'node')} {nodes === 1 ? 'needs' : 'need'} attention.
-      </a>
-    );
-  }
+  if (overview.node_problems) return <NodeAttention overview={overview} />;
   if (unknown > 0) return 'Some instances have not reported yet.';
   if (hasAdvice(status)) return <ClusterAttention />;
   // After a new cluster began, or with a short history, the registry can have missed failures.

@@ -2,10 +2,10 @@ import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
+import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import { type NodeProblem, nodeProblemAdvice, nodeProblemText } from '../../../model/nodes/node-problems.ts';
 import type { FailedRegion, Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
-import { failureText, isTelling } from '../../../model/verdict.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';
@@ -14,25 +14,27 @@ import { isElecting } from '../../parts/cluster/election.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
-import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import {
-  clockOffsetMs,
-  clockTime,
-  count,
-  counted,
-  exactTime,
-  inSeconds,
-  Since,
-  secondsUntil,
-} from '../../parts/time.tsx';
+  isDownInProduction,
+  isOutage,
+  servingCount,
+  shownVerdict,
+  verdictOfProblem,
+} from '../../parts/shown-verdict.ts';
+import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import { breaksDependents, summaryOf } from '../problem-summary.ts';
+import { breaksDependents, isToldBySilence, remarksOf, servingSentence, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Reason } from './overview-reason.tsx';
+import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
 
 const maxShown = 12;
 const historyMs = 30 * 60_000;
+
+/** A later removal is nothing to act on. The instances of a silent node, for example, stay for days. */
+const announcedSeconds = 24 * 3_600;
 
 interface ProblemsProps {
   readonly status: ClusterStatus;
@@ -49,9 +51,14 @@ export function Problems({ status, overview }: ProblemsProps) {
     ...(replacedClusters.value > 0 ? [<NewCluster key="new cluster" />] : []),
     ...(unknown > 0 ? [<Unreported key="unreported" />] : []),
     ...overview.failed_regions.map((failed) => <FailedRegionText key={`region ${failed.region}`} failed={failed} />),
+    ...(overview.silences ?? []).map((each, i) => (
+      <SilenceText key={`silence ${i}`} silence={each} problems={problems} />
+    )),
     ...nodes.map((each) => <NodeText key={`node ${each.node} ${each.claimed_from}`} problem={each} />),
   ];
-  const services = problems.map((problem) => <ProblemText key={problem.service} problem={problem} />);
+  const listed = problems.filter((problem) => !isToldBySilence(problem, overview));
+  const more = total - problems.length + listed.length - maxShown;
+  const services = listed.map((problem) => <ProblemText key={problem.service} problem={problem} />);
   const [rows, events, removed] = useHeldOrder([...causes, ...services], ({ key }) => String(key));
   // Rows of resolved problems keep their places, but must not hide new problems, so one more row is shown for each.
   // Resolved problems that were not visible stay hidden.
@@ -65,7 +72,7 @@ export function Problems({ status, overview }: ProblemsProps) {
         <h2>Needs attention</h2>
         {problems.length > 0 && (
           <>
-            <span class="soft history">Up, last 30 min</span>
+            <span class="soft history">Serving, last 30 min</span>
             <span class="soft since">Since</span>
           </>
         )}
@@ -91,19 +98,18 @@ export function Problems({ status, overview }: ProblemsProps) {
           {total === 0 && unknown === 0 && nodes.length === 0 && (
             <li>
               <Icon name="up" isNamed={false} />
-              <p>{allUp(overview, hasLeader.value && writeBlockers(status).length === 0)}</p>
+              <p>{servingSentence(overview, hasLeader.value && writeBlockers(status).length === 0)}</p>
             </li>
           )}
         </ul>
       </Skippable>
-      {total > maxShown && (
+      {more > 0 && (
         <p class="more">
           <a class="action" href={linkTo('services', null, { status: 'attention' })}>
-            {count(total - maxShown)} more
+            {count(more)} more
           </a>
         </p>
       )}
-      <DrainedNodes overview={overview} />
       {overview.failures_known_since && <Forgotten before={overview.failures_known_since} />}
     </section>
   );
@@ -194,7 +200,7 @@ function NodeText({ problem }: { readonly problem: NodeProblem }) {
       <Icon name="unhealthy" />
       <div>
         <p>
-          <a href={linkTo('cluster', null, { node })}>
+          <a href={linkTo('nodes', node)}>
             <b>Node {node}</b>
           </a>{' '}
           at {address}: <bdi>{nodeProblemText(problem) + nodeProblemAdvice(problem)}</bdi>
@@ -204,23 +210,6 @@ function NodeText({ problem }: { readonly problem: NodeProblem }) {
       <div class="since">
         <Since time={since} />
       </div>
-    </>
-  );
-}
-
-/** Lists the drained nodes below the problems. A drain needs no attention, but a forgotten one must be seen. */
-function DrainedNodes({ overview }: { readonly overview: Overview }) {
-  const { drained_nodes: shown = [], drained_nodes_total: total = 0 } = overview;
-  return (
-    <>
-      {shown.map(({ node, text }) => (
-        <p key={node} class="soft links more">
-          <a href={linkTo('cluster', null, { node })}>Node {node}</a>: <bdi>{text}</bdi>
-        </p>
-      ))}
-      {total > shown.length && (
-        <p class="soft more">Drained nodes that are not listed: {count(total - shown.length)}.</p>
-      )}
     </>
   );
 }
@@ -238,19 +227,10 @@ function Forgotten({ before }: { readonly before: string }) {
   );
 }
 
-function allUp({ instances, instances_up: up }: Overview, isCurrent: boolean): string {
-  if (instances === 0) return 'No instances are registered.';
-  // An instance that starts or stops in a rollout is not up, although its service has no problem.
-  if (up < instances) return `${count(up)} of ${counted(instances, 'instance')} ${isCurrent ? 'are' : 'were'} up.`;
-  if (instances === 1) return `The only instance ${isCurrent ? 'is' : 'was'} up.`;
-  return `All ${count(instances)} instances ${isCurrent ? 'are' : 'were'} up.`;
-}
-
 function ProblemText({ problem }: { readonly problem: Problem }) {
   const { service, since } = problem;
   const verdict = verdictOfProblem(problem);
   const { icon, text } = shownVerdict(verdict);
-  const { failure } = verdict;
   const [isOpen, setOpen] = useState(false);
   return (
     <>
@@ -263,12 +243,12 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
         <Environments problem={problem} />
-        {failure && isTelling(failure) && (
-          <p class="reason">
-            <bdi>{failureText(failure)}</bdi>
+        {remarksOf(verdict).map((remark) => (
+          <p key={remark} class="reason">
+            {remark}
           </p>
-        )}
-        {service !== 'manifest' && !failure?.node && <Reason problem={problem} />}
+        ))}
+        {service !== 'manifest' && <Reason problem={problem} />}
         <p class="soft links">
           {service === 'manifest' ? (
             // Members stay in the cluster even when their instances are removed, so this text links to the cluster
@@ -306,11 +286,12 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
 }
 
 /** Shows the counts for each environment, because the total does not say whether production is affected. */
-function Environments({ problem: { environments } }: { readonly problem: Problem }) {
+function Environments({ problem: { environments, verdict } }: { readonly problem: Problem }) {
   if (environments.every(({ environment }) => environment === 'production')) return null;
-  const parts = environments.map(({ environment, instances, instances_up: up, instances_expired: expired }) => {
+  const parts = environments.map(({ environment, instances, instances_up, instances_expired: expired }) => {
+    const serving = servingCount({ verdict, instances_up }, environment);
     const all = instances + expired;
-    return `${all === 0 ? 'none registered' : `${count(up)} of ${count(all)} up`} in ${environment}`;
+    return `${all === 0 ? 'none registered' : `${count(serving)} of ${count(all)} serving`} in ${environment}`;
   });
   return <p class="soft by-environment">{parts.join(', ').replace(/^none/, 'None')}.</p>;
 }
@@ -337,16 +318,19 @@ function Impact({ problem }: { readonly problem: Problem }) {
 
 function Outlook({ problem }: { readonly problem: Problem }) {
   const { kind, affected, affected_total: total, removal_at: removalAt, last_seen: lastSeen } = problem;
+  const failure = problem.verdict?.failure;
+  const labelOf = (id: string | undefined) => (failure?.instance === id && failure?.label) || id;
   if (lastSeen) {
     return (
       <>
-        Last seen: {lastSeen.id}, version {lastSeen.version}.
+        Last seen: {labelOf(lastSeen.id)}
+        {statedVersion(lastSeen.version) && `, version ${lastSeen.version}`}.
       </>
     );
   }
-  if (removalAt === null) return null;
+  if (removalAt === null || secondsUntil(removalAt) > announcedSeconds) return null;
   // For the kind `expired`, `affected` names instances that are already gone, so it cannot name the next to be removed.
-  const one = total === 1 && kind !== 'expired' ? affected[0] : 'The next one';
+  const one = total === 1 && kind !== 'expired' ? labelOf(affected[0]) : 'The next one';
   // Without a connection to the registry, the page cannot know whether the instance was removed.
   if (isLost.value) return <>{`${one} was to be removed at ${clockTime(removalAt)}.`}</>;
   if (!hasLeader.value) return <>Not removed without a cluster leader.</>;
@@ -361,7 +345,7 @@ function Outlook({ problem }: { readonly problem: Problem }) {
   );
 }
 
-/** Plots how many instances were up in the last 30 minutes. Only the part since the problem began is coloured. */
+/** Plots how many instances served in the last 30 minutes. Only the part since the problem began is coloured. */
 function UpHistory({ problem }: { readonly problem: Problem }) {
   const { up_history: history, since } = problem;
   const { instances } = (isDownInProduction(problem) && problem.environments[0]) || problem;

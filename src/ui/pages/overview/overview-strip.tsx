@@ -1,7 +1,13 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
-import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
+import {
+  isDownInProduction,
+  isOutage,
+  servingCount,
+  shownVerdict,
+  verdictOfProblem,
+} from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { linkTo } from '../../route.ts';
 
@@ -99,15 +105,25 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
   const removedFrom = new Map(overview.problems.map(({ service, instances_expired }) => [service, instances_expired]));
   const down = new Set(overview.problems.filter(isDownInProduction).map(({ service }) => service));
   const problemOf = new Map(overview.problems.map((problem) => [problem.service, problem]));
-  const shown = services.map(({ name, instances_up: up, instances_unhealthy, instances_unknown, instances }) => {
+  const shown = services.map((service) => {
+    const { name, instances_unhealthy, instances } = service;
+    const up = servingCount(service);
     const missing = removedFrom.get(name) ?? 0;
     const problem = problemOf.get(name);
-    const title = problem ? titleOf(problem) : `${name}: ${up} of ${instances} up`;
+    const title = problem ? titleOf(problem) : `${name}: ${up} of ${instances} serving`;
     const isDown = problem !== undefined && isOutage(problem);
     if (isEachInstance) {
       // A service that production needs but that has no instance there gets one gap, although nothing has expired.
       const gaps = Math.min(maxGaps, missing || Number(down.has(name) && instances_unhealthy === 0));
-      return { name, title, isDown, up, unhealthy: instances_unhealthy, unknown: instances_unknown, missing: gaps };
+      return {
+        name,
+        title,
+        isDown,
+        up,
+        unhealthy: instances_unhealthy,
+        unknown: Math.max(0, instances - up - instances_unhealthy),
+        missing: gaps,
+      };
     }
     const state = !problem ? 'up' : verdictOfProblem(problem).state === 'unknown' ? 'unknown' : 'unhealthy';
     return { name, title, isDown, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
@@ -120,8 +136,8 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
 }
 
 function titleOf(problem: Problem): string {
-  const { service, instances, instances_up: up, instances_expired: expired } = problem;
-  const counts = instances > 0 ? `, ${up} of ${instances + expired} up` : '';
+  const { service, instances, instances_expired: expired } = problem;
+  const counts = instances > 0 ? `, ${servingCount(problem)} of ${instances + expired} serving` : '';
   return `${service}: ${shownVerdict(verdictOfProblem(problem)).text}${counts}`;
 }
 

@@ -1,10 +1,11 @@
 import { Fragment } from 'preact';
 import { isProbed, needsHeartbeats } from '../../../model/checks/checks.ts';
+import { instanceLabel } from '../../../model/nodes/instance-names.ts';
 import { isTakenAsUp } from '../../../model/traffic.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
-import { count } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 
 const maxNames = 10;
@@ -27,12 +28,12 @@ export function Unreported() {
         <p>
           <b>Waiting for {awaited}</b>
           {instances.length > 0 && ' from '}
-          {instances.map(({ name, id }, i) => (
+          {instances.map(({ name, id, metadata }, i) => (
             <Fragment key={`${name} ${id}`}>
               {i > 0 && (i === instances.length - 1 && others === 0 ? ' and ' : ', ')}
               {!id.startsWith(name) && `${name} `}
               <a href={linkTo('services', name, { instance: id })}>
-                <InstanceId id={id} />
+                <InstanceId id={instanceLabel({ name, id, metadata })} />
               </a>
             </Fragment>
           ))}

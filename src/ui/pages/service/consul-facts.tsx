@@ -2,7 +2,7 @@ import type { InstanceRecord } from '../../../model/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useResponse } from '../../access/use-response.ts';
 import { useSources } from '../../parts/sources.ts';
-import { count } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import './sections.css';
 
 /** Manifest's own API does not show what a client of Consul's API registered, so this module reads Consul's API. */

@@ -1,13 +1,16 @@
 import { useRef } from 'preact/hooks';
+import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { allDatacenters } from '../../../model/regions/datacenters.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
+import { isServing } from '../../../model/traffic.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { sourceNow } from '../../parts/sources.ts';
-import { count, duration } from '../../parts/time.tsx';
+import { duration } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import './sections.css';
 
@@ -40,13 +43,13 @@ function Region({ region, copies }: { readonly region: SourceRecord; readonly co
   const list = useRef<HTMLUListElement>(null);
   const [isWhole, showWhole] = useWholeList(list, shownCopies);
   const shown = isWhole ? copies : copies.slice(0, shownCopies);
-  const up = copies.filter(({ status }) => status === 'up').length;
+  const serving = copies.filter(isServing).length;
   return (
     <>
       <h3>
         <b>{name}</b>{' '}
         <span class={colour || 'soft'}>
-          {count(up)} of {count(copies.length)} up · {state !== 'current' && `${state}, `}
+          {count(serving)} of {count(copies.length)} serving · {state !== 'current' && `${state}, `}
           {synced_at === null ? 'never in sync' : `the copy is ${duration(age)} old`}
         </span>
       </h3>
@@ -57,7 +60,7 @@ function Region({ region, copies }: { readonly region: SourceRecord; readonly co
               <Icon name={status} /> <span>{id}</span> {draining && <span class="soft">draining</span>}
             </span>
             <bdi class="mono soft">{addressOf(interfaces)}</bdi>
-            <span>{version}</span>
+            <span>{statedVersion(version)}</span>
           </li>
         ))}
         {shown.length < copies.length && (

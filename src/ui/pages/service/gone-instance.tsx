@@ -1,3 +1,4 @@
+import { instanceLabel } from '../../../model/nodes/instance-names.ts';
 import { silentNodeOf } from '../../../model/nodes/node-problems.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
@@ -29,7 +30,7 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
       {/* The live region omits the time. Otherwise screen readers would read the whole text again each second. */}
       <span role="status">
         <b>
-          <InstanceId id={id} />
+          <InstanceId id={last ? instanceLabel(last.record) : id} />
         </b>{' '}
         is not registered.
       </span>{' '}

@@ -1,4 +1,6 @@
 import type { DependencyGraph } from '../../../model/dependencies.ts';
+import { belowMinimumText } from '../../../model/drains/minimum-texts.ts';
+import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
@@ -6,13 +8,14 @@ import { PageTitle } from '../../parts/frame/page-title.tsx';
 import {
   breaksDependent,
   isDownInProduction,
+  servingCount,
   shownVerdict,
   verdictOfProblem,
   verdictOfService,
 } from '../../parts/shown-verdict.ts';
-import { count, counted } from '../../parts/time.tsx';
+import { capitalised, count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import { detailsOf } from '../problem-summary.ts';
+import { detailsOf, remarksOf } from '../problem-summary.ts';
 
 interface HeadlineProps {
   readonly summary: ServiceSummary;
@@ -24,7 +27,7 @@ interface HeadlineProps {
 
 /** States the verdict on a service in one sentence. The counts, versions and dependencies follow in a second line. */
 export function Headline({ summary, problem, problems, graph }: HeadlineProps) {
-  const { name, versions, instances_draining: draining } = summary;
+  const { name, instances_draining: draining } = summary;
   // Also count dependents that have crashed, because they need this service to start again. While this service is
   // healthy, only the graph contains them.
   const inGraph = graph?.edges.filter(({ from, to }) => to === name && from !== name).length ?? 0;
@@ -46,9 +49,9 @@ export function Headline({ summary, problem, problems, graph }: HeadlineProps) {
     >
       <Counts summary={summary} problem={problem} />
       {draining > 0 && !problem?.unserved && `, ${count(draining)} draining`}.{' '}
-      {verdict.min_up && `Minimum ${count(verdict.min_up)} up. `}
-      {versions.length === 1 ? 'Version' : 'Versions'}{' '}
-      {versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')}.{' '}
+      {verdict.min_up && !belowMinimumText(verdict) && `Minimum ${count(verdict.min_up)}. `}
+      {remarksOf(verdict).map((remark) => `${remark} `)}
+      {versionsText(summary.versions.filter(statedVersion))}
       {dependents > 0 ? `Needed by ${counted(dependents, 'service')}.` : 'Not needed by other services.'}
       {cause && (
         <span class="warn">
@@ -62,13 +65,23 @@ export function Headline({ summary, problem, problems, graph }: HeadlineProps) {
   );
 }
 
+function versionsText(versions: readonly string[]): string {
+  if (versions.length === 0) return '';
+  if (versions.length === 1) return `Version ${versions[0]}. `;
+  return `Versions ${versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')}. `;
+}
+
 function Counts({ summary, problem }: Pick<HeadlineProps, 'summary' | 'problem'>) {
-  const { instances, instances_up: up, instances_unhealthy: unhealthy, instances_unknown: unknown } = summary;
+  const { instances, instances_unhealthy: unhealthy, instances_unknown: unknown } = summary;
   // Show the problem instead of the count, because the remaining instances can all be up after a failure.
   if (problem && (problem.instances_expired > 0 || problem.kind === 'flapping' || problem.unserved)) {
-    return detailsOf(problem).replace(/^./, (first) => first.toUpperCase());
+    return capitalised(detailsOf(problem));
   }
   const all = counted(instances, 'instance');
-  const text = unknown > 0 && unhealthy === 0 ? `${count(unknown)} of ${all} unknown` : `${count(up)} of ${all} up`;
+  const serving = servingCount(summary);
+  const text =
+    serving === 0 && unknown > 0 && unhealthy === 0
+      ? `${count(unknown)} of ${all} unknown`
+      : `${count(serving)} of ${all} serving`;
   return <span class="short">{text}</span>;
 }

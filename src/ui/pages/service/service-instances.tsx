@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { fieldsOf } from '../../../model/differences.ts';
 import { defaultWeight } from '../../../model/maintenance.ts';
+import { instanceLabel, statedVersion } from '../../../model/nodes/instance-names.ts';
 import { nodeNameOf } from '../../../model/nodes/nodes.ts';
 import type { InstanceRecord, Ttl } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
@@ -19,7 +20,8 @@ import { addressOf } from '../../parts/lists/change-row.tsx';
 import { presumptionTexts } from '../../parts/lists/change-words.ts';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
-import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
+import { clockOffsetMs, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import { linkTo, replaceRoute } from '../../route.ts';
 import type { Action } from './actions/actions.ts';
 import { Role } from './leaders.tsx';
@@ -79,7 +81,7 @@ export function Instances(props: InstancesProps) {
   useLayoutEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
   const orderOf = (instance: InstanceRecord) => rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
-  const byId = useNaturalOrder(instances, ({ id }) => id);
+  const byId = useNaturalOrder(instances, instanceLabel);
   const sorted = byId.toSorted((one, other) => orderOf(one) - orderOf(other) || countOf(one) - countOf(other));
   const [rows, events, removed] = useHeldOrder(sorted, ({ id }) => id);
   const shown = rows.filter(({ id }, i) => i < limit || id === open);
@@ -114,9 +116,10 @@ export function Instances(props: InstancesProps) {
       <table
         ref={table}
         class={[
-          shown.some(({ id }) => isLongId(id)) && 'long-ids',
+          shown.map(instanceLabel).some(isLongId) && 'long-ids',
           hasVersions && 'versions',
           hasEnvironments && 'environments',
+          !Object.keys(versionCounts).some(statedVersion) && 'no-versions',
           !hasRegions && 'no-regions',
         ]
           .filter(Boolean)
@@ -202,6 +205,7 @@ function Row(props: RowProps) {
   const { id, status, presumed, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const node = nodeNameOf(instance);
+  const label = instanceLabel(instance);
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
   const lease = { instance: withoutProbes(instance), nextRemovalAt };
   // A countdown needs the removal time from the registry, which alone knows how long leases were paused. The registry
@@ -213,17 +217,22 @@ function Row(props: RowProps) {
       <td class="instance">
         {!(draining && status === 'up') && <Icon name={status} />}
         {draining && <Icon name="draining" />}
-        <button type="button" aria-label={isRemoved ? `${id}, removed` : id} aria-expanded={isOpen} onClick={toggle}>
-          <b>{id}</b>
+        <button
+          type="button"
+          aria-label={isRemoved ? `${label}, removed` : label}
+          aria-expanded={isOpen}
+          onClick={toggle}
+        >
+          <b>{label}</b>
         </button>
       </td>
       <td class="mono address">{address}</td>
-      {props.hasNode && <td class="links">{node && <a href={linkTo('cluster', null, { node })}>{node}</a>}</td>}
+      {props.hasNode && <td class="links">{node && <a href={linkTo('nodes', node)}>{node}</a>}</td>}
       {hasRole && <td>{!isRemoved && <Role instance={instance} />}</td>}
       {hasEnvironment && <td>{metadata.environment}</td>}
       <td class="wide region">{metadata.region}</td>
       <td class="version">
-        <InstanceId id={version} isInColumn />
+        <InstanceId id={statedVersion(version) ?? ''} isInColumn />
       </td>
       {hasWeight && <td class="number weight">{count(instance.weight ?? defaultWeight)}</td>}
       <td class="number wide soft registered">
@@ -373,7 +382,7 @@ function Details({ instance, columns, children }: WideRowProps & { readonly chil
   // The section "Tools" has the descriptions of the MCP tools, which would be unreadable here as JSON.
   const toolNames = toolsIn({ mcp_tools: metadata.mcp_tools }).map(({ name }) => name);
   const facts = [
-    ['version', version],
+    ...(statedVersion(version) ? [['version', version] as const] : []),
     ...fieldsOf('interfaces', interfaces),
     ...fieldsOf('metadata', metadata.mcp_tools ? { ...metadata, mcp_tools: toolNames } : metadata),
     ...fieldsOfChecks(instance),

@@ -4,6 +4,7 @@ import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../model/dependencies.ts';
 import { minUpProblem } from '../../../model/drains/minimum-texts.ts';
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
+import { instanceLabel, statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { descriptionIn } from '../../../model/tasks/description.ts';
@@ -24,18 +25,21 @@ import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { shownVerdict, verdictOfProblem, verdictOfService, verdictWith } from '../../parts/shown-verdict.ts';
 import { byDistance, useSources } from '../../parts/sources.ts';
-import { count, counted, Since } from '../../parts/time.tsx';
+import { Since } from '../../parts/time.tsx';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo, type Route } from '../../route.ts';
 import type { Page } from '../page.ts';
 import type { Action } from './actions/actions.ts';
 import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
 import { DnsName } from './dns-name.tsx';
+import { Drains } from './drains.tsx';
 import { Headline } from './headline.tsx';
 import { Leaders } from './leaders.tsx';
 import { onDemand } from './on-demand.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
+import { ServingChart } from './serving-chart.tsx';
 import './service.css';
 
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
@@ -111,7 +115,10 @@ function Service({ name, query }: ServiceProps) {
             <Copies name={name} />
             {changes}
           </div>
-          <Dependencies name={name} isKnown={last !== undefined} graph={graph} />
+          <div>
+            {last && <ServingChart name={name} instances={instances} verdict={problem?.verdict} />}
+            <Dependencies name={name} isKnown={last !== undefined} graph={graph} />
+          </div>
         </div>
       </>
     );
@@ -141,6 +148,8 @@ function Service({ name, query }: ServiceProps) {
           {changes}
         </div>
         <div>
+          <ServingChart name={name} instances={instances} verdict={summary.verdict} />
+          {summary.verdict && <Drains verdict={summary.verdict} />}
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
             {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
               <p class="soft">
@@ -182,7 +191,7 @@ function Copies({ name }: { readonly name: string }) {
 /** Consul's API has no warnings, so its users learn of this mistake only here and from `get`. */
 function InvalidMinimum({ instances }: { readonly instances: readonly InstanceRecord[] }) {
   const found = instances.find(({ metadata }) => minUpProblem(metadata));
-  return found ? <p class="warn">{`${found.id}: ${minUpProblem(found.metadata)}`}</p> : null;
+  return found ? <p class="warn">{`${instanceLabel(found)}: ${minUpProblem(found.metadata)}`}</p> : null;
 }
 
 /** Summarises the description, owners, interfaces, tags, regions and environments of all instances. */
@@ -252,9 +261,10 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
         <p class="soft">
           {last ? (
             <>
-              Last seen: {last.record.id}
+              Last seen: {instanceLabel(last.record)}
               {address && ` at ${address}`}
-              {last.record.metadata.region && ` in ${last.record.metadata.region}`}, version {last.record.version},{' '}
+              {last.record.metadata.region && ` in ${last.record.metadata.region}`}
+              {statedVersion(last.record.version) && `, version ${last.record.version}`},{' '}
               <Since time={lastSignOf(last)} suffix=" ago" />
             </>
           ) : (

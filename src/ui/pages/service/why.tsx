@@ -2,7 +2,8 @@ import { useRef } from 'preact/hooks';
 import type { Problem } from '../../../model/overview.ts';
 import { useView } from '../../live/use-view.ts';
 import { isOutage } from '../../parts/shown-verdict.ts';
-import { clockTime, count, exactTime, secondsSince, withLocalTimes } from '../../parts/time.tsx';
+import { clockTime, exactTime, secondsSince, withLocalTimes } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import './sections.css';
 

@@ -2,7 +2,7 @@ import type { InstanceRecord } from '../../../model/records.ts';
 import { type XdsObstacle, xdsObstacleOf } from '../../../model/xds/endpoint.ts';
 import { isXdsLabel } from '../../../model/xds/label.ts';
 import { CopyButton } from '../../parts/copy.tsx';
-import { count, counted } from '../../parts/time.tsx';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import type { ConsulEntry } from './consul-facts.tsx';
 import './sections.css';

@@ -1,5 +1,6 @@
 import type { ComponentChildren, RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { verdictIn, verdictStates } from '../../../model/verdict.ts';
@@ -11,12 +12,14 @@ import { useVisibleRows } from '../../parts/lists/visible-rows.ts';
 import {
   isOutage,
   type ShownVerdict,
+  servingCount,
   shownVerdict,
   verdictOfProblem,
   verdictOfService,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
-import { count, Since } from '../../parts/time.tsx';
+import { Since } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
 import { linkTo, type Route, replaceRoute } from '../../route.ts';
 
 /** The width of a group of five strokes and the gap after it. Each stroke stands for one instance. */
@@ -38,7 +41,7 @@ interface Column {
   readonly isDescendingFirst?: true;
   readonly show: (
     service: ServiceSummary,
-    row: { maxStrokes: number; removed: number } & ShownVerdict,
+    row: { maxStrokes: number; removed: number; serving: number } & ShownVerdict,
   ) => ComponentChildren;
 }
 
@@ -61,21 +64,24 @@ const columns: Readonly<Record<string, Column>> = {
     ),
   },
   up: {
-    title: 'Up',
+    title: 'Serving',
     class: 'number',
     // Services that are partly up sort by their share, which is below 1. Fully healthy services follow, by their number
     // of instances.
-    key: ({ instances, instances_up: up }, removed) => (up === instances + removed ? up : up / (instances + removed)),
-    show: ({ instances, instances_up, instances_unknown }, { removed, colour }) =>
-      instances_up === instances + removed ? (
+    key: (service, removed) => {
+      const [serving, all] = [servingCount(service), service.instances + removed];
+      return serving === all ? all : serving / all;
+    },
+    show: ({ instances, instances_unknown }, { removed, serving, colour }) =>
+      serving === instances + removed ? (
         count(instances)
-      ) : instances_unknown === instances + removed ? (
+      ) : serving === 0 && instances_unknown === instances + removed ? (
         // Instances are `unknown` after a restart of the cluster, and clients still call them. "0 of 3" would look like
         // an outage.
         <span class="soft">unknown</span>
       ) : (
         <span class={colour || 'soft'}>
-          {count(instances_up)} of {count(instances + removed)}
+          {count(serving)} of {count(instances + removed)}
         </span>
       ),
   },
@@ -83,18 +89,21 @@ const columns: Readonly<Record<string, Column>> = {
     title: 'Instances',
     key: ({ instances }) => instances,
     isDescendingFirst: true,
-    show: (service, { maxStrokes, removed, icon, text, colour }) => {
+    show: (service, { maxStrokes, removed, serving, icon, text, colour }) => {
       if (!drawnVerdicts.includes(text))
         return (
           <span class={colour} title={text}>
             {text}
           </span>
         );
-      const { instances, instances_up, instances_unhealthy, instances_unknown, instances_draining } = service;
+      const { instances, instances_unhealthy, instances_draining } = service;
       const unhealthy = Math.min(maxStrokes, instances_unhealthy);
       const missing = Math.min(maxStrokes - unhealthy, removed);
-      const unknown = Math.min(maxStrokes - unhealthy - missing, instances_unknown);
-      const up = Math.min(maxStrokes - unhealthy - missing - unknown, instances_up);
+      const unknown = Math.min(
+        maxStrokes - unhealthy - missing,
+        Math.max(0, instances - serving - instances_unhealthy),
+      );
+      const up = Math.min(maxStrokes - unhealthy - missing - unknown, serving);
       return (
         <span class="drawn">
           <Strokes up={up} unhealthy={unhealthy} unknown={unknown} missing={missing} isDown={icon === 'down'} />
@@ -115,13 +124,15 @@ const columns: Readonly<Record<string, Column>> = {
     key: ({ versions }) => versions[0] ?? '',
     show: ({ version_counts }) => {
       const versions = Object.entries(version_counts);
-      return versions.map(([version, instances], i) => (
-        <span key={version}>
-          {i > 0 && ', '}
-          <InstanceId id={version} isInColumn />
-          {versions.length > 1 && <span class="soft"> ×{count(instances)}</span>}
-        </span>
-      ));
+      return versions
+        .filter(([version]) => statedVersion(version))
+        .map(([version, instances], i) => (
+          <span key={version}>
+            {i > 0 && ', '}
+            <InstanceId id={version} isInColumn />
+            {versions.length > 1 && <span class="soft"> ×{count(instances)}</span>}
+          </span>
+        ));
     },
   },
   interfaces: {
@@ -336,18 +347,19 @@ interface ServiceCellsProps {
 function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
   const { icon, text, colour } = shownVerdict(verdictIn(verdictOfService(service, problem), environment));
+  const serving = servingCount(service, environment);
   const strokes = strokesOf(service, removed, maxStrokes);
   return useMemo(
     () => (
       <>
         {Object.entries(columns).map(([name, { class: className, show }]) => (
           <td key={name} class={className}>
-            {show(service, { maxStrokes: strokes, removed, icon, text, colour })}
+            {show(service, { maxStrokes: strokes, removed, serving, icon, text, colour })}
           </td>
         ))}
       </>
     ),
-    [service, strokes, removed, icon, text, colour],
+    [service, strokes, removed, serving, icon, text, colour],
   );
 }
 
@@ -378,7 +390,7 @@ function GoneCells({ problem, environment }: { readonly problem: Problem; readon
       <td class={colour} title={text}>
         {text}
       </td>
-      <td class="version soft">{last_seen && `last ${last_seen.version}`}</td>
+      <td class="version soft">{last_seen && statedVersion(last_seen.version) && `last ${last_seen.version}`}</td>
       <td class="wide" />
       <td class="wide" />
       <td class="wide number">{dependents_total > 0 && count(dependents_total)}</td>

@@ -1,4 +1,5 @@
 import { useMemo, useRef } from 'preact/hooks';
+import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { QueryableStatus } from '../../../model/records.ts';
 import type { CatalogQuery, ServiceSummary } from '../../../model/service.ts';
@@ -12,10 +13,11 @@ import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
 import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
 import { useSources } from '../../parts/sources.ts';
-import { count, counted } from '../../parts/time.tsx';
 import { Choice, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
+import { count, counted } from '../../parts/words.ts';
 import { linkTo, type Route, replaceRoute, unknownParameters } from '../../route.ts';
 import type { Page } from '../page.ts';
+import { servingSentence } from '../problem-summary.ts';
 import { ServiceTable } from './service-table.tsx';
 import './services.css';
 
@@ -224,7 +226,7 @@ function AllServices({ query }: { readonly query: Query }) {
 }
 
 function Headline({ overview }: { readonly overview: Overview }) {
-  const { instances, instances_up: up, instances_unknown: unknown, problems, problems_total: total } = overview;
+  const { instances, instances_unknown: unknown, problems, problems_total: total } = overview;
   const { value: status } = useView('status', []);
   const are = hasLeader.value ? 'are' : 'were';
   const statement = () => {
@@ -232,7 +234,7 @@ function Headline({ overview }: { readonly overview: Overview }) {
     if (total > 0) return <NeedAttention services={total} />;
     if (hasAdvice(status)) return <ClusterAttention />;
     // Unknown instances have not reported since a restart of the cluster.
-    if (unknown > 0) return `${count(up)} of ${counted(instances, 'instance')} ${are} up.`;
+    if (unknown > 0) return servingSentence(overview, hasLeader.value);
     return overview.failures_known_since ? 'No problem is known.' : `All services ${are} up.`;
   };
   return (
@@ -264,7 +266,7 @@ function Filters({ query, all }: FiltersProps) {
       tag: valuesOf(({ tags }) => tags),
       interface: valuesOf(({ interfaces }) => interfaces),
       owner: valuesOf(({ owners }) => owners),
-      version: valuesOf(({ versions }) => versions)
+      version: valuesOf(({ versions }) => versions.filter(statedVersion))
         .reverse()
         .slice(0, maxVersions),
     };

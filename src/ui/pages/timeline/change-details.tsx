@@ -1,10 +1,12 @@
 import { Fragment } from 'preact';
 import { differences, fieldsOf } from '../../../model/differences.ts';
 import type { PastChange } from '../../../model/history.ts';
+import { instanceLabel } from '../../../model/nodes/instance-names.ts';
 import { shownFields } from '../../../model/stored/fields.ts';
 import { fieldsOfChecks } from '../../parts/checks.tsx';
 import { FieldName } from '../../parts/field-name.tsx';
-import { counted, Since } from '../../parts/time.tsx';
+import { Since } from '../../parts/time.tsx';
+import { counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import './change-details.css';
 
@@ -35,7 +37,7 @@ export function ChangeDetails({ change }: { readonly change: PastChange }) {
     <section class="change-details">
       <div class="heading">
         <h2>
-          <a href={linkTo('services', record.name, { instance: record.id })}>{record.id}</a>{' '}
+          <a href={linkTo('services', record.name, { instance: record.id })}>{instanceLabel(record)}</a>{' '}
           <span class="soft">
             <Since time={at} suffix=" ago" />
             {change.actor && `, by ${change.actor}`}

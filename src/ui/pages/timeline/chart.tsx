@@ -2,7 +2,8 @@ import { computed } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
 import type { HistoryPage } from '../../../model/history.ts';
 import { nowMs } from '../../live/clock.ts';
-import { clockOffsetMs, counted, duration } from '../../parts/time.tsx';
+import { clockOffsetMs, duration } from '../../parts/time.tsx';
+import { counted } from '../../parts/words.ts';
 import './chart.css';
 
 interface ChartProps {

@@ -3,7 +3,7 @@ import { errorText } from '../../../base/text/error-text.ts';
 import type { CreatedToken } from '../../../model/tokens.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { CopyButton } from '../../parts/copy.tsx';
-import { counted } from '../../parts/time.tsx';
+import { counted } from '../../parts/words.ts';
 
 const validDays = [1, 7, 30, 90, 365];
 

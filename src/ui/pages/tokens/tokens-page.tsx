@@ -5,7 +5,8 @@ import { rightsText, type TokenChangeRecord, type TokenRecord } from '../../../m
 import { adminErrorText } from '../../access/admin-error.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
-import { clockTime, counted, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
+import { clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
+import { counted } from '../../parts/words.ts';
 import { NewToken } from './new-token.tsx';
 import './tokens.css';
 

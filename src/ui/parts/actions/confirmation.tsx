@@ -89,3 +89,18 @@ export function Confirmation(props: ConfirmationProps) {
     </dialog>
   );
 }
+
+const maxReasonCharacters = 200;
+
+export function ReasonField({ onInput }: { readonly onInput: (reason: string) => void }) {
+  return (
+    <label class="field">
+      Reason for the history (optional)
+      <input
+        maxLength={maxReasonCharacters}
+        autocomplete="off"
+        onInput={({ currentTarget }) => onInput(currentTarget.value.trim())}
+      />
+    </label>
+  );
+}

@@ -4,7 +4,7 @@ import { nowMs } from '../../live/clock.ts';
 import { leaderlessSinceMs } from '../../live/freshness.ts';
 import { linkTo } from '../../route.ts';
 import { NamesOf } from '../short-name.tsx';
-import { counted } from '../time.tsx';
+import { counted } from '../words.ts';
 import { isElecting, isRemoved } from './election.ts';
 
 /** Renders the headline for a cluster without a leader, or for a member that knows no leader. */

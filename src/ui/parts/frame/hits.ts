@@ -130,7 +130,7 @@ function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
       ...hit,
       isNode: true,
       title: match,
-      link: linkTo('cluster', null, { node: match }),
+      link: linkTo('nodes', match),
       fit: fitOf(match, text),
     };
   }

@@ -16,6 +16,7 @@ import './top-bar.css';
 export const pageTitles: ReadonlyMap<string, string> = new Map([
   ['', 'Overview'],
   ['services', 'Services'],
+  ['nodes', 'Nodes'],
   ['graph', 'Graph'],
   ['timeline', 'Timeline'],
   ['locks', 'Locks'],
@@ -92,7 +93,9 @@ export function TopBar({ page }: { readonly page: string }) {
               {title}
             </a>
           ))}
-          <a href={`${respondingUrl.value}/docs`}>API</a>
+          <a class="api" href={`${respondingUrl.value}/docs`}>
+            API
+          </a>
         </nav>
         <Search />
         <Connection />

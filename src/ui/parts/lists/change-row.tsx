@@ -3,11 +3,14 @@ import { commonDifferences, type Difference, differences } from '../../../model/
 import { drainedNodeOf } from '../../../model/drains/drained-node.ts';
 import { isForcedDrain } from '../../../model/drains/forced.ts';
 import type { PastChange } from '../../../model/history.ts';
+import { instanceLabel, statedVersion } from '../../../model/nodes/instance-names.ts';
+import { isNodeInstance, nodeNameOf } from '../../../model/nodes/nodes.ts';
 import { linkTo } from '../../route.ts';
 import { CheckText, worstCheck } from '../checks.tsx';
 import { Icon, type IconName } from '../icon.tsx';
 import { InstanceId } from '../instance-id.tsx';
-import { clockTime, count, counted, exactTime } from '../time.tsx';
+import { clockTime, exactTime } from '../time.tsx';
+import { count, counted, withService } from '../words.ts';
 import { phraseOf, presumptionTexts, withoutImpliedDrain } from './change-words.ts';
 import { compareNaturally } from './natural-order.ts';
 import './change-row.css';
@@ -63,19 +66,22 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
 
 /** Names the changed instance or, for a group, the service and the number of its changed instances. */
 function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>) {
-  const { name, id } = change.record;
+  const { record } = change;
+  const { name } = record;
+  const label = instanceLabel(record);
   const instances = change.instances > 1 && instancesOf(change);
-  const node = drainedNodeOf(change.record);
+  const node = drainedNodeOf(record) ?? (!instances && isNodeInstance(record) && nodeNameOf(record));
   if (node)
     return (
       <>
-        <b>Node {node}</b>
+        <a href={linkTo('nodes', node)}>
+          <b>Node {node}</b>
+        </a>
         {instances && `, ${instances}:`}
       </>
     );
-  if (name === service) return <b>{instances || <InstanceId id={id} />}</b>;
-  // Most ids begin with the name of their service, which then needs no repeating.
-  const title = instances ? name : id.startsWith(name) ? id : `${name} ${id}`;
+  if (name === service) return <b>{instances || <InstanceId id={label} />}</b>;
+  const title = instances ? name : withService(name, label);
   return (
     <>
       {/* The label has the whole id, because screen readers would read a space in the shortened id. */}
@@ -114,11 +120,12 @@ function isOnlyLeader({ record: { changed } }: PastChange): boolean {
 /** Describes a change without its effect on the service's leader. */
 function Cause({ change }: { readonly change: PastChange }) {
   const { type, record } = change;
+  const version = statedVersion(record.version) ? ` ${record.version}` : '';
   if (type === 'registered') {
-    const address = change.count === 1 ? addressOf(record.interfaces) : null;
-    return <>{`registered ${record.version}${address ? ` at ${address}` : ''}`}</>;
+    const address = change.count === 1 && !isNodeInstance(record) ? addressOf(record.interfaces) : null;
+    return <>{`registered${version}${address ? ` at ${address}` : ''}`}</>;
   }
-  if (type === 'deregistered') return <>{`deregistered ${record.version}`}</>;
+  if (type === 'deregistered') return <>{`deregistered${version}`}</>;
   const check = worstCheck(record);
   // Each instance of a group has its own check output, so the row says that it shows the latest.
   const result = check && [

@@ -1,4 +1,5 @@
 import { membersService } from '../../../../model/members-service.ts';
+import { instanceLabel } from '../../../../model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 import { session } from '../../../access/session.ts';
 import { callerText, obstacleFor, useIdentity } from '../../../parts/actions/rights.ts';
@@ -11,7 +12,7 @@ interface ActionButtonsProps {
 
 /** Offers the actions on an instance, or says why the user may not change it. The member checks each request anyway. */
 export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
-  const { name, id, draining, source } = instance;
+  const { name, draining, source } = instance;
   const identity = useIdentity();
   // Only the members may change their own instances.
   if (name === membersService) return null;
@@ -46,7 +47,7 @@ export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
         >
           {labels[kind]}
           <span class="spoken">
-            {kind === 'weigh' ? ' of' : ''} {id}
+            {kind === 'weigh' ? ' of' : ''} {instanceLabel(instance)}
           </span>
         </button>
       ))}

@@ -4,16 +4,16 @@ import type { Shortfall } from '../../../../model/drains/guard.ts';
 import { shortfallIn } from '../../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../../model/errors.ts';
 import { defaultWeight, maxWeight } from '../../../../model/maintenance.ts';
+import { instanceLabel } from '../../../../model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 import { askMember } from '../../../access/ask-member.ts';
-import { Confirmation } from '../../../parts/actions/confirmation.tsx';
+import { Confirmation, ReasonField } from '../../../parts/actions/confirmation.tsx';
+import { Refusal, refusalText } from '../../../parts/actions/drain-refusal.tsx';
 import { failureText } from '../../../parts/actions/failure-text.ts';
-import { count, counted } from '../../../parts/time.tsx';
+import { count, counted } from '../../../parts/words.ts';
 import { type Action, labels, requestFor } from './actions.ts';
 import { effectsOf } from './effects.ts';
-import { Refusal } from './refusal.tsx';
 
-const maxReasonCharacters = 200;
 const shownDependents = 10;
 
 export interface ActionDialogProps {
@@ -39,13 +39,13 @@ export function ActionDialog({ action, instances, graph, onClose }: ActionDialog
   const dependents = graph ? [{ text: dependentsText(graph, instance.name) }] : [];
   return (
     <Confirmation
-      title={`${kind === 'weigh' ? 'Set the weight of' : labels[kind]} ${instance.id}?`}
+      title={`${kind === 'weigh' ? 'Set the weight of' : labels[kind]} ${instanceLabel(instance)}?`}
       effects={[...effectsOf(action, instances, weight), ...dependents]}
       label={force ? 'Force the drain' : labels[kind]}
       isDestructive={kind === 'deregister' || force}
-      send={() => askMember(requestFor(action, { reason: reason.trim(), weight, force }))}
+      send={() => askMember(requestFor(action, { reason, weight, force }))}
       explain={explain}
-      remedy={refusal && <Refusal shortfall={refusal} onForce={setForce} />}
+      remedy={refusal && <Refusal shortfall={refusal} instances={instances} onForce={setForce} />}
       onClose={onClose}
     >
       {kind === 'weigh' && (
@@ -61,16 +61,7 @@ export function ActionDialog({ action, instances, graph, onClose }: ActionDialog
           />
         </label>
       )}
-      {(kind === 'drain' || kind === 'deregister') && (
-        <label class="field">
-          Reason for the history (optional)
-          <input
-            maxLength={maxReasonCharacters}
-            autocomplete="off"
-            onInput={({ currentTarget }) => setReason(currentTarget.value)}
-          />
-        </label>
-      )}
+      {(kind === 'drain' || kind === 'deregister') && <ReasonField onInput={setReason} />}
     </Confirmation>
   );
 }
@@ -87,12 +78,7 @@ function dependentsText(graph: DependencyGraph, name: string): string {
 
 function explained(error: unknown, { id }: InstanceRecord): string {
   const shortfall = shortfallIn(error);
-  if (shortfall) {
-    const fix = shortfall.impossible
-      ? 'Unless an instance is restarting, add one or lower min_up'
-      : 'Try again when more instances are up';
-    return `The registry refused the drain, and nothing was changed. ${fix}.`;
-  }
+  if (shortfall) return refusalText(shortfall);
   const isGone = error instanceof RegistryError && ['service_not_found', 'service_gone'].includes(error.code);
   return isGone ? `Nothing was changed, because ${id} is no longer registered.` : failureText(error, 'instance');
 }

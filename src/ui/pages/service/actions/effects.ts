@@ -4,6 +4,7 @@ import { shortfallText } from '../../../../model/drains/refusal.ts';
 import { endpointsOf } from '../../../../model/endpoints.ts';
 import { electionOf } from '../../../../model/locks/election-groups.ts';
 import { defaultWeight } from '../../../../model/maintenance.ts';
+import { instanceLabel } from '../../../../model/nodes/instance-names.ts';
 import { ownerAdviceOf } from '../../../../model/nodes/owner-advice.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 import {
@@ -14,6 +15,7 @@ import {
   type TrafficInterface,
 } from '../../../../model/traffic.ts';
 import { verdictStates } from '../../../../model/verdict.ts';
+import { withLabels } from '../../../parts/actions/labelled-shortfall.ts';
 import type { Action, ActionKind } from './actions.ts';
 
 /** One sentence about what an action will do. */
@@ -64,7 +66,7 @@ export function effectsOf(
 }
 
 /** Returns " in production" or the like, if the service also runs in another environment than that of the instance. */
-function whereOf(instance: InstanceRecord, all: readonly InstanceRecord[]): string {
+export function whereOf(instance: InstanceRecord, all: readonly InstanceRecord[]): string {
   const environment = environmentOf(instance);
   return all.some((other) => environmentOf(other) !== environment) ? ` in ${environment}` : '';
 }
@@ -82,7 +84,7 @@ function minimumAfter(
       kind === 'drain'
         ? 'The registry will refuse this drain unless you force it.'
         : 'The minimum does not prevent a deregistration.';
-    return [{ text: `${shortfallText(shortfall)} ${outcome}`, isWarning: true }];
+    return [{ text: `${shortfallText(withLabels(shortfall, all))} ${outcome}`, isWarning: true }];
   }
   const minimum = minimumOf(all, environmentOf(instance));
   return minimum > 0 && kind === 'drain'
@@ -141,7 +143,7 @@ function handoverOf({ name, leader, metadata }: InstanceRecord, others: readonly
     .sort((one, other) => one.lease_id - other.lease_id);
   const role = `This instance is the leader of ${name}${metadata.environment ? ` in ${metadata.environment}` : ''}`;
   if (!next) return [{ text: `${role}, and no other candidate can take over.`, isWarning: true }];
-  return [{ text: `${role}, and ${next.id} will take over.` }];
+  return [{ text: `${role}, and ${instanceLabel(next)} will take over.` }];
 }
 
 /** Names the ways of finding the service that return an instance of this environment now, and will return none after the action. */

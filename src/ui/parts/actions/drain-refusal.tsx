@@ -1,14 +1,18 @@
-import type { Shortfall } from '../../../../model/drains/guard.ts';
-import { clockTime, count } from '../../../parts/time.tsx';
+import type { Shortfall } from '../../../model/drains/guard.ts';
+import type { InstanceRecord } from '../../../model/records.ts';
+import { clockTime } from '../time.tsx';
+import { count } from '../words.ts';
+import { withLabels } from './labelled-shortfall.ts';
 
 interface RefusalProps {
   readonly shortfall: Shortfall;
+  readonly instances: readonly InstanceRecord[];
   readonly onForce: (isForced: boolean) => void;
 }
 
 /** Shows whom the registry has counted. Forcing needs a box of its own, so that a double click cannot force a drain. */
-export function Refusal({ shortfall, onForce }: RefusalProps) {
-  const { counting, counting_total, not_counting, not_counting_total, min_up } = shortfall;
+export function Refusal({ shortfall, instances, onForce }: RefusalProps) {
+  const { counting, counting_total, not_counting, not_counting_total, min_up } = withLabels(shortfall, instances);
   const uncounted = not_counting.map(
     ({ id, why, since }) => `${id} (${why}${since ? ` since ${clockTime(since)}` : ''})`,
   );
@@ -24,6 +28,13 @@ export function Refusal({ shortfall, onForce }: RefusalProps) {
       </label>
     </>
   );
+}
+
+export function refusalText({ service, impossible }: Shortfall): string {
+  const fix = impossible
+    ? `Unless an instance of ${service} is restarting, add one or lower min_up`
+    : `Try again when more instances of ${service} are up`;
+  return `The registry refused the drain, and nothing was changed. ${fix}.`;
 }
 
 function listOf(named: readonly string[], total: number): string {

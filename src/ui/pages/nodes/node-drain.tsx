@@ -1,0 +1,109 @@
+import { useState } from 'preact/hooks';
+import type { Shortfall } from '../../../model/drains/guard.ts';
+import { shortfallIn } from '../../../model/drains/refusal.ts';
+import { askMember } from '../../access/ask-member.ts';
+import { session } from '../../access/session.ts';
+import { useView } from '../../live/use-view.ts';
+import { Confirmation, ReasonField } from '../../parts/actions/confirmation.tsx';
+import { Refusal, refusalText } from '../../parts/actions/drain-refusal.tsx';
+import { failureText } from '../../parts/actions/failure-text.ts';
+import { callerText, obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
+import { effectsOfNodeDrain, serviceNamesOf } from './node-effects.ts';
+import type { NodeProps } from './node-sections.tsx';
+
+/** The dialog predicts the effects of a drain if the node's services have at most this many instances together. */
+const maxInstances = 1_000;
+
+/** Offers to drain or undrain a node, or says why the user may not. The member checks each request anyway. */
+export function NodeDrain({ node, instances }: NodeProps) {
+  const identity = useIdentity();
+  // The choice is kept, so that an open dialog does not turn into its opposite when somebody else drains the node.
+  const [chosen, choose] = useState<'drain' | 'undrain' | null>(null);
+  const { draining } = node.record;
+  if (identity === undefined) return <p class="node-actions" />;
+  const forbidden = [...instances, node.record].filter(
+    ({ name, metadata }) => identity && obstacleFor(identity, name, metadata.environment),
+  );
+  if (identity && forbidden.length > 0) {
+    const names = serviceNamesOf(forbidden).join(', ');
+    return (
+      <p class="node-actions soft">
+        {session.value
+          ? `${callerText(identity)} may not drain or undrain this node, because it may not change ${names} here.`
+          : `To drain or undrain this node, sign in with a token that may change ${names}.`}
+      </p>
+    );
+  }
+  const Dialog = chosen === 'drain' ? DrainDialog : UndrainDialog;
+  return (
+    <div class="node-actions">
+      <button
+        type="button"
+        class="button"
+        aria-haspopup="dialog"
+        onClick={() => choose(draining ? 'undrain' : 'drain')}
+      >
+        {draining ? 'Undrain' : 'Drain'} node
+      </button>
+      {chosen && <Dialog node={node} instances={instances} onClose={() => choose(null)} />}
+    </div>
+  );
+}
+
+interface DialogProps extends NodeProps {
+  readonly onClose: () => void;
+}
+
+function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
+  const [reason, setReason] = useState('');
+  const [refusal, setRefusal] = useState<Shortfall | null>(null);
+  const [force, setForce] = useState(false);
+  const services = serviceNamesOf(instances);
+  const { value: all } = useView('list', services.length > 0 ? [{ services, limit: maxInstances }] : null);
+  const explain = (error: unknown): string => {
+    const shortfall = shortfallIn(error);
+    if (shortfall) setRefusal(shortfall);
+    return shortfall ? refusalText(shortfall) : failureText(error, 'node');
+  };
+  return (
+    <Confirmation
+      title={`Drain the node ${name}?`}
+      effects={[
+        ...(all && all.total === all.instances.length ? effectsOfNodeDrain(name, all.instances) : []),
+        {
+          text: "This drains the instances that the node's agent has registered, until you undrain the node. It stops no program.",
+        },
+      ]}
+      label={force ? 'Force the drain' : 'Drain'}
+      isDestructive={force}
+      send={() => setMaintenance(name, { draining: true, ...(reason && { reason }), ...(force && { force }) })}
+      explain={explain}
+      remedy={refusal && <Refusal shortfall={refusal} instances={all?.instances ?? []} onForce={setForce} />}
+      onClose={onClose}
+    >
+      <ReasonField onInput={setReason} />
+    </Confirmation>
+  );
+}
+
+function UndrainDialog({ node: { name, maintenance }, onClose }: DialogProps) {
+  const text = maintenance
+    ? 'The node stays in the maintenance that its agent has begun. To end that, run "consul maint -disable" on the machine.'
+    : 'Clients send requests to its healthy instances again. An instance that was drained separately stays drained.';
+  return (
+    <Confirmation
+      title={`Undrain the node ${name}?`}
+      effects={[{ text, isWarning: maintenance }]}
+      label="Undrain"
+      isDestructive={false}
+      send={() => setMaintenance(name, { draining: false })}
+      explain={(error) => failureText(error, 'node')}
+      onClose={onClose}
+    />
+  );
+}
+
+function setMaintenance(node: string, body: object): Promise<unknown> {
+  const path = `/v1/nodes/${encodeURIComponent(node)}/maintenance`;
+  return askMember({ method: 'PATCH', path, body, returns: ['draining', 'instances'] });
+}

@@ -1,0 +1,54 @@
+import { environmentOf, shortfallOf } from '../../../model/drains/guard.ts';
+import { shortfallText } from '../../../model/drains/refusal.ts';
+import { nodeNameOf } from '../../../model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../../model/records.ts';
+import { isServing } from '../../../model/traffic.ts';
+import { withLabels } from '../../parts/actions/labelled-shortfall.ts';
+import { counted } from '../../parts/words.ts';
+import { type Effect, whereOf } from '../service/actions/effects.ts';
+
+/** A request names at most this many services, so that its URL passes a proxy. */
+const maxNames = 100;
+
+export function serviceNamesOf(instances: readonly InstanceRecord[]): readonly string[] {
+  return [...new Set(instances.map(({ name }) => name))].slice(0, maxNames);
+}
+
+/**
+ * Predicts what the drain of a node leaves of each of its services, with the warnings first.
+ * @param instances all instances of those services, on any node
+ */
+export function effectsOfNodeDrain(node: string, instances: readonly InstanceRecord[]): readonly Effect[] {
+  const effects = serviceNamesOf(instances).flatMap((service) =>
+    effectsOnService(
+      node,
+      instances.filter(({ name }) => name === service),
+    ),
+  );
+  const distinct = [...new Map(effects.map((effect) => [effect.text, effect])).values()];
+  return distinct.sort((one, other) => Number(!one.isWarning) - Number(!other.isWarning));
+}
+
+function effectsOnService(node: string, all: readonly InstanceRecord[]): readonly Effect[] {
+  const leaving = all.filter((each) => nodeNameOf(each) === node);
+  const others = all.filter((each) => !leaving.includes(each));
+  const shortfall = shortfallOf(
+    all,
+    leaving.map(({ id }) => id),
+  );
+  if (shortfall) {
+    return [
+      {
+        text: `${shortfallText(withLabels(shortfall, all))} The registry will refuse this drain unless you force it.`,
+        isWarning: true,
+      },
+    ];
+  }
+  return leaving.map((instance) => {
+    const left = others.filter((each) => isServing(each) && environmentOf(each) === environmentOf(instance)).length;
+    const where = whereOf(instance, all);
+    return left > 0
+      ? { text: `${instance.name} keeps ${counted(left, 'serving instance')}${where}.` }
+      : { text: `${instance.name} will have no serving instance${where}.`, isWarning: true };
+  });
+}

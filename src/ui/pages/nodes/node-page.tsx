@@ -1,0 +1,86 @@
+import { nodeProblemAdvice, nodeProblemText } from '../../../model/nodes/node-problems.ts';
+import { agentService, isNodeInstance, nodeKey } from '../../../model/nodes/nodes.ts';
+import { isServing } from '../../../model/traffic.ts';
+import { useView } from '../../live/use-view.ts';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { ChangeList } from '../../parts/lists/change-list.tsx';
+import { withLocalTimes } from '../../parts/time.tsx';
+import { capitalised, count, counted } from '../../parts/words.ts';
+import { linkTo } from '../../route.ts';
+import type { Page } from '../page.ts';
+import { NodeDrain } from './node-drain.tsx';
+import { NodeChecks, NodeServices } from './node-sections.tsx';
+import { shownNodes } from './node-words.ts';
+import './nodes.css';
+
+const maxInstances = 1_000;
+const shownChanges = 10;
+
+const NodePage: Page = ({ subject }) => <Node key={subject} name={subject ?? ''} />;
+export default NodePage;
+
+/** The page of one machine, with its services, its checks and its changes. */
+function Node({ name }: { readonly name: string }) {
+  const metadata = { [nodeKey]: name };
+  const { value: hosted, error } = useView('list', [{ metadata, limit: maxInstances }]);
+  const { value: overview } = useView('overview', []);
+  const history = useView('history', [{ metadata, grouped: true }]);
+  if (error) return <h1>{`Cannot show the node ${name}: ${error.message}`}</h1>;
+  if (!hosted || !overview) return <Loading />;
+  const [node] = shownNodes(hosted.instances, overview);
+  const changes = !!history.value?.changes.length && <ChangeList view={history} limit={shownChanges} />;
+  if (!node) {
+    return (
+      <>
+        <Unregistered name={name} />
+        {changes}
+      </>
+    );
+  }
+  const instances = hosted.instances.filter((each) => !isNodeInstance(each));
+  const drain = overview.drained_nodes?.find((each) => each.node === name);
+  const facts = [node.address, `agent ${node.version}`, ...Object.entries(node.meta).map((pair) => pair.join('='))];
+  return (
+    <div class="nodes">
+      <PageTitle
+        headline={
+          <>
+            <LostSince />
+            Node {name} <span class={node.colour}>is {node.text}</span>.
+          </>
+        }
+      >
+        {instances.length > 0 &&
+          `${count(instances.filter(isServing).length)} of ${counted(instances.length, 'instance')} serving. `}
+        {node.problems.map((problem, i) => (
+          <bdi key={i}>{`${capitalised(nodeProblemText(problem))}${nodeProblemAdvice(problem) || '.'} `}</bdi>
+        ))}
+        {drain && <bdi>{capitalised(withLocalTimes(drain.text))}.</bdi>}
+      </PageTitle>
+      <p class="soft">{facts.map((fact, i) => [i > 0 && ' · ', <bdi key={i}>{fact}</bdi>])}</p>
+      <NodeDrain node={node} instances={instances} />
+      <div class="columns">
+        <div>
+          <NodeServices node={node} instances={instances} />
+          <NodeChecks node={node} />
+        </div>
+        <div>{changes}</div>
+      </div>
+    </div>
+  );
+}
+
+/** The filter on metadata needs the exact name, so the search finds a node whose name has another letter case. */
+function Unregistered({ name }: { readonly name: string }) {
+  const { value: hits } = useView('search', [{ text: name, limit: 100 }]);
+  const other = hits?.find(
+    ({ service, match }) => service === agentService && match !== name && match.toLowerCase() === name.toLowerCase(),
+  );
+  return (
+    <PageTitle headline={`No node has the name ${name}.`}>
+      See <a href={linkTo('nodes', other?.match)}>{other ? `the node ${other.match}` : 'all nodes'}</a>.
+    </PageTitle>
+  );
+}

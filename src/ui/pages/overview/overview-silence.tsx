@@ -1,0 +1,46 @@
+import type { Problem, Silence } from '../../../model/overview.ts';
+import { Icon } from '../../parts/icon.tsx';
+import { shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
+import { Since, withLocalTimes } from '../../parts/time.tsx';
+import { capitalised } from '../../parts/words.ts';
+import { linkTo } from '../../route.ts';
+
+interface SilenceProps {
+  readonly silence: Silence;
+  readonly problems: readonly Problem[];
+}
+
+/** Shows instances that fell silent together as one problem, and lists their services by verdict. */
+export function SilenceText({ silence: { text, since, services }, problems }: SilenceProps) {
+  const affected = problems
+    .filter(({ service }) => services.includes(service))
+    .map((problem) => ({ service: problem.service, ...shownVerdict(verdictOfProblem(problem)) }));
+  const colours = new Map(affected.map((each) => [each.text, each.colour]));
+  return (
+    <>
+      <Icon name={affected[0]?.icon ?? 'unhealthy'} isNamed={false} />
+      <div>
+        <p>
+          <b>Silent together</b> <bdi>{withLocalTimes(text)}</bdi>
+        </p>
+        {[...colours].map(([verdict, colour]) => (
+          <p key={verdict} class="links">
+            <span class={colour}>{capitalised(verdict)}: </span>
+            {affected
+              .filter((each) => each.text === verdict)
+              .map(({ service }, i) => [
+                i > 0 && ', ',
+                <a key={service} href={linkTo('services', service)}>
+                  {service}
+                </a>,
+              ])}
+          </p>
+        ))}
+      </div>
+      <span class="history" />
+      <div class="since">
+        <Since time={since} />
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,70 @@
+import { useMemo } from 'preact/hooks';
+import type { InstanceRecord } from '../../../model/records.ts';
+import type { Verdict } from '../../../model/verdict.ts';
+import { nowMs } from '../../live/clock.ts';
+import { isLost, shownAtMs } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
+import { clockOffsetMs, clockTime, exactDuration } from '../../parts/time.tsx';
+import { count } from '../../parts/words.ts';
+import { servingSteps, stepsFrom } from './serving-steps.ts';
+import './serving-chart.css';
+
+/** The page reads the changes again after each change in the registry, so it reads only this many. */
+const maxChanges = 200;
+
+/** The chart covers the shortest of these times that has all known steps, or else the longest. */
+const longestSeconds = 3_600;
+const shorterSeconds = [120, 300, 900];
+
+interface ServingChartProps {
+  readonly name: string;
+  readonly instances: readonly InstanceRecord[];
+  readonly verdict: Verdict | undefined;
+}
+
+/** Plots how many instances of a service have served. */
+export function ServingChart({ name, instances, verdict }: ServingChartProps) {
+  const { value: history } = useView('history', [{ services: [name], limit: maxChanges }]);
+  const known = useMemo(() => (history ? servingSteps(instances, history) : []), [instances, history]);
+  const clockMs = (isLost.value ? shownAtMs.value : nowMs.value) + clockOffsetMs.value;
+  const endMs = Math.max(clockMs, known.at(-1)?.atMs ?? 0);
+  const seconds = shorterSeconds.find((each) => endMs - each * 1_000 <= (known[0]?.atMs ?? 0)) ?? longestSeconds;
+  const steps = stepsFrom(endMs - seconds * 1_000, known);
+  // Each environment has its own minimum, so no line fits the sum of several environments.
+  const minimum = verdict?.others ? 0 : (verdict?.min_up ?? 0);
+  const peak = Math.max(0, ...steps.map(({ serving }) => serving));
+  const top = Math.max(1, minimum, peak);
+  const summary = history && `${count(steps.at(-1)?.serving ?? 0)} now, ${count(peak)} at the peak`;
+  const percentAgo = (atMs: number): string => `${(endMs - atMs) / seconds / 10}%`;
+  return (
+    <section class="serving-chart">
+      <div class="heading">
+        <h2>Serving{verdict?.others && ' in all environments'}</h2>
+        <span class="soft">{summary}</span>
+      </div>
+      <div class="serving-plot soft" role="img" aria-label={`Serving instances in the last ${exactDuration(seconds)}`}>
+        {steps.map(({ atMs, serving }, i) => (
+          <i
+            key={i}
+            class={serving === 0 ? 'bad' : serving < minimum ? 'warn' : 'live'}
+            title={`${count(serving)} from ${clockTime(new Date(atMs).toISOString())}`}
+            style={{
+              left: `calc(100% - 2px - ${percentAgo(atMs)})`,
+              right: percentAgo(steps[i + 1]?.atMs ?? endMs),
+              height: `${(100 * serving) / top}%`,
+            }}
+          />
+        ))}
+        {minimum > 0 && (
+          <span class="minimum" style={{ bottom: `${(100 * minimum) / top}%` }}>
+            min_up {count(minimum)}
+          </span>
+        )}
+        <span class="highest">{count(top)}</span>
+        <span class="zero">0</span>
+        <span class="begin">{exactDuration(seconds)} ago</span>
+        <span class="end">now</span>
+      </div>
+    </section>
+  );
+}

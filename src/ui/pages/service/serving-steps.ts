@@ -1,0 +1,46 @@
+import type { HistoryPage, PastChange } from '../../../model/history.ts';
+import type { InstanceRecord } from '../../../model/records.ts';
+import { isServing } from '../../../model/traffic.ts';
+
+/** From this time until the next step, so many instances served. */
+export interface ServingStep {
+  readonly atMs: number;
+  readonly serving: number;
+}
+
+/**
+ * Replays the changes of a service, and returns how many of its instances served, oldest first. The steps begin no
+ * earlier than the page of the history, so a time that the page does not cover is not drawn.
+ * @param history the latest changes of the service, not grouped
+ */
+export function servingSteps(
+  instances: readonly InstanceRecord[],
+  { changes, searched_back_to }: Pick<HistoryPage, 'changes' | 'searched_back_to'>,
+): readonly ServingStep[] {
+  const serving = new Set(instances.filter(isServing).map(({ id }) => id));
+  const note = (id: string, serves: boolean): unknown => (serves ? serving.add(id) : serving.delete(id));
+  for (const change of changes) note(change.record.id, servedBefore(change));
+  // The time before the first instance is no outage, so the steps of a new service begin when it first serves.
+  const existed = serving.size > 0 || changes.at(-1)?.type !== 'registered';
+  const steps = existed ? [{ atMs: Date.parse(searched_back_to), serving: serving.size }] : [];
+  for (const { at, record } of changes.toReversed()) {
+    note(record.id, record.status !== 'down' && isServing({ ...record, status: record.status }));
+    const last = steps.at(-1);
+    if (serving.size !== (last?.serving ?? 0))
+      steps.push({ atMs: Math.max(Date.parse(at), last?.atMs ?? 0), serving: serving.size });
+  }
+  return steps;
+}
+
+function servedBefore({ record, before }: PastChange): boolean {
+  if (!before) return false;
+  // `before` omits a changed field that had no value, such as `draining`.
+  const unchanged = Object.entries(record).filter(([field]) => !record.changed?.includes(field));
+  return isServing({ ...Object.fromEntries(unchanged), ...before } as InstanceRecord);
+}
+
+/** Returns the steps from a time on. The step that spans this time begins there. */
+export function stepsFrom(beginMs: number, steps: readonly ServingStep[]): readonly ServingStep[] {
+  const spanning = steps.findLast(({ atMs }) => atMs <= beginMs);
+  return [...(spanning ? [{ ...spanning, atMs: beginMs }] : []), ...steps.filter(({ atMs }) => atMs > beginMs)];
+}

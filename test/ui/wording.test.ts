@@ -1,0 +1,70 @@
+import { expect, it } from 'vitest';
+import { agentService, nodeKey } from '../../src/model/nodes/nodes.ts';
+import type { Overview, Problem } from '../../src/model/overview.ts';
+import type { InstanceRecord } from '../../src/model/records.ts';
+import type { Verdict } from '../../src/model/verdict.ts';
+import { effectsOfNodeDrain } from '../../src/ui/pages/nodes/node-effects.ts';
+import { shownNodes } from '../../src/ui/pages/nodes/node-words.ts';
+import { isToldBySilence, remarksOf, servingSentence, summaryOf } from '../../src/ui/pages/problem-summary.ts';
+
+const degraded: Verdict = { state: 'degraded', needs_attention: true, serving: 2, failed: 3 };
+
+function problemWith(verdict: Partial<Verdict>, dependents_total = 0): Problem {
+  const counts = { instances: 6, instances_up: 3, instances_expired: 0, dependents_total };
+  return { service: 'web', kind: 'unhealthy', ...counts, verdict: { ...degraded, ...verdict } } as Problem;
+}
+
+function hosted(name: string, node: string, fields: object = {}, metadata: object = {}): InstanceRecord {
+  const id = `${name}-0123456789a${node.at(-1)}`;
+  return { name, id, status: 'up', metadata: { [nodeKey]: node, ...metadata }, ...fields } as unknown as InstanceRecord;
+}
+
+it('does not count an instance that is up but drained', () => {
+  expect(summaryOf(problemWith({}))).toBe('partly down: 2 of 6 serving');
+  const overview = { instances: 7, instances_up: 7, instances_serving: 6 } as Overview;
+  expect(servingSentence(overview, true)).toBe('6 of 7 instances are serving.');
+});
+
+it('names a broken minimum and a version that is not ready, each with its environment', () => {
+  const staging = { ...degraded, environment: 'staging', starting: 3, starting_version: '2.0.0' } as const;
+  expect(remarksOf({ ...degraded, environment: 'production', min_up: 3, others: [staging] })).toEqual([
+    'Below its minimum in production: 2 serving, min_up is 3.',
+    '3 instances of version 2.0.0 are not ready yet in staging.',
+  ]);
+  expect(remarksOf({ ...degraded, min_up: 2 })).toEqual([]);
+});
+
+it.each([
+  ['only lost instances', {}, 1, true],
+  ['is down', { state: 'down' }, 0, true],
+  ['is down and breaks others', { state: 'down' }, 1, false],
+  ['is below its minimum', { min_up: 3 }, 0, false],
+  ['also fails a check', { failure: { kind: 'check', instance: 'a' } }, 0, false],
+] as const)('decides whether the line of a silence covers a service that %s', (_, verdict, dependents, isTold) => {
+  const problem = problemWith({ failure: { kind: 'heartbeats', instance: 'a' }, ...verdict }, dependents);
+  const silence = { text: '', since: '', instances: 3 };
+  expect(isToldBySilence(problem, { silences: [{ ...silence, services: ['web'] }] })).toBe(isTold);
+  expect(isToldBySilence(problem, { silences: [{ ...silence, services: ['shop'] }] })).toBe(false);
+});
+
+it.each([
+  ['unhealthy', { status: 'unhealthy' }],
+  ['in maintenance', { draining: true, maintenance: true }],
+  ['drained and silent', { status: 'unhealthy', draining: true, checks: [{ id: 'serfHealth', status: 'critical' }] }],
+])('says that a node is %s', (text, fields) => {
+  expect(shownNodes([hosted(agentService, 'h1', fields), hosted('web', 'h1')], {})).toMatchObject([{ text }]);
+});
+
+it('predicts what the drain of a node leaves of each service, with the warnings first', () => {
+  const instances = [
+    ...['h1', 'h2'].flatMap((node) => [hosted('cache', node), hosted('web', node, {}, { min_up: 2 })]),
+    hosted('cache', 'h3', { draining: true }),
+    hosted('db', 'h1'),
+    hosted('db', 'h2', {}, { environment: 'staging' }),
+  ];
+  expect(effectsOfNodeDrain('h1', instances)).toEqual([
+    { text: expect.stringMatching(/^web needs 2 .* only web on h2 would remain\./), isWarning: true },
+    { text: 'db will have no serving instance in production.', isWarning: true },
+    { text: 'cache keeps 1 serving instance.' },
+  ]);
+});
