@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { allMutations } from './mutations/lists/all.ts';
+import { sectionOf } from './process/recipes/pages.ts';
 import { firstProcesses, isolated, onEachNode, onRequest, pathOf, slow } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
@@ -14,9 +15,9 @@ const sources = readdirSync(join(project, 'test'), { recursive: true, encoding: 
   .map((path) => ({ path: `test/${path.replaceAll('\\', '/')}`, text: read(`test/${path}`) }));
 const filesWith = (title: string) => sources.filter(({ text }) => text.includes(title)).map(({ path }) => path);
 
-const guarantees = [...read('docs/internals/guarantees.md').matchAll(/^\| (.+) \| (`.*`) \|$/gm)].map(
-  ([, guarantee, tests = '']) => ({ guarantee, tests: tests.match(/[\w/-]+/g) ?? [] }),
-);
+const guarantees = [
+  ...sectionOf('internals/testing.md', 'The tests of each guarantee').matchAll(/^\| (.+) \| (`.*`) \|$/gm),
+].map(([, guarantee, tests = '']) => ({ guarantee, tests: tests.match(/[\w/-]+/g) ?? [] }));
 
 test('each guarantee of the consistency page names tests that the gate runs', () => {
   expect(guarantees.length).toBeGreaterThan(10);

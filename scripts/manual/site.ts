@@ -7,6 +7,7 @@ import { dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { renderedName } from '../../src/base/text/manual-pages.ts';
+import { formerNames } from './former-names.ts';
 import { layOut, linkBetween } from './layout.ts';
 import { codeBlock, escapeHtml, groupsIn, type Rendered, render } from './markdown.ts';
 
@@ -75,14 +76,8 @@ export async function buildManual(directory: string): Promise<readonly string[]>
     pages: pages.map((page) => ({ ...page, link: nameInSite(sourceOf(contents, page.link)) })),
   }));
   const searched: { url: string; page: string; heading: string; text: string }[] = [];
-  // The loop also visits the sources that it adds.
   const sources = new Set([contents]);
-  for (const source of sources) {
-    const name = nameInSite(source);
-    if (isPicture(source)) {
-      write(name, readFileSync(join(project, source)));
-      continue;
-    }
+  const writePage = (source: string, name: string): Rendered => {
     const page = renderSource(source, (link) => {
       const [path = '', anchor] = link.split('#');
       const target = sourceOf(source, path);
@@ -92,6 +87,17 @@ export async function buildManual(directory: string): Promise<readonly string[]>
       return linkBetween(name, nameInSite(target)) + (anchor ? `#${anchor}` : '');
     });
     write(name, layOut(name, page, groups));
+    return page;
+  };
+  // The loop also visits the sources that its pages link to.
+  for (const source of sources) {
+    const name = nameInSite(source);
+    if (isPicture(source)) {
+      write(name, readFileSync(join(project, source)));
+      continue;
+    }
+    const page = writePage(source, name);
+    for (const former of formerNames[source] ?? []) writePage(source, former);
     // The search covers the pages of the sidebar. The changelog would otherwise match nearly every word.
     if (!groups.some(({ pages }) => pages.some(({ link }) => link === name))) continue;
     for (const { anchor, heading, text } of page.sections) {

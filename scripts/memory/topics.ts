@@ -21,7 +21,7 @@ const gets = (...paths: string[]): Topic => ({ rest: () => paths.map((path) => j
 const serviceMetrics = gets('/v1/metrics/services');
 
 /** The index of the search is the largest file of the manual. */
-const manual = gets('/manual/sections.js', '/manual/', '/manual/rest.html', '/docs/backup.md');
+const manual = gets('/manual/sections.js', '/manual/', '/manual/rest.html', '/docs/recovery.md');
 
 /** The member collects these heartbeats, because they name registered instances. */
 const instances = times(1_000, (i) => ({ name: largeService, id: `i-${i}` }));

@@ -77,7 +77,7 @@ export async function migrate(directory: string, member: MigratingMember, logger
     throw new Error(
       `The data in ${directory} is from an earlier release, and is damaged: ${error.message}. Its files were not changed. ` +
         'If all other members have their data, move this directory away and start this member again: it receives the data ' +
-        'from them. Otherwise, put a copy of the directory back. See docs/upgrade-early-builds.md.',
+        'from them. Otherwise, put a copy of the directory back. See docs/upgrade.md.',
       { cause: error },
     );
   } finally {

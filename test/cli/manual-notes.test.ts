@@ -4,9 +4,9 @@ import { expect, test } from 'vitest';
 import { withManualNotes } from '../../src/cli/terminal/manual-notes.ts';
 import { createLogger } from '../../src/config/logger.ts';
 
-const message = 'see "Restore a backup" in docs/backup.md\n';
-const file = fileURLToPath(new URL('../../docs/backup.md', import.meta.url));
-const place = `${file}, or /manual/backup.html#restore-a-backup at any member`;
+const message = 'see "Restore a backup" in docs/recovery.md\n';
+const file = fileURLToPath(new URL('../../docs/recovery.md', import.meta.url));
+const place = `${file}, or /manual/recovery.html#restore-a-backup at any member`;
 
 function start(isTerminal: boolean) {
   const written = { out: '', err: '' };

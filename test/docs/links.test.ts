@@ -86,10 +86,11 @@ describe('the manual at a member', () => {
     expect(visited.size).toBeGreaterThan(sources.length);
   });
 
-  test('has each page and section that a message names, also under the path in the message', async () => {
-    const named = files
-      .filter((file) => /^(src|deploy|clients)\//.test(file))
-      .flatMap((file) => manualReferences(read(file)));
+  test.each([
+    ['a message', files.filter((file) => /^(src|deploy|clients)\//.test(file))],
+    ['an earlier release', ['test/docs/released-references.txt']],
+  ])('has each page and section that %s names, also under the path in the message', async (_, paths) => {
+    const named = paths.flatMap((file) => manualReferences(read(file)));
     expect(named.length).toBeGreaterThan(20);
     const broken: string[] = [];
     for (const page of named) {
@@ -111,7 +112,7 @@ describe('the manual at a member', () => {
   });
 });
 
-/** Such as `docs/backup.md`, `docs/backup.md#save-a-backup` and `"Save a backup" in docs/backup.md`. */
+/** Such as `docs/recovery.md`, `docs/recovery.md#save-a-backup` and `"Save a backup" in docs/recovery.md`. */
 const reference = /(?:"([^"\n]*)" in )?(?<![\w/])(docs\/[\w/-]+\.(?:md|ya?ml|json))(?:#([\w-]+))?/g;
 
 test('messages and comments name pages and sections that exist', () => {

@@ -11,10 +11,8 @@ import { projectDirectory } from './python.ts';
 import { registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
-/** The commands of docs/backup.md and docs/recovery.md, as printed except for the folder of the data directories. */
-const documentation = ['backup.md', 'recovery.md']
-  .map((page) => readFileSync(join(projectDirectory, 'docs', page), 'utf8'))
-  .join('\n');
+/** The commands of docs/recovery.md, as printed except for the folder of the data directories. */
+const documentation = readFileSync(join(projectDirectory, 'docs/recovery.md'), 'utf8');
 const commands = [...documentation.matchAll(/^ *((?:chora-manifest (?:snapshot|recover)|mkdir|chown) .*)$/gm)].map(
   ([, command = '']) => command,
 );

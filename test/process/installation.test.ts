@@ -243,7 +243,7 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
 
 test('the backup volume of a pod holds the backups of two clusters, as after a restore', () => {
   const [, backupMb] = /^\| 100,000 \|.* (\d+) MB \|$/m.exec(read('sizing.md')) ?? [];
-  const [, kept] = /keeps the last (\d+)/.exec(read('backup.md')) ?? [];
+  const [, kept] = /keeps the last (\d+)/.exec(read('recovery.md')) ?? [];
   const manifests = readFileSync(join(projectDirectory, 'docs/kubernetes.yaml'), 'utf8');
   const [, volumeGi] = /metadata: \{ name: backups \}.*?storage: (\d+)Gi/s.exec(manifests) ?? [];
   // A new backup is saved before the oldest one is deleted.

@@ -115,7 +115,7 @@ export class RestoringRun {
     host.shelf.push(host.disk.replace(new Map()));
   }
 
-  /** As docs/backup.md says: stop all, move all data directories away, restore the backup for one member, start all. */
+  /** As docs/recovery.md says: stop all, move all data directories away, restore the backup for one member, start all. */
   async #beginCluster(): Promise<void> {
     this.#operated.calm();
     for (const host of this.#hosts) this.#moveAway(host);

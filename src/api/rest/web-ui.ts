@@ -68,7 +68,7 @@ export function serveWebUi(app: FastifyInstance, directory = built('ui')): void 
   });
 }
 
-/** Serves the manual at `/manual/`, and redirects there from a path that a message names, such as `/docs/backup.md`. */
+/** Serves the manual at `/manual/`, and redirects there from a path that a message names, such as `/docs/recovery.md`. */
 export function serveManual(app: FastifyInstance, directory = built('manual')): void {
   const serve = fileSender(directory, manualPath, 'manual');
 

@@ -1,6 +1,6 @@
 /**
- * A message names a page of the manual as `docs/backup.md`, as `docs/backup.md#save-a-backup`, or as
- * `"Save a backup" in docs/backup.md`. That path works in the folder of the package and at the address of each member.
+ * A message names a page of the manual as `docs/recovery.md`, as `docs/recovery.md#save-a-backup`, or as
+ * `"Save a backup" in docs/recovery.md`. That path works in the folder of the package and at the address of each member.
  * The command line and the log add the absolute path, and `test/docs/links.test.ts` checks each page and section.
  */
 

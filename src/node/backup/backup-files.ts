@@ -236,7 +236,7 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
     if (!(error instanceof DamagedDirectoryError)) throw error;
     throw new BackupError(
       `${error.finding} Keep the directory. Use a backup, the directory of another member, or a file from a folder "snapshots": ` +
-        'see "Restore a backup" in docs/backup.md.',
+        'see "Restore a backup" in docs/recovery.md.',
     );
   } finally {
     await storage.close();

@@ -111,7 +111,7 @@ ${exitCodesHelp}`,
         throw new CommandError(
           'a backup cannot be restored into a running cluster, so restore takes no --url',
           exitCodes.usage,
-          'stop the members, and use --data-dir: see "Restore a backup" in docs/backup.md',
+          'stop the members, and use --data-dir: see "Restore a backup" in docs/recovery.md',
         );
       }
       return runAndReport(action, file, flags, io);
