@@ -259,21 +259,42 @@ groups:
           summary: "{{ $labels.service }} is below its minimum in {{ $labels.environment }}, with {{ $value }} left"
           description: Drains of its other instances are refused. Start an instance, or undo a drain. "chora-manifest get {{ $labels.service }}" shows the instances.
 
-      # A restart that has not ended after 10 minutes makes its service "degraded", although the minimum still serves.
+      # A failed instance is not replaced, or a rollout has left less than half of the instances.
       - alert: ManifestServiceDegraded
         expr: >
           max by (job, cluster, service, environment) (
             manifest_service_verdict{state="degraded"}
-            and ignoring (state) (
-              sum without (state) (manifest_service_instances{state=~"serving|unknown"}) >= manifest_service_min_up
+            unless ignoring (state) (
+              sum without (state) (manifest_service_instances{state=~"serving|unknown"}) < manifest_service_min_up
             )
             and on (job, instance) manifest_service_metrics_age_seconds < 15
           )
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.service }} has a failed instance in {{ $labels.environment }}"
-          description: Its minimum still serves, but a restart may be stuck. "chora-manifest why {{ $labels.service }}" names the instance and its failure.
+          summary: "{{ $labels.service }} is partly down in {{ $labels.environment }}"
+          description: Fewer instances serve than before. "chora-manifest why {{ $labels.service }}" names the instance and its failure.
+
+      # This rule sees "below_minimum" only if enough instances serve, but too many of them have a warning.
+      # It looks back for "flapping", because such a service is down for a moment after each crash.
+      - alert: ManifestServiceNeedsAttention
+        expr: >
+          max by (job, cluster, service, environment, state) (
+            manifest_service_verdict{state=~"restart_overdue|unserved|below_minimum"}
+            unless ignoring (state) (
+              sum without (state) (manifest_service_instances{state=~"serving|unknown"}) < manifest_service_min_up
+            )
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+          or max by (job, cluster, service, environment, state) (
+            max_over_time(manifest_service_verdict{state="flapping"}[1m])
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.service }} has the verdict {{ $labels.state }} in {{ $labels.environment }}"
+          description: Instances still serve. "chora-manifest status" shows the problem and its cause.
 
       - alert: ManifestNodeDown
         expr: >

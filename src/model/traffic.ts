@@ -127,7 +127,7 @@ export function conditionOf(instance: Instance): Condition {
     const hasWarning = checks ? checks.some(isWarning) : instance.registration.reported?.warning;
     return { health: runningState(presumed, hasWarning), drain };
   }
-  if (status === 'unknown' && checks?.some((check) => isUnchecked(check, instance)))
+  if (status === 'unknown' && !presumed && checks?.some((check) => isUnchecked(check, instance)))
     return { health: 'unchecked', drain };
   return { health: presumed ?? status, drain };
 }
@@ -156,10 +156,10 @@ function isWarning({ status }: Pick<CheckState, 'status'>): boolean {
   return status === 'warning';
 }
 
-/** Returns whether a check has been without a result since its instance first registered. */
+/** Returns whether a check has never had a result, or none since it was critical before a restart of the cluster. */
 export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs, presumed }: Instance): boolean {
   // The times alone would mislead if the wall clock has gone back during a restart of the cluster.
-  return status === 'unknown' && presumed === undefined && sinceMs <= registeredAtMs;
+  return status === 'unknown' && (presumed === undefined || presumed === 'unhealthy') && sinceMs <= registeredAtMs;
 }
 
 /** Returns the same as `conditionOf` does for the instance, so that clients and members choose alike. */

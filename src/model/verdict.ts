@@ -136,7 +136,8 @@ export function verdictsOf({ others = [], ...first }: Verdict): readonly Environ
   return [first, ...others];
 }
 
-function namedEnvironmentOf({ environment, environment_assumed }: EnvironmentVerdict): Environment | undefined {
+/** Returns the environment that the instances of a verdict name themselves. */
+export function namedEnvironmentOf({ environment, environment_assumed }: EnvironmentVerdict): Environment | undefined {
   return environment_assumed ? undefined : environment;
 }
 

@@ -46,14 +46,17 @@ export function firstStates(
  * Sets each check to `unknown` after a restart of the cluster, because its result is too old to trust. An `unknown`
  * instance can get traffic, unless it has never been checked. With `marksFailures`, a check that was critical is
  * therefore marked as never checked, by dating its `unknown` state back to the registration.
+ * @param keepsOutputs whether a check that had failed keeps its output, so that the reports can still name the cause
  */
 export function withoutResults(
   { checks = [], registeredAtMs }: Instance,
   now: Moment,
   marksFailures: boolean,
+  keepsOutputs: boolean,
 ): CheckState[] {
   return checks.map((state) => {
-    const unknown = withResult(state, noResult, now);
+    const keepsOutput = keepsOutputs && (state.status === 'critical' || state.status === 'unknown');
+    const unknown = withResult(state, keepsOutput ? { ...noResult, output: state.output } : noResult, now);
     return marksFailures && state.status === 'critical' ? { ...unknown, sinceMs: registeredAtMs } : unknown;
   });
 }

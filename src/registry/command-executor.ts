@@ -22,6 +22,7 @@ import {
   causesLevel,
   checkLevel,
   checksLevel,
+  failedChecksLevel,
   firstLevel,
   levelOf,
   locksLevel,
@@ -231,7 +232,10 @@ export class CommandExecutor {
       let count = 0;
       const instances = this.featureLevel >= serviceOrderLevel ? this.#catalog.byService() : this.#catalog.all();
       for (const before of instances) {
-        this.#instances.restart(before, presumes ? presumptionOf(before) : undefined);
+        this.#instances.restart(
+          before,
+          presumes ? presumptionOf(before, this.featureLevel >= failedChecksLevel) : undefined,
+        );
         if (++count % sliceInstances === 0) yield;
       }
     }

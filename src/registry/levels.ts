@@ -80,6 +80,9 @@ export const guardLevel = 10;
 /** From this level on, the state remembers that a drain was refused, and tells a new attempt from a copy of the old one. */
 export const attemptsLevel = 11;
 
+/** From this level on, an instance with a critical check is presumed to be unhealthy after a cold start. */
+export const failedChecksLevel = 11;
+
 /** Returns the lowest feature level at which every member can apply the command. */
 export function levelOf(command: Command): number {
   const { level, levelOfContent } = rowOf(command.type);

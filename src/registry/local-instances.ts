@@ -297,7 +297,11 @@ export class LocalInstances {
     this.#catalog.replace(before, instance);
     if (!before.checks) return;
     const marksFailures = this.#host.featureLevel >= extendedChecksLevel;
-    this.#setStates(instance, withoutResults(before, this.#nextMoment(), marksFailures), presumed);
+    this.#setStates(
+      instance,
+      withoutResults(before, this.#nextMoment(), marksFailures, presumed === 'unhealthy'),
+      presumed,
+    );
   }
 
   /** Returns the values that restart a lease at the current log entry. */

@@ -2,20 +2,23 @@
  * A cold start makes instances `unknown`, although nearly all of them still run. If they lost their traffic, the first
  * instance that reports again would get the traffic of all others. So an instance that was `up` is *presumed* to be as it
  * was, until the registry observes it again or that observation is overdue (docs/traffic.md). Likewise, an
- * instance whose heartbeats are missing is presumed to be unhealthy, so that it is no fallback.
+ * instance that had failed is presumed to be unhealthy, so that it is no fallback, and the reports still show it.
  */
 
 import type { CheckState } from '../model/checks/checks.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Presumption } from '../model/records.ts';
-import { conditionOf } from '../model/traffic.ts';
+import { conditionOf, isUnchecked } from '../model/traffic.ts';
+import { heartbeatsMissing } from './check-states.ts';
 
-/** Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first. */
-export function presumptionOf(instance: Instance): Presumption | undefined {
+/**
+ * Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first.
+ * @param coversChecks whether the cluster has `failedChecksLevel`
+ */
+export function presumptionOf(instance: Instance, coversChecks = false): Presumption | undefined {
   const { health } = conditionOf(instance);
   if (health === 'up' || health === 'presumed') return 'up';
-  // A failed check is remembered in its own state: see `withoutResults`.
-  return health === 'warning' || (health === 'unhealthy' && !instance.checks) ? health : undefined;
+  return health === 'warning' || (health === 'unhealthy' && (coversChecks || !instance.checks)) ? health : undefined;
 }
 
 /** Sets or removes the presumption. Only an `unknown` instance can have one. */
@@ -31,10 +34,24 @@ export function withPresumption(instance: Instance, presumption: Presumption | u
 /**
  * Returns the presumption of an instance whose checks get these states. The presumption lasts while each check without a
  * result is still as the cold start left it. So it ends when a member reports that the result of a probe is overdue, and
- * when a registration adds a check.
+ * when a registration adds a check. A failure is presumed until each check that had failed has a result.
  */
 export function presumptionWith(before: Instance | undefined, states: readonly CheckState[]): Presumption | undefined {
   if (!before?.presumed) return undefined;
+  if (before.presumed === 'unhealthy' && before.checks)
+    return states.some((state) => isUnchecked(state, before)) ? 'unhealthy' : undefined;
   const isAwaited = ({ status, revision }: CheckState): boolean => status !== 'unknown' || revision <= before.revision;
   return states.every(isAwaited) ? before.presumed : undefined;
+}
+
+/**
+ * Returns the state of the first check that is critical, or that was critical before a cold start. A `ttl` check that has
+ * only run out is a matter of heartbeats, and is omitted.
+ */
+export function lastFailedCheckOf(instance: Instance): CheckState | undefined {
+  const { checks, registration, presumed } = instance;
+  return checks?.find((state, at) => {
+    const hasFailed = state.status === 'critical' || (presumed === 'unhealthy' && isUnchecked(state, instance));
+    return hasFailed && !(registration.checks?.[at]?.type === 'ttl' && state.output === heartbeatsMissing.output);
+  });
 }

@@ -1,5 +1,6 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { isTakenAsUp } from '../model/traffic.ts';
 import { unhealthySince } from './service-past.ts';
 
 /**
@@ -16,11 +17,11 @@ export function* findingFailuresBeforeRestart(
   const recovered = new Set<number>();
   for (const { instance, previous, atMs } of history.ofService(service)) {
     if (slice.isOver()) yield;
-    const hasFailed = instance.status !== 'up' && (previous === null || previous.status === 'up');
+    const hasFailed = !isTakenAsUp(instance) && (previous === null || isTakenAsUp(previous));
     if (instance.registration.source && hasFailed && !sinceMs.has(instance.leaseId))
       sinceMs.set(instance.leaseId, atMs);
     if (!instance.checks || recovered.has(instance.leaseId)) continue;
-    if (previous?.status === 'up' || instance.status === 'up') recovered.add(instance.leaseId);
+    if ((previous && isTakenAsUp(previous)) || isTakenAsUp(instance)) recovered.add(instance.leaseId);
     else if (previous?.status === 'unhealthy' && instance.status === 'unknown') {
       sinceMs.set(instance.leaseId, unhealthySince(previous));
     }

@@ -34,7 +34,7 @@ export class MinimumNotes {
   *adding(service: ListedService | undefined, whole: Verdict): Sliced<void> {
     if (!service?.declaresMinimum) return;
     for (const verdict of verdictsOf(whole)) {
-      const { min_up: minimum, serving } = verdict;
+      const { min_up: minimum, counting: serving = verdict.serving } = verdict;
       if (!minimum || serving > minimum) continue;
       if (serving < minimum || (yield* counting(service, filterFor(verdict))) <= minimum)
         this.#first.take({ service, verdict });
@@ -58,8 +58,8 @@ export class MinimumNotes {
 }
 
 function comesFirst(one: Noted, other: Noted): boolean {
-  const keyOf = ({ service, verdict: { serving, min_up = 0, environment } }: Noted) =>
-    `${serving < min_up ? 0 : 1} ${service.name} ${environment}`;
+  const keyOf = ({ service, verdict: { serving, counting = serving, min_up = 0, environment } }: Noted) =>
+    `${counting < min_up ? 0 : 1} ${service.name} ${environment}`;
   return keyOf(one) < keyOf(other);
 }
 
@@ -79,7 +79,7 @@ export function* describingMinimum(
   events: Iterable<RegistryEvent>,
   tombstones: readonly Tombstone[],
 ): Sliced<readonly string[]> {
-  const { min_up: minimum, serving, environment } = verdict;
+  const { min_up: minimum, counting: serving = verdict.serving, environment } = verdict;
   if (!service || !minimum) return [];
   const isThere = filterFor(verdict);
   const size = yield* counting(service, isThere);
@@ -90,7 +90,11 @@ export function* describingMinimum(
   const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(latest, left));
   if (serving >= minimum) return [`${needs}.`, ...blocks];
   const causes = serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
-  return [`${needs}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}.`, ...causes, ...blocks];
+  return [
+    `${needs}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}${serving < verdict.serving ? ' without a warning' : ''}.`,
+    ...causes,
+    ...blocks,
+  ];
 }
 
 /** A lower minimum would let a broken release continue, so it is not advised while a drained instance is absent. */

@@ -6,11 +6,12 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { Refusals } from '../model/causes/refused-heartbeats.ts';
-import { keyOfNodeInstance } from '../model/compat.ts';
+import { keyOfNode, keyOfNodeInstance } from '../model/compat.ts';
 import type { Instance } from '../model/machine.ts';
 import { isSilence, type NodeProblem } from '../model/nodes/node-problems.ts';
 import { agentService, isNodeInstance, nodeNameOf, nodeOfRecord } from '../model/nodes/nodes.ts';
 import type { Overview } from '../model/overview.ts';
+import { isServing } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { isRebooting, startingMs } from './verdict/rollouts.ts';
@@ -54,7 +55,7 @@ export function* findingNodeProblems(
 ): Sliced<Pick<Overview, 'node_problems' | 'node_problems_total'>> {
   const agents = catalog.service(agentService);
   if (!agents) return {};
-  const losses = agents.counts.unhealthy > 0 ? yield* countingLosses(catalog) : undefined;
+  const losses = yield* countingLosses(catalog);
   const rivals = refusals?.rivalsSince(nowMs - conflictMs) ?? [];
   const worst = new TopN<NodeProblem>(
     maxNodeProblems,
@@ -64,11 +65,15 @@ export function* findingNodeProblems(
     const { name: node, address } = nodeOfRecord(toRecord(instance)) ?? {};
     // The other machine has the name once the first one has fallen silent.
     if (node === undefined || address === undefined || address === details.claimed_from) return;
-    const services = details.kind === 'conflict' ? 0 : (losses?.get(node) ?? 0);
+    const services = details.kind === 'conflict' ? 0 : (losses.get(node) ?? 0);
     worst.take({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
   };
-  for (const { instance } of losses ? agents.entries() : []) {
+  for (const { instance } of agents.counts.unhealthy + losses.size > 0 ? agents.entries() : []) {
     if (slice.isOver()) yield;
+    const node = nodeNameOf(instance.registration) ?? '';
+    const failedMs =
+      isServing(instance) && (losses.get(node) ?? 0) > 1 ? yield* findingTotalFailure(catalog, node) : null;
+    if (failedMs !== null) add(instance, failedMs, { kind: 'services' });
     if (instance.status !== 'unhealthy' || isInReboot(instance, nowMs)) continue;
     const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];
     if (silentMs !== undefined) add(instance, silentMs, { kind: 'heartbeats' });
@@ -82,6 +87,20 @@ export function* findingNodeProblems(
       add(instance, firstMs, { kind: 'conflict', claimed_from: address });
   }
   return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
+}
+
+/** Returns since when all services of a node fail their checks, or `null` if one of them passes, drains or is new. */
+function* findingTotalFailure(catalog: ReadonlyCatalog, node: string): Sliced<number | null> {
+  let sinceMs: number | null = null;
+  for (const leaseId of [...catalog.checked.withConsulKey(keyOfNode(node))]) {
+    if (slice.isOver()) yield;
+    const instance = catalog.byLease(leaseId);
+    if (!instance || isNodeInstance(instance.registration)) continue;
+    const check = failingCheckOf(instance);
+    if (!check || check.sinceMs <= instance.registeredAtMs || instance.maintenance?.draining) return null;
+    sinceMs = Math.max(sinceMs ?? 0, check.sinceMs);
+  }
+  return sinceMs;
 }
 
 /** Returns whether the agent of a drained node fell silent so recently that the machine probably reboots. */

@@ -3,7 +3,8 @@ import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
-import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
+import { standingOf } from '../model/traffic.ts';
+import { type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
@@ -13,6 +14,7 @@ import { countsOfEnvironments } from './environments.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
+import { Mentions } from './mentions.ts';
 import { MinimumNotes } from './minimums.ts';
 import { findingDrainedNodes, findingNodeProblems } from './nodes.ts';
 import {
@@ -23,9 +25,10 @@ import {
   type RecentFailures,
   unhealthySince,
 } from './service-past.ts';
+import { Silences } from './silences.ts';
 import { type Surroundings, Verdicts } from './verdict/index.ts';
 import { isOutsideProduction, maxMissing } from './verdict/needs.ts';
-import { isPlainlyUp } from './verdict/tally.ts';
+import { isPlainlyUp, tallying } from './verdict/tally.ts';
 
 const maxProblems = 10_000;
 /**
@@ -99,12 +102,14 @@ export function* makingOverview(
   const verdicts = yield* Verdicts.preparing({ catalog, history, nowMs: now.wallMs, ...surroundings });
   const { failing } = verdicts;
   const lost = yield* verdicts.findingLostDependents();
-  const doubtful = yield* findingDoubtful(catalog);
+  const { doubtful, serving } = yield* findingDoubtful(catalog);
   // `servicesToCheck` can yield a service twice, for example if the service changes between two slices.
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
   const regions = new FailedRegions(history);
   const minimums = new MinimumNotes();
+  const mentions = new Mentions();
+  const silences = new Silences();
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
   for (const service of servicesToCheck(catalog, failing, lost, doubtful)) {
@@ -116,7 +121,10 @@ export function* makingOverview(
     const failures = yield* verdicts.findingFailuresOf(service);
     const verdict = yield* verdicts.judging(service, failures);
     if (verdict.min_up || verdict.others) yield* minimums.adding(catalog.service(service), verdict);
+    const listed = catalog.service(service);
+    if (listed) yield* mentions.adding(listed, verdict);
     if (!verdict.needs_attention) continue;
+    yield* silences.adding(listed, failures.expired);
     const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
     const candidate = candidateOf(catalog, service, verdict, failures, lost, hasCause, history);
     yield* regions.add(catalog.service(service), failures.expired);
@@ -128,6 +136,7 @@ export function* makingOverview(
   const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const notes = yield* minimums.describing(history, surroundings);
+  const silent = yield* silences.describing(now.wallMs);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];
@@ -162,7 +171,7 @@ export function* makingOverview(
     let removalMs = Number.POSITIVE_INFINITY;
     for (const instance of instances) {
       if (slice.isOver()) yield;
-      if (instance.status !== 'unhealthy') continue;
+      if (!standingOf(instance).hasFailed) continue;
       ids.take(instance.registration.id);
       unhealthyMs = Math.min(unhealthyMs, failedMsOf(instance));
       // An instance that is unhealthy only because of a probe is not removed at its next lease deadline.
@@ -173,7 +182,7 @@ export function* makingOverview(
       problem.service,
       history,
       { revision, wallMs },
-      downIn ? 0 : problem.instances_up,
+      downIn || !problem.verdict ? 0 : servingOf(problem.verdict),
       downIn,
     );
     let change: RegistryEvent | null = null;
@@ -214,7 +223,10 @@ export function* makingOverview(
     instances_up: up,
     instances_unhealthy: unhealthy,
     instances_unknown: unknown,
+    instances_serving: serving,
     failed_regions,
+    ...silent,
+    ...mentions.fields(wallMs),
     ...nodes,
     ...drained,
     ...notes,
@@ -225,15 +237,21 @@ export function* makingOverview(
   return { value: overview, revision: firstRevision };
 }
 
-/** Finds the listed services that can need attention without any failure. Only few services need a whole verdict. */
-function* findingDoubtful(catalog: ReadonlyCatalog): Sliced<readonly string[]> {
+/**
+ * Counts the serving instances, and finds the listed services that can need attention without any failure. Only few
+ * services need a whole verdict.
+ */
+function* findingDoubtful(catalog: ReadonlyCatalog): Sliced<{ doubtful: readonly string[]; serving: number }> {
+  let serving = 0;
   const doubtful: string[] = [];
   for (const service of catalog.allServices()) {
     if (slice.isOver()) yield;
     const mayBeAbsent = isOutsideProduction(service) && catalog.dependents.countOf(service.name) > 0;
     if (mayBeAbsent || !isPlainlyUp(service)) doubtful.push(service.name);
+    if (service.draining + service.counts.unknown === 0) serving += service.counts.up;
+    else for (const tally of (yield* tallying(service)).values()) serving += tally.serving;
   }
-  return doubtful;
+  return { doubtful, serving };
 }
 
 function* servicesToCheck(
@@ -307,7 +325,9 @@ function candidateOf(
 ): Candidate {
   const listed = catalog.service(service);
   const dependents_total = catalog.dependents.countOf(service) + lostOf(catalog, service, lost).length;
-  const { expired, flapping } = failures;
+  const { flapping } = failures;
+  // An instance that has registered again and is not ready yet must not count twice.
+  const expired = failures.expired.filter(({ instance }) => !failures.neverReady.has(instance.registration.id));
   const all = verdictsOf(verdict);
   const isOutInProduction =
     verdict.environment === 'production' &&
@@ -324,7 +344,7 @@ function candidateOf(
       ? 'down'
       : kindOf(listed, all, failures);
   const { up = 0, unhealthy = 0 } = listed?.counts ?? {};
-  const affected: Partial<Record<ProblemKind, number>> = { expired: expired.length, flapping: flapping.size };
+  const affected: Partial<Record<ProblemKind, number>> = { expired: failures.expired.length, flapping: flapping.size };
   const summary: ProblemSummary = {
     service,
     kind,
@@ -363,12 +383,14 @@ function kindOf(
   const { flapping } = failures;
   // Flapping instances do not count as unhealthy here, or the kind would alternate between `flapping` and `unhealthy`.
   const flappingNow = [...flapping].filter((id) => service.find(id)?.instance.status === 'unhealthy');
-  const hasFailed = verdicts.some((each) => each.failed > 0 || isOut(each));
+  const hasFailed = verdicts.some((each) => each.state === 'degraded' || isOut(each));
   if (hasFailed && service.counts.unhealthy > flappingNow.length) return 'unhealthy';
   if (hasLost(failures)) return 'expired';
   if (flapping.size > 0) return 'flapping';
   if (hasFailed) return 'unhealthy';
-  return verdicts.every((each) => !each.needs_attention || each.state === 'below_minimum')
+  return verdicts.every(
+    (each) => !each.needs_attention || each.state === 'below_minimum' || each.state === 'restart_overdue',
+  )
     ? 'below_minimum'
     : 'unserved';
 }

@@ -1,15 +1,21 @@
-import { longStep, type Sliced, slice, sorting } from '../base/slices.ts';
+import { type Sliced, slice, sorting } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { isCrashReason, readReason } from '../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
-import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
 import { isNodeInstance } from '../model/nodes/nodes.ts';
 import type { Problem } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
+import { isInEnvironment } from '../model/selector/selector.ts';
+import { isServing, isTakenAsUp, standingOf } from '../model/traffic.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
+import { endMsOf, isLoss, isShortLife, leftToRestart, shortLifeMs } from './verdict/endings.ts';
+import { findingLives } from './verdict/lives.ts';
+import { findingNotReplaced, placeOf } from './verdict/replacements.ts';
 import { isTerminating, startingMs } from './verdict/rollouts.ts';
+
+export { unhealthySince } from './verdict/endings.ts';
 
 /** How long the overview lists a service as a problem after one of its instances has crashed or expired. */
 export const expiredMs = 3_600_000;
@@ -17,25 +23,22 @@ export const expiredMs = 3_600_000;
 /** An instance that stops three times in this time is flapping. */
 const flappingMs = 600_000;
 
-/** An instance that stops so soon after its registration has probably crashed. */
-const shortLifeMs = 60_000;
+/** Three successive crashes in this time are flapping too, however long each process lived. */
+const crashingMs = 900_000;
 
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;
-
-/** A registration and a deregistration within this time count as one step of a rolling deployment. */
-const exchangeMs = 300_000;
-
-/**
- * At most this many addresses of an instance are compared to recognise it after a restart. Most instances have one to
- * three.
- */
-const mostAddresses = 8;
 
 /** What went wrong with a service recently. */
 export interface RecentFailures {
   /** The crashes, expiries and overdue restarts of instances that no other instance has replaced, with the latest failure first. */
   readonly expired: readonly RegistryEvent[];
+  /** Maps each event in `expired` whose instance was never ready to the registration of that instance. */
+  readonly failedStarts: ReadonlyMap<RegistryEvent, RegistryEvent>;
+  /** The registrations of the listed instances that have never been ready, by id. */
+  readonly neverReady: ReadonlyMap<string, RegistryEvent>;
+  /** The ids of the listed instances that have failed, and that another instance has replaced. */
+  readonly replaced: ReadonlySet<string>;
   /** Ids of the instances that stop again and again. */
   readonly flapping: ReadonlySet<string>;
   /** The environments of those instances. */
@@ -48,16 +51,6 @@ export interface RecentFailures {
  */
 function isFarAhead({ atMs }: RegistryEvent, nowMs: number): boolean {
   return atMs > nowMs + expiredMs;
-}
-
-/** Returns whether an instance left the catalog because it crashed or expired. */
-function isLoss({ type, reason }: RegistryEvent): boolean {
-  return type === 'expired' || (type === 'deregistered' && isCrashReason(readReason(reason)));
-}
-
-/** Returns whether an instance left during a safe restart, so that it is expected to register again. */
-function leftToRestart({ type, previous }: RegistryEvent): boolean {
-  return type === 'deregistered' && holdersOf(previous?.maintenance).includes('restart');
 }
 
 /** Returns until when an event can make its service a problem, or `null` if it is no failure. */
@@ -82,23 +75,21 @@ export function* findingFailuresOf(
   history: LocalEvents,
   nowMs: number,
 ): Sliced<RecentFailures> {
-  const expired: RegistryEvent[] = [];
-  const startsAndStops: RegistryEvent[] = [];
+  const events: RegistryEvent[] = [];
+  const crashes: RegistryEvent[] = [];
   const stopsOf = new Map<string, RegistryEvent[]>();
   const shortLived: RegistryEvent[] = [];
-  const registeredLater = new Set<string>();
   for (const event of history.ofService(service)) {
     if (slice.isOver()) yield;
     // The loop continues past an old event, because its time may be wrong and earlier events may still be recent.
-    if (event.atMs <= nowMs - expiredMs || isFarAhead(event, nowMs)) continue;
+    if (isFarAhead(event, nowMs)) continue;
+    events.push(event);
     const { id } = event.instance.registration;
-    const isOverdue = leftToRestart(event) && event.atMs <= nowMs - startingMs && !registeredLater.has(id);
-    if (isLoss(event) || isOverdue) expired.push(event);
-    if (event.type === 'registered') registeredLater.add(id);
-    if (['registered', 'deregistered', 'expired'].includes(event.type)) startsAndStops.push(event);
+    const isCrash = event.type === 'deregistered' && isLoss(event) && !event.instance.maintenance?.draining;
+    if (isCrash && event.atMs > nowMs - crashingMs) crashes.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;
     const current = listed?.find(id)?.instance;
-    if (isShortLife(event) && current?.status !== 'up') shortLived.push(event);
+    if (isShortLife(event) && !(current && isTakenAsUp(current))) shortLived.push(event);
     const stops = stopsOf.get(id);
     if (stops) stops.push(event);
     else if (current) stopsOf.set(id, [event]);
@@ -119,8 +110,75 @@ export function* findingFailuresOf(
     if (slice.isOver()) yield;
     add(instance.registration);
   }
-  const past = { expired, startsAndStops: startsAndStops.reverse() };
-  return { expired: yield* findingNotReplaced(past, listed), flapping, flappingIn };
+  for (const { instance } of yield* findingCrashLoops(crashes, listed)) add(instance.registration);
+  return { ...(yield* findingLosses(events, listed, nowMs)), flapping, flappingIn };
+}
+
+/**
+ * Returns the crashes of three or more instances that each started after the previous one had crashed. The crashes of a
+ * version that no longer runs are omitted, so that a rollback ends the problem.
+ * @param crashes with the latest first
+ */
+function* findingCrashLoops(
+  crashes: readonly RegistryEvent[],
+  listed: ListedService | undefined,
+): Sliced<readonly RegistryEvent[]> {
+  const loops = new Map<string, RegistryEvent[]>();
+  for (const crash of crashes.toReversed()) {
+    if (slice.isOver()) yield;
+    const loop = loops.get(placeOf(crash)) ?? [];
+    loops.set(placeOf(crash), loop);
+    const stillRuns = listed?.meets({ version: crash.instance.registration.version }) ?? true;
+    if (stillRuns && crash.instance.registeredAtMs >= (loop.at(-1)?.atMs ?? 0)) loop.push(crash);
+  }
+  return [...loops.values()].filter(({ length }) => length >= 3).flat();
+}
+
+/** @param events the events of the service, with the latest first */
+function* findingLosses(
+  events: readonly RegistryEvent[],
+  listed: ListedService | undefined,
+  nowMs: number,
+): Sliced<Omit<RecentFailures, 'flapping' | 'flappingIn'>> {
+  const neverReady = new Map<string, RegistryEvent>();
+  const failedStarts = new Map<RegistryEvent, RegistryEvent>();
+  const replaced = new Set<string>();
+  const gone: RegistryEvent[] = [];
+  const changes: RegistryEvent[] = [];
+  const registeredLater = new Set<string>();
+  const lastReady = new Map<string, number>();
+  for (const { start, ready, failure, end } of yield* findingLives(events)) {
+    if (slice.isOver()) yield;
+    const id = (start ?? failure ?? end)?.instance.registration.id ?? '';
+    const hasReturned = registeredLater.has(id);
+    if (start) registeredLater.add(id);
+    const isGone = end && end.atMs > nowMs - expiredMs && (isLoss(end) || (leftToRestart(end) && !hasReturned));
+    if (start && !ready) {
+      if (!end) neverReady.set(id, start);
+      else if (isGone && !hasReturned) failedStarts.set(end, start);
+      continue;
+    }
+    if (start && ready) {
+      changes.push(start === ready ? start : { ...ready, type: 'registered' });
+      lastReady.set(placeOf(ready), Math.max(ready.revision, lastReady.get(placeOf(ready)) ?? 0));
+    }
+    if (end) changes.push(end);
+    if (isGone) gone.push(end);
+    const current = failure && !end && listed?.find(id)?.instance;
+    if (failure && current && standingOf(current).hasFailed) {
+      gone.push(failure);
+      replaced.add(id);
+    }
+  }
+  const startsAndStops = yield* sorting(changes, (one, other) => one.revision - other.revision);
+  const expired: RegistryEvent[] = [];
+  const unanswered = [...failedStarts.keys()].filter((end) => end.revision > (lastReady.get(placeOf(end)) ?? 0));
+  for (const event of [...unanswered, ...(yield* findingNotReplaced({ expired: gone, startsAndStops }, listed))]) {
+    if (slice.isOver()) yield;
+    if (isLoss(event) || (leftToRestart(event) && event.atMs <= nowMs - startingMs)) expired.push(event);
+    else replaced.delete(event.instance.registration.id);
+  }
+  return { expired, failedStarts, neverReady, replaced };
 }
 
 /**
@@ -130,7 +188,7 @@ export function* findingFailuresOf(
  */
 function isStop(event: RegistryEvent): boolean {
   const { type, instance, previous } = event;
-  if (previous?.status !== 'up' || previous.maintenance?.draining || isTerminating(instance)) return false;
+  if (!previous || !isServing(previous) || previous.presumed || isTerminating(instance)) return false;
   // A short-lived member is no crash, because a member deregisters only when an operator stops or drains it.
   if (type === 'deregistered')
     return instance.registration.name !== membersService && isShortLife(event) && !hasSucceeded(event);
@@ -144,23 +202,6 @@ function isStop(event: RegistryEvent): boolean {
 function hasSucceeded(deregistration: RegistryEvent): boolean {
   const reason = readReason(deregistration.reason);
   return reason?.kind === 'exit' && !isCrashReason(reason);
-}
-
-function isShortLife(event: RegistryEvent): boolean {
-  const { type, instance } = event;
-  const hasStopped = type === 'deregistered' || instance.status === 'unhealthy';
-  return hasStopped && endMsOf(event) < instance.registeredAtMs + shortLifeMs;
-}
-
-/**
- * Estimates when an instance stopped. An instance that never sent a heartbeat may have run until its first heartbeat
- * was due.
- */
-function endMsOf({ type, instance, atMs }: RegistryEvent): number {
-  if (type === 'deregistered' || instance.registration.source) return atMs;
-  if (instance.checks) return unhealthySince(instance);
-  const { lastHeartbeatMs, registration } = instance;
-  return hasSentHeartbeat(instance) ? lastHeartbeatMs : lastHeartbeatMs + registration.ttl.heartbeat_interval * 1_000;
 }
 
 /**
@@ -188,194 +229,6 @@ function successionIn(shortLived: readonly RegistryEvent[]): readonly RegistryEv
   });
 }
 
-/** Events of a service in the last hour. */
-interface PastEvents {
-  /** The crashes and expiries, with the latest first. */
-  readonly expired: readonly RegistryEvent[];
-  /** Registrations, deregistrations and expiries. Oldest first. */
-  readonly startsAndStops: readonly RegistryEvent[];
-}
-
-/**
- * Returns the expiries of instances that were not replaced. Each instance that was added in the same environment and
- * region after a failure replaces one failed instance, even if it registered before the failed instance expired.
- *
- * If the latest failure came before the instance's first heartbeat, a new instance counts only after its own first
- * heartbeat. Otherwise a service that crashes at each start would look healthy after each restart.
- */
-function* findingNotReplaced(past: PastEvents, listed: ListedService | undefined): Sliced<readonly RegistryEvent[]> {
-  if (past.expired.length === 0) return [];
-  const unsorted = yield* findingTimesOfFailure(past, listed);
-  const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs);
-  const latest = failures[0]?.event;
-  const failsAtStart = latest?.type === 'expired' && !hasSentHeartbeat(latest.instance);
-  const added = yield* findingAdded(past);
-  const places = new Map<string, { readonly replacing: RegistryEvent[]; candidates: number; replaced: number }>();
-  const inPlaceOf = (event: RegistryEvent) => {
-    const found = places.get(placeOf(event)) ?? { replacing: [], candidates: 0, replaced: 0 };
-    places.set(placeOf(event), found);
-    return found;
-  };
-  for (const event of added) {
-    if (slice.isOver()) yield;
-    const { instance } = event;
-    const current = listed?.find(instance.registration.id)?.instance;
-    const isRunning = !failsAtStart || current?.leaseId !== instance.leaseId || hasSentHeartbeat(current);
-    if (isRunning) inPlaceOf(event).replacing.push(event);
-  }
-  const notReplaced: RegistryEvent[] = [];
-  for (const { event, failedMs } of failures) {
-    if (slice.isOver()) yield;
-    const place = inPlaceOf(event);
-    while ((place.replacing[place.candidates]?.atMs ?? 0) > failedMs) place.candidates++;
-    if (place.replaced === place.candidates) notReplaced.push(event);
-    else place.replaced++;
-  }
-  return notReplaced;
-}
-
-/**
- * Returns a key for the environment and region of an instance. Only instances with the same key can replace each other.
- */
-function placeOf({ instance }: RegistryEvent): string {
-  const { environment = '', region = '' } = instance.registration.metadata;
-  return `${environment} ${region}`;
-}
-
-/**
- * Returns the registrations that added capacity, with the latest first. It omits short jobs, and each registration that
- * pairs with a deregistration shortly before or after it in the same environment and region.
- */
-function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly RegistryEvent[]> {
-  const unpaired = new Set<RegistryEvent>();
-  const startOf = new Map<string, RegistryEvent>();
-  const expiredIds = new Set<string>();
-  const restartingIds = new Set<string>();
-  const places = new Map<string, Record<'started' | 'stopped', RegistryEvent[]>>();
-  for (const event of startsAndStops) {
-    if (slice.isOver()) yield;
-    const { id } = event.instance.registration;
-    if (isLoss(event) || leftToRestart(event)) {
-      expiredIds.add(id);
-      if (!isLoss(event)) restartingIds.add(id);
-      continue;
-    }
-    const place = placeOf(event);
-    const { started, stopped } = places.get(place) ?? { started: [], stopped: [] };
-    places.set(place, { started, stopped });
-    if (event.type === 'registered') {
-      // An instance that returns after its expiry replaces itself, so it is not paired with a deregistration.
-      if (!expiredIds.delete(id)) {
-        const stop = stopped.pop();
-        if (stop && isExchange(event, stop)) continue;
-        started.push(event);
-      }
-      // An instance that returns from its restart adds no capacity.
-      if (restartingIds.delete(id)) continue;
-      startOf.set(id, event);
-      unpaired.add(event);
-      continue;
-    }
-    let latest = started.at(-1);
-    for (; latest && !unpaired.has(latest); latest = started.at(-1)) started.pop();
-    const own = isShortLife(event) ? startOf.get(id) : undefined;
-    const start = latest && isExchange(latest, event) ? latest : own;
-    if (!start || !unpaired.delete(start)) stopped.push(event);
-    startOf.delete(id);
-  }
-  return [...unpaired].reverse();
-}
-
-/**
- * Returns whether the started instance replaced the stopped instance. Instances that started together did not replace
- * each other.
- */
-function isExchange(start: RegistryEvent, stop: RegistryEvent): boolean {
-  const apartMs = Math.abs(stop.atMs - start.atMs);
-  return apartMs < exchangeMs && apartMs < start.atMs - stop.instance.registeredAtMs;
-}
-
-/**
- * Estimates when each expired instance failed, which is normally at its last heartbeat. An instance that never sent a
- * heartbeat counts as running until its first heartbeat was due, unless it was restarted earlier. Otherwise the
- * instances that started together with it would seem to have replaced it.
- */
-function* findingTimesOfFailure(
-  { expired, startsAndStops }: PastEvents,
-  listed: ListedService | undefined,
-): Sliced<{ readonly event: RegistryEvent; readonly failedMs: number }[]> {
-  const latestStartMs = new Map<string, number>();
-  const isNeeded = expired.some(({ instance }) => !hasSentHeartbeat(instance));
-  for (const { type, atMs, instance } of isNeeded ? startsAndStops : []) {
-    if (slice.isOver(longStep)) yield;
-    if (type === 'registered') for (const key of namesOf(instance)) latestStartMs.set(key, atMs);
-  }
-  // A shared address, such as that of a load balancer, does not indicate a restart. It is recognised by an older
-  // instance that still sends heartbeats after a newer instance with that address has started.
-  for (const instance of isNeeded ? instancesOf(listed?.entries() ?? [], startsAndStops) : []) {
-    if (slice.isOver(longStep)) yield;
-    for (const key of namesOf(instance)) {
-      const startMs = latestStartMs.get(key) ?? 0;
-      if (instance.registeredAtMs < startMs && instance.lastHeartbeatMs > startMs) latestStartMs.delete(key);
-    }
-  }
-  const failures: { readonly event: RegistryEvent; readonly failedMs: number }[] = [];
-  for (const event of expired) {
-    if (slice.isOver(longStep)) yield;
-    const { instance } = event;
-    const isRestarted = namesOf(instance).some((key) => (latestStartMs.get(key) ?? 0) > instance.lastHeartbeatMs);
-    const expiredAtMs = isRestarted && !instance.checks ? instance.lastHeartbeatMs : ranUntilMs(event);
-    failures.push({ event, failedMs: event.type === 'expired' ? expiredAtMs : event.atMs });
-  }
-  return failures;
-}
-
-/**
- * Estimates until when an expired instance ran. Checks notice a failure up to one interval and one timeout late. As
- * with heartbeats, an instance counts as running during its first interval.
- */
-function ranUntilMs(expiry: RegistryEvent): number {
-  const { registration, registeredAtMs } = expiry.instance;
-  if (!registration.checks) return endMsOf(expiry);
-  const lateMs = Math.max(...registration.checks.map(({ interval, timeout }) => interval + timeout)) * 1_000;
-  return Math.min(expiry.atMs, Math.max(registeredAtMs + lateMs, endMsOf(expiry) - lateMs));
-}
-
-function* instancesOf(...lists: readonly Iterable<{ readonly instance: Instance }>[]): Iterable<Instance> {
-  for (const list of lists) for (const { instance } of list) yield instance;
-}
-
-/**
- * Returns the id and the network addresses by which a restarted process is recognised. Commands are omitted, because
- * all instances of a service can have the same command.
- */
-function namesOf({ registration: { id, interfaces } }: Instance): readonly string[] {
-  const addresses = Object.values(interfaces).slice(0, mostAddresses);
-  return [id, ...addresses.filter((each) => each.includes(':'))];
-}
-
-/**
- * Returns when an instance's checks made it unhealthy, or otherwise when it becomes unhealthy without a further
- * heartbeat. The time is by the leader's clock. Only the history knows when the instance of a source became unhealthy,
- * so the result for such an instance is the earliest possible time.
- */
-export function unhealthySince({ lastHeartbeatMs, registration, checks }: Instance): number {
-  if (registration.source) return lastHeartbeatMs;
-  const failedMs = checks?.flatMap(({ status, sinceMs }) => (status === 'critical' ? sinceMs : [])) ?? [];
-  if (failedMs.length > 0) return Math.min(...failedMs);
-  return lastHeartbeatMs + registration.ttl.unhealthy_after * 1_000;
-}
-
-/**
- * Returns whether an instance has sent a heartbeat since its registration. It is also true for permanent instances,
- * instances with checks and instances of a source.
- */
-function hasSentHeartbeat({ registeredAtMs, lastHeartbeatMs, registration }: Instance): boolean {
-  return (
-    lastHeartbeatMs !== registeredAtMs || Boolean(registration.checks || registration.permanent || registration.source)
-  );
-}
-
 /**
  * Finds the stop with which the current flapping began, however long ago that was.
  * @param flapping the ids of the instances that flapped recently; earlier stops can have other ids
@@ -398,7 +251,7 @@ export function* findingFirstStop(
 }
 
 /**
- * Finds the latest event up to `revision` that changed the number of instances that are up; `null` if the history has
+ * Finds the latest event up to `revision` that changed the number of serving instances; `null` if the history has
  * none.
  */
 export function* findingLastUpChange(
@@ -415,8 +268,8 @@ export function* findingLastUpChange(
 }
 
 /**
- * Reconstructs how many instances were up over the last 30 minutes.
- * @param up the number of instances that were up at `now.revision`; later events are ignored
+ * Reconstructs how many instances served over the last 30 minutes.
+ * @param up the number of instances that served at `now.revision`; later events are ignored
  */
 export function* findingUpHistory(
   service: string,
@@ -440,12 +293,16 @@ export function* findingUpHistory(
   return changes.reverse().map((change) => ({ at: formatTimestamp(change.atMs), up: change.up }));
 }
 
-/**
- * Returns by how much an event changed the number of instances that are up: 1, 0 or -1.
- * @param environment if given, only instances in this environment count
- */
-function upChangeOf({ type, instance, previous }: RegistryEvent, environment: Environment | undefined): number {
-  const isUp = (each: Instance | null) =>
-    each?.status === 'up' && (environment === undefined || each.registration.metadata.environment === environment);
-  return Number(type !== 'expired' && type !== 'deregistered' && isUp(instance)) - Number(isUp(previous));
+/** @param environment if given, only instances in this environment count */
+function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
+  return servingChangeOf(event, (each) => isInEnvironment(each.registration.metadata, environment));
+}
+
+/** Returns by how much an event changed the number of serving instances among those that count: 1, 0 or -1. */
+export function servingChangeOf(
+  { type, instance, previous }: RegistryEvent,
+  counts: (instance: Instance) => boolean,
+): number {
+  const serves = (each: Instance | null) => each !== null && isServing(each) && counts(each);
+  return Number(type !== 'expired' && type !== 'deregistered' && serves(instance)) - Number(serves(previous));
 }

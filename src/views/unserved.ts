@@ -2,18 +2,24 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { leaderLookupOf } from '../model/advice/unserved.ts';
 import { endpointsOf } from '../model/endpoints.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
-import type { Instance } from '../model/machine.ts';
+import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { Unserved } from '../model/overview.ts';
+import type { Environment } from '../model/records.ts';
 import {
   choiceOf,
   conditionOf,
+  isServing,
   never,
   type TrafficInterface,
   type TrafficState,
+  traffic,
   trafficInterfaces,
 } from '../model/traffic.ts';
 import { xdsEndpointOf } from '../model/xds/endpoint.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
+
+/** With the default times, a handover has ended 30 s after the former leader's last heartbeat. */
+const handoverMs = 35_000;
 
 const always = () => true;
 
@@ -32,10 +38,13 @@ const canList: Readonly<Record<TrafficInterface, (instance: Instance) => boolean
 
 type IsIncluded = (instance: Instance) => boolean;
 
-/** Finds the interfaces, and the lookups of a leader, that return none of the included instances of a service. */
-export function* findingUnserved(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
-  const unserved = yield* examining(service, isIncluded);
-  const leaderless = service.hasCandidates ? yield* examiningCandidates(service, isIncluded) : null;
+/** Finds the interfaces, and the lookups of a leader, that return none of a service's instances in an environment. */
+export function* findingUnserved(
+  service: ListedService,
+  environment: Environment | undefined,
+): Sliced<Unserved | null> {
+  const unserved = yield* examining(service, (each) => each.registration.metadata.environment === environment);
+  const leaderless = service.hasCandidates ? yield* examiningCandidates(service, inElectionOf(environment)) : null;
   // The states of all instances include those of the candidates.
   const states = (unserved ?? leaderless)?.states;
   return states ? { interfaces: [...(unserved?.interfaces ?? []), ...(leaderless?.interfaces ?? [])], states } : null;
@@ -44,7 +53,7 @@ export function* findingUnserved(service: ListedService, isIncluded: IsIncluded)
 /** Returns whether this instance alone gives every interface something to return. @param size that of its service */
 export function isReturnedEverywhere(instance: Instance, size: number): boolean {
   const { drain, health } = conditionOf(instance);
-  return !drain && (health === 'up' || health === 'presumed') && (size === 1 || hasPort(instance));
+  return !drain && traffic[health].consul === 'passing' && (size === 1 || hasPort(instance));
 }
 
 function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
@@ -68,8 +77,8 @@ function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unse
 }
 
 /**
- * Finds the environments in which no candidate leads or can be elected. A handover and the pause after a restore are not
- * reported, because they end by themselves.
+ * Finds the environments in which no candidate leads or can be elected. `findingLongVacancy` reports those in which a
+ * candidate waits for its election.
  */
 function* examiningCandidates(service: ListedService, isIncluded: IsIncluded): Sliced<Unserved | null> {
   const obstacles = new Map<string, Set<TrafficState>>();
@@ -81,7 +90,8 @@ function* examiningCandidates(service: ListedService, isIncluded: IsIncluded): S
       const lookup = leaderLookupOf(environment);
       elections.set(lookup, electionOf(environment));
       const { drain, health } = conditionOf(instance);
-      if (instance.leaderToken !== undefined || (instance.status === 'up' && !drain)) served.add(elections.get(lookup));
+      if (instance.leaderToken !== undefined || (isServing(instance) && !instance.presumed))
+        served.add(elections.get(lookup));
       else obstacles.set(lookup, (obstacles.get(lookup) ?? new Set()).add(drain ?? health));
     }
     if (slice.isOver()) yield;
@@ -89,6 +99,30 @@ function* examiningCandidates(service: ListedService, isIncluded: IsIncluded): S
   const interfaces = [...obstacles.keys()].filter((lookup) => !served.has(elections.get(lookup))).sort();
   const states = new Set(interfaces.flatMap((lookup) => [...(obstacles.get(lookup) ?? [])]));
   return interfaces.length > 0 ? { interfaces, states: [...states].sort() } : null;
+}
+
+/**
+ * Reports an environment without a leader, if its candidates have waited for longer than a handover normally takes.
+ * @param waitingSinceMs when the oldest serving candidate registered
+ * @param events the events of the service, with the latest first
+ */
+export function* findingLongVacancy(
+  environment: Environment | undefined,
+  waitingSinceMs: number,
+  events: Iterable<RegistryEvent>,
+  nowMs: number,
+): Sliced<Unserved | null> {
+  if (waitingSinceMs > nowMs - handoverMs) return null;
+  for (const { previous, atMs } of events) {
+    if (slice.isOver()) yield;
+    if (atMs <= nowMs - handoverMs) break;
+    if (previous?.leaderToken !== undefined && inElectionOf(environment)(previous)) return null;
+  }
+  return { interfaces: [leaderLookupOf(environment)], states: ['unelected'] };
+}
+
+function inElectionOf(environment: Environment | undefined): IsIncluded {
+  return ({ registration }) => electionOf(registration.metadata.environment) === electionOf(environment);
 }
 
 function hasPort({ registration }: Instance): boolean {

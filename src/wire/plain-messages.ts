@@ -116,9 +116,19 @@ function fieldConverter(field: protobuf.Field): Converter & { readonly name: str
   return { name, toMessage, toPlain, absent: isOptional ? undefined : empty() };
 }
 
+const optionalLists = [
+  'node_problems',
+  'drained_nodes',
+  'minimum_notes',
+  'drained',
+  'drained_instances',
+  'silences',
+  'service_notes',
+];
+
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
 function isOmittedWhenEmpty({ name, parent }: protobuf.Field): boolean {
-  if (parent?.name === 'Verdict' || ['node_problems', 'drained_nodes', 'minimum_notes'].includes(name)) return true;
+  if (parent?.name === 'Verdict' || optionalLists.includes(name)) return true;
   const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;
 }

@@ -151,7 +151,8 @@ const presumedOutput = 'This result is from before the restart of the registry. 
 
 /** Consul has no status `unknown`. The table in `model/traffic.ts` says what stands in for it. */
 function statusOfCheck(state: CheckState | undefined, instance: Instance): string {
-  if (state?.status === 'unknown' && instance.presumed) return traffic[conditionOf(instance).health].consul;
+  if (state?.status === 'unknown' && instance.presumed && isTakenAsUp(instance))
+    return traffic[conditionOf(instance).health].consul;
   if (!state || isUnchecked(state, instance)) return traffic.unchecked.consul;
   return state.status === 'unknown' ? traffic.unknown.consul : state.status;
 }

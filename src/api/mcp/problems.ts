@@ -1,5 +1,6 @@
 import type { Problem } from '../../model/overview.ts';
 import type { Consistency } from '../../model/service.ts';
+import { servingOf } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { Reader } from './reader.ts';
@@ -31,6 +32,7 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
     ...(regions.length > 0 && { failed_regions: regions }),
     ...(value.node_problems && { node_problems: value.node_problems }),
     ...(value.drained_nodes && { drained_nodes: value.drained_nodes }),
+    ...(value.silences && { silences: value.silences.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),
   };
@@ -46,7 +48,7 @@ function problemOf(problem: Problem, owner: string | undefined): Result {
     since: since ?? undefined,
     owner: cutName(owner),
     instances,
-    instances_up,
+    instances_up: problem.verdict ? servingOf(problem.verdict) : instances_up,
     dependents,
     ...(omitted > 0 && { dependents_omitted: omitted }),
   };

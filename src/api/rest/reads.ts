@@ -15,7 +15,7 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { placeOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
-import type { Verdict } from '../../model/verdict.ts';
+import { type Verdict, verdictsOf } from '../../model/verdict.ts';
 import type { Freshness } from '../call.ts';
 import type { ElementJson } from '../encoding.ts';
 import { checksumOfQuestion, entityTag, namesTag } from '../http/entity-tag.ts';
@@ -188,7 +188,11 @@ export function show<T extends object>(
 
 /** Returns the verdicts that belong in an ETag. One that needs attention can change with time, without a new revision. */
 export function statesOf(services: readonly { readonly verdict?: Verdict | undefined }[]): readonly unknown[] {
-  return services.flatMap(({ verdict }, position) => (verdict?.needs_attention ? [position, verdict] : []));
+  return services.flatMap(({ verdict }, position) =>
+    verdict && (verdict.needs_attention || verdictsOf(verdict).some((each) => each.failed > 0))
+      ? [position, verdict]
+      : [],
+  );
 }
 
 /** @param json encodes the body, or its elements if the body is a list */

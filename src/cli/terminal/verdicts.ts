@@ -3,7 +3,7 @@
 import { unservedText } from '../../model/advice/unserved.ts';
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import type { Overview, Problem } from '../../model/overview.ts';
-import { failureText, isTelling, serves, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
+import { failureText, serves, startingText, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 
@@ -23,12 +23,13 @@ export function colourOfState({ status, verdict }: Judged): Colour | null {
   return serves(verdict) || verdict.state === 'unknown' ? 'yellow' : 'red';
 }
 
-/** Returns the verdict on a problem, and the evidence that the counts beside it do not show. */
+/** Returns the verdict on a problem, and its cause. */
 export function problemText({ kind, verdict, unserved }: Problem): string {
   const failure = verdict?.failure;
   const parts = [
     verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
-    failure && isTelling(failure) && failureText(failure),
+    verdict && startingText(verdict),
+    failure && failureText(failure),
     unserved && unservedText(unserved),
     verdict && belowMinimumText(verdict),
   ];

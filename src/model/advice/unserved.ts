@@ -5,7 +5,7 @@ import { interfaceNames, type TrafficInterface, type TrafficState } from '../tra
  * The words for why an instance gets no traffic. `up` is a reason only if the interface needs a port and the instance
  * has none.
  */
-const statePhrases: Readonly<Record<TrafficState, string>> = {
+const statePhrases: Readonly<Record<TrafficState | 'unelected', string>> = {
   up: 'up without a port',
   warning: 'up with a warning',
   presumed: 'not heard from since the restart',
@@ -14,6 +14,7 @@ const statePhrases: Readonly<Record<TrafficState, string>> = {
   unhealthy: 'unhealthy',
   draining: 'draining',
   maintenance: 'in maintenance',
+  unelected: 'the election waits for a former leader',
 };
 
 const leaderLookup = 'leader';

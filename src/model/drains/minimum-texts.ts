@@ -11,6 +11,7 @@ export function minUpProblem(metadata: Metadata): string | null {
 }
 
 /** Returns a phrase such as "1 serving, min_up is 2" if fewer instances serve than the minimum asks for. */
-export function belowMinimumText({ serving, min_up = 0 }: EnvironmentVerdict): string | null {
-  return serving < min_up ? `${serving} serving, min_up is ${min_up}` : null;
+export function belowMinimumText({ serving, counting = serving, min_up = 0 }: EnvironmentVerdict): string | null {
+  if (counting >= min_up) return null;
+  return `${counting} serving${counting < serving ? ' without a warning' : ''}, min_up is ${min_up}`;
 }

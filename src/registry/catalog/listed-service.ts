@@ -131,6 +131,11 @@ export class ListedService {
     return this.#counts;
   }
 
+  /** The number of instances that drain, in any status. */
+  get draining(): number {
+    return this.#draining;
+  }
+
   get hasCandidates(): boolean {
     return this.#candidates > 0;
   }

@@ -1,29 +1,32 @@
 /*
  * Gives the verdict on a service in an environment. `tally.ts` counts its instances here and in the peer regions,
- * `service-past.ts` finds those that were lost, `rollouts.ts` excuses those that start or stop, and `needs.ts` finds who
+ * `service-past.ts` finds those that were lost, `capacity.ts` compares them with those before, and `needs.ts` finds who
  * needs the service. `states.ts` turns this evidence into a state.
  */
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
-import { environmentOf } from '../../model/drains/guard.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
+import { drainedInstanceOf } from '../../model/drains/drained-instance.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
-import { type EnvironmentVerdict, type Failure, type Verdict, verdictIn, verdictStates } from '../../model/verdict.ts';
+import { reachedAmong } from '../../model/selector/reach.ts';
+import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
-import { failedNodeOf } from '../nodes.ts';
-import { findingFailuresOf, type RecentFailures, unhealthySince } from '../service-past.ts';
-import { failingCheckOf, isCrash } from '../why/losses.ts';
+import { findingFailuresOf, type RecentFailures } from '../service-past.ts';
+import { findingLongVacancy } from '../unserved.ts';
+import { measuring, type Past } from './capacity.ts';
 import { type FailingServices, findingFailures } from './failing-services.ts';
-import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds, productionFirst } from './needs.ts';
-import { findingStarting } from './rollouts.ts';
+import { failureOf } from './failure.ts';
+import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds } from './needs.ts';
+import { findingRestarting } from './rollouts.ts';
+import { type Scope, scopesOf, sharedBy } from './scopes.ts';
 import { type Abroad, stateOf } from './states.ts';
-import { emptyTally, type Tallies, tallying } from './tally.ts';
+import { emptyTally, hasUnready, type Tallies, tallying } from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
 export interface Surroundings {
@@ -40,9 +43,26 @@ export interface Records extends Surroundings {
   readonly nowMs: number;
 }
 
-const noFailures: RecentFailures = { expired: [], flapping: new Set(), flappingIn: new Set() };
+/** The evidence that the environments of a service share. */
+interface Subject {
+  readonly service: string;
+  readonly listed: ListedService | undefined;
+  readonly tallies: Tallies;
+  readonly needs: Environments;
+  readonly past: Past;
+}
+
+const noFailures: RecentFailures = {
+  expired: [],
+  failedStarts: new Map(),
+  neverReady: new Map(),
+  replaced: new Set(),
+  flapping: new Set(),
+  flappingIn: new Set(),
+};
 const noTallies: Tallies = new Map();
 const noIds: ReadonlySet<string> = new Set();
+const noRestarts: ReadonlyMap<string, RegistryEvent> = new Map();
 const worstFirst = Object.keys(verdictStates);
 
 /** Gives the verdict on one service. Without an environment, the verdict covers all environments of the service. */
@@ -91,13 +111,14 @@ export class Verdicts {
 
   *findingFailuresOf(service: string): Sliced<RecentFailures> {
     const { catalog, history, nowMs } = this.#records;
-    if (!this.failing.has(service)) return noFailures;
-    return yield* findingFailuresOf(service, catalog.service(service), history, nowMs);
+    const listed = catalog.service(service);
+    if (!this.failing.has(service) && !(listed && (yield* hasUnready(listed)))) return noFailures;
+    return yield* findingFailuresOf(service, listed, history, nowMs);
   }
 
   /**
    * @param known the result of `findingFailuresOf`, if the caller has it already
-   * @param failedIds receives the ids of the instances that the verdict counts as failed
+   * @param failedIds receives the ids of the instances that the verdict counts as failed, or that fail it by not being ready
    */
   *judging(service: string, known?: RecentFailures, failedIds?: Set<string>): Sliced<Verdict> {
     const key = this.#isOnlyNeeded(service) ? keyOfNeeds(this.#records.catalog, service) : null;
@@ -121,49 +142,75 @@ export class Verdicts {
     const listed = catalog.service(service);
     const tallies = listed ? yield* tallying(listed) : noTallies;
     const needs = yield* this.#findingNeeds(service, listed, tallies);
-    const starting = listed?.counts.unhealthy ? yield* findingStarting(listed, history, nowMs) : noIds;
-    const present: Environments = new Set(failures.flappingIn);
-    for (const [environment, { isNamed }] of tallies) present.add(isNamed ? environment : undefined);
+    const restarting = listed?.draining ? yield* findingRestarting(listed, history) : noRestarts;
+    const past: Past = { failures, restarting, nowMs, events: () => history.ofService(service) };
+    const present: Environments = new Set([...failures.flappingIn, ...tallies.keys()]);
     for (const { instance } of failures.expired) present.add(instance.registration.metadata.environment);
-    // Instances without an environment serve every dependent, so no environment lacks the service beside them.
-    const isForAll = present.has(undefined);
-    if (!isForAll)
+    // Every dependent reaches the instances without an environment, so no environment lacks the service beside them.
+    if (!present.has(undefined))
       for (const environment of needs) if (!listed || environment === 'production') present.add(environment);
     if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
-    const isNamed = present.size > Number(present.has(undefined));
     const verdicts: EnvironmentVerdict[] = [];
-    for (const environment of productionFirst) {
-      const covers = (each: Environment | undefined) => (each ?? assumedEnvironment) === environment;
-      if (![...present].some(covers)) continue;
-      const tally = tallies.get(environment) ?? emptyTally();
-      const lost = failures.expired.filter(({ instance }) => environmentOf(instance) === environment);
-      const unhealthy = tally.unhealthy.filter((id) => !starting.has(id));
-      const failed = [...unhealthy, ...lost.map(({ instance }) => instance.registration.id)];
-      for (const id of failed) failedIds?.add(id);
-      const { state, region } = stateOf({
-        tally,
-        failed,
-        flapping: [...failures.flappingIn].some(covers) ? failures.flapping : noIds,
-        abroad: tally.serving > 0 ? undefined : yield* this.#lookingAbroad(service, environment),
-        isNeeded: isNamed ? [...needs].some(covers) : needs.size > 0,
-      });
-      const failure = this.#failureOf(listed, unhealthy, lost);
-      verdicts.push({
-        state,
-        needs_attention: verdictStates[state].needsAttention,
-        ...(isNamed && { environment }),
-        serving: tally.serving,
-        failed: failed.length,
-        ...(tally.minUp > 0 && { min_up: tally.minUp }),
-        ...(failure && { failure }),
-        ...(region !== undefined && { region }),
-        ...(tally.unserved && { unserved: tally.unserved }),
-      });
-      if (slice.isOver(1 + failed.length)) yield;
+    for (const scope of scopesOf(present, tallies)) {
+      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, past }, failedIds));
     }
     const [first, ...others] = verdicts.sort((one, other) => rankOf(one) - rankOf(other));
     if (!first) return { state: 'stopped', needs_attention: false, serving: 0, failed: 0 };
     return others.length > 0 ? { ...first, others } : first;
+  }
+
+  *#judgingIn({ key, covers, fields }: Scope, subject: Subject, failedIds?: Set<string>): Sliced<EnvironmentVerdict> {
+    const { service, listed, tallies, needs, past } = subject;
+    const { failures, nowMs } = past;
+    const tally = tallies.get(key) ?? emptyTally();
+    const { serving } = tally;
+    const capacity = yield* measuring(
+      tally,
+      ({ registration }: Instance) => covers(registration.metadata.environment),
+      past,
+    );
+    const { unhealthy, removed, starting, version, before } = capacity;
+    const { minUp, counting, hasLeader } = sharedBy(tallies, key);
+    const awaitsLeader = !hasLeader && Number.isFinite(tally.candidateSinceMs);
+    const unserved =
+      tally.unserved ??
+      (awaitsLeader ? yield* findingLongVacancy(key, tally.candidateSinceMs, past.events(), nowMs) : null);
+    const drained = tally.drained?.items.map((each) => drainedInstanceOf(each, nowMs));
+    const { state, region } = stateOf({
+      tally,
+      capacity,
+      isUnserved: unserved !== null,
+      isBelowMinimum: counting < minUp,
+      hasOverdueRestart: drained?.some(({ overdue }) => overdue) ?? false,
+      fallsBack: !tallies.has(key) && !!tallies.get(undefined)?.serving,
+      flapping: [...failures.flappingIn].some(covers) ? failures.flapping : noIds,
+      abroad: serving > 0 ? undefined : yield* this.#lookingAbroad(service, key ?? assumedEnvironment),
+      isNeeded: fields.environment ? [...needs].some(covers) : needs.size > 0,
+    });
+    const failed = unhealthy.length + removed.length;
+    const isStalled = failed === 0 && (state === 'degraded' || state === 'down');
+    const blamed = isStalled ? starting.filter((id) => !tally.unchecked.has(id)) : unhealthy;
+    const failure = failureOf(listed, blamed, removed, this.#records.refusals);
+    if (failedIds) {
+      for (const id of isStalled && serving > 0 ? starting : unhealthy) failedIds.add(id);
+      for (const { instance } of removed) failedIds.add(instance.registration.id);
+    }
+    if (slice.isOver(1 + failed)) yield;
+    return {
+      state,
+      needs_attention: verdictStates[state].needsAttention,
+      ...fields,
+      serving,
+      failed,
+      ...(minUp > 0 && { min_up: minUp, ...(counting !== serving && { counting }) }),
+      ...(starting.length > 0 && { starting: starting.length }),
+      ...(version && { starting_version: version }),
+      ...(before > serving && { served_before: before }),
+      ...(drained && { drained }),
+      ...(failure && { failure }),
+      ...(region !== undefined && { region }),
+      ...(unserved && { unserved }),
+    };
   }
 
   /** Returns the environments that need the service. It skips the search if the answer cannot change a verdict. */
@@ -183,8 +230,8 @@ export class Verdicts {
   *#addingPeerEnvironments(service: string, present: Environments): Sliced<void> {
     for (const [, catalog] of this.#records.copies?.all() ?? []) {
       const copied = catalog.service(service);
-      for (const [environment, { isNamed, serving }] of copied ? yield* tallying(copied) : noTallies) {
-        if (serving > 0) present.add(isNamed ? environment : undefined);
+      for (const [environment, { serving }] of copied ? yield* tallying(copied) : noTallies) {
+        if (serving > 0) present.add(environment);
       }
     }
   }
@@ -196,8 +243,7 @@ export class Verdicts {
       if (!copied) continue;
       const [first] = copied.entries();
       const tallies = yield* tallying(copied);
-      const forAll = tallies.get('production')?.isNamed ? undefined : tallies.get('production');
-      const tally = tallies.get(environment) ?? forAll;
+      const tally = reachedAmong([...tallies], environment, ([each]) => each)[0]?.[1];
       if (!tally) continue;
       const state = tally.serving + tally.draining > 0 ? 'up' : tally.unknown > 0 ? 'unknown' : 'down';
       found.push({ state, region, distance: first?.instance.registration.distance ?? 0 });
@@ -209,26 +255,6 @@ export class Verdicts {
         one.distance - other.distance ||
         (one.region < other.region ? -1 : 1),
     )[0];
-  }
-
-  /** Chooses the unhealthy instance with the lowest id, so that all members agree, or else the latest loss. */
-  #failureOf(
-    listed: ListedService | undefined,
-    unhealthy: readonly string[],
-    [loss]: readonly RegistryEvent[],
-  ): Failure | undefined {
-    const lowest = unhealthy.reduce<string | null>((least, id) => (least === null || id < least ? id : least), null);
-    const instance = lowest === null ? loss?.instance : listed?.find(lowest)?.instance;
-    if (!instance) return undefined;
-    const { id, source } = instance.registration;
-    if (lowest === null && loss?.type === 'deregistered')
-      return isCrash(loss) ? { kind: 'crash', instance: id, reason: loss.reason } : { kind: 'restart', instance: id };
-    if (source !== undefined) return { kind: 'source', instance: id };
-    const node = failedNodeOf(instance);
-    const failed = { instance: id, ...(node !== undefined && { node }) };
-    if (failingCheckOf(instance)) return { kind: 'check', ...failed };
-    const refused_from = this.#records.refusals?.of(instance, unhealthySince(instance))?.address;
-    return { kind: 'heartbeats', ...(refused_from === undefined ? failed : { instance: id, refused_from }) };
   }
 }
 

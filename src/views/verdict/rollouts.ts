@@ -5,6 +5,7 @@ import type { LocalEvents } from '../../history/local-events.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { isSilence } from '../../model/nodes/node-problems.ts';
+import { standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 
 /** An instance that is still not ready after this time has failed. Kubernetes gives a rollout the same time. */
@@ -29,39 +30,25 @@ export function mayRestart(instance: Instance): boolean {
 
 /** Returns whether an instance became unhealthy during its drain, or returned unhealthy to the drain of its restart. */
 export function stopsInDrain({ instance, previous }: RegistryEvent): boolean {
-  const stops = instance.status === 'unhealthy' && previous?.status !== 'unhealthy';
+  const stops = standingOf(instance).hasFailed && !(previous && standingOf(previous).hasFailed);
   return stops && !!instance.maintenance?.draining && (previous === null || !!previous.maintenance?.draining);
 }
 
-/** Finds the ids of the instances that are unhealthy only because a restart or a rollout has begun a short time ago. */
-export function* findingStarting(
+/**
+ * Finds the instances that are unhealthy during a planned restart, each with its first stop during the drain. Their time
+ * counts from that stop, so that a release that keeps crashing gets no further time.
+ */
+export function* findingRestarting(
   service: ListedService,
   history: LocalEvents,
-  nowMs: number,
-): Sliced<ReadonlySet<string>> {
-  const starting = yield* findingRestarting(service, history, nowMs);
-  const isRollout = service.summary().versions.length > 1;
-  const wereUp = new Set<string>();
-  for (const { instance, previous, atMs } of history.ofService(service.name)) {
-    if (slice.isOver()) yield;
-    if (atMs <= nowMs - startingMs) break;
-    const { id, source } = instance.registration;
-    if (instance.status === 'up' || previous?.status === 'up') wereUp.add(id);
-    // For a new instance, a failed check of Manifest's own is a recorded failure, so only a rollout excuses it.
-    else if (previous === null && !wereUp.has(id) && (source !== undefined || isRollout)) starting.add(id);
-  }
-  return starting;
-}
-
-/** The time counts from the first stop during the drain, so that a release that keeps crashing gets no further time. */
-function* findingRestarting(service: ListedService, history: LocalEvents, nowMs: number): Sliced<Set<string>> {
-  const restarting = new Set<string>();
+): Sliced<ReadonlyMap<string, RegistryEvent>> {
+  const restarting = new Map<string, RegistryEvent>();
   /** The instances of which the search has yet to reach the start of the drain. */
   const open = new Set<string>();
   for (const { instance } of service.entries()) {
     if (slice.isOver()) yield;
     const hasRoom = service.counts.up > 0 || isRebooting(instance);
-    if (instance.status === 'unhealthy' && hasRoom && mayRestart(instance)) open.add(instance.registration.id);
+    if (hasRoom && mayRestart(instance) && standingOf(instance).hasFailed) open.add(instance.registration.id);
   }
   for (const event of history.ofService(service.name)) {
     if (open.size === 0) break;
@@ -69,11 +56,7 @@ function* findingRestarting(service: ListedService, history: LocalEvents, nowMs:
     const { id } = event.instance.registration;
     if (!open.has(id)) continue;
     if (!event.instance.maintenance?.draining) open.delete(id);
-    else if (stopsInDrain(event) && event.atMs > nowMs - startingMs) restarting.add(id);
-    else if (stopsInDrain(event)) {
-      restarting.delete(id);
-      open.delete(id);
-    }
+    else if (stopsInDrain(event)) restarting.set(id, event);
   }
   return restarting;
 }

@@ -3,19 +3,17 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../model/overview.ts';
-import { assumedEnvironment } from '../../model/records.ts';
-import { conditionOf, isTakenAsUp } from '../../model/traffic.ts';
-import { verdictsOf } from '../../model/verdict.ts';
+import { assumedEnvironment, type Environment } from '../../model/records.ts';
+import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
+import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOf } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { type Records, Verdicts } from './index.ts';
 import { maxMissing } from './needs.ts';
-import { findingStarting } from './rollouts.ts';
-import { emptyTally, tallying } from './tally.ts';
+import { type Tallies, tallying } from './tally.ts';
 
 /** If the work takes several slices, the result may reflect some changes that were applied meanwhile. */
 export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
-  const { catalog, history, nowMs } = records;
-  const none = emptyTally();
+  const { catalog } = records;
   const verdicts = yield* Verdicts.preparing(records);
   const lost = yield* verdicts.findingLostDependents();
   const services: ServiceState[] = [];
@@ -29,19 +27,39 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
     const listed = catalog.service(service);
     if (!listed && verdict.state === 'stopped') continue;
     const tallies = listed && (yield* tallying(listed));
-    const excused = listed?.counts.unhealthy ? yield* findingStarting(listed, history, nowMs) : undefined;
-    for (const { environment = assumedEnvironment, state, serving, failed, min_up } of verdictsOf(verdict)) {
-      const { draining, terminating, unknown, unhealthy } = tallies?.get(environment) ?? none;
-      const instances = { serving, draining: draining + terminating, starting: 0, unknown, failed };
-      // The verdict counts these instances neither as serving nor as failed.
-      for (const id of unhealthy) {
-        if (excused?.has(id)) instances[listed?.find(id)?.instance.maintenance?.draining ? 'draining' : 'starting']++;
-        if (slice.isOver()) yield;
-      }
-      services.push({ service, environment, state, minUp: min_up, instances });
+    const all = verdictsOf(verdict);
+    for (const environment of new Set(all.map((each) => each.environment ?? assumedEnvironment))) {
+      const own = all.filter((each) => (each.environment ?? assumedEnvironment) === environment);
+      services.push(stateIn(service, environment, own, tallies));
     }
   }
   return { services, nodes: yield* findingNodeStates(catalog) };
+}
+
+/** @param verdicts one verdict, or those on production and on the instances without an environment, which share their series */
+function stateIn(
+  service: string,
+  environment: Environment,
+  verdicts: readonly EnvironmentVerdict[],
+  tallies: Tallies | undefined,
+): ServiceState {
+  const instances = { serving: 0, draining: 0, starting: 0, unknown: 0, failed: 0 };
+  for (const verdict of verdicts) {
+    const { serving, failed, starting = 0 } = verdict;
+    const tally = tallies?.get(namedEnvironmentOf(verdict));
+    instances.serving += serving;
+    instances.failed += failed;
+    if (!tally) continue;
+    // An instance that starts during its drain counts as draining, and one that has no result yet as unknown.
+    const unready = Math.max(0, starting - tally.unchecked.size);
+    const restarting = Math.min(unready, tally.unhealthyInDrain);
+    instances.starting += unready - restarting;
+    instances.draining += tally.draining + tally.terminating + restarting;
+    instances.unknown += tally.unknown;
+  }
+  const { state = 'stopped', min_up, needs_attention } = verdicts.find((each) => each.environment) ?? verdicts[0] ?? {};
+  const isPartlyDown = !needs_attention && verdicts.some((each) => each.needs_attention && each.failed > 0);
+  return { service, environment, state: isPartlyDown ? 'degraded' : state, minUp: min_up, instances };
 }
 
 /** Yields the listed services, and those that can need attention without any instance. */
@@ -61,7 +79,7 @@ function* findingNodeStates(catalog: ReadonlyCatalog): Sliced<readonly NodeState
   for (const { instance } of catalog.service(agentService)?.entries() ?? []) {
     const node = nodeNameOf(instance.registration);
     if (node !== undefined) {
-      const state = isTakenAsUp(instance) ? 'up' : conditionOf(instance).health === 'unhealthy' ? 'down' : 'unknown';
+      const state = isTakenAsUp(instance) ? 'up' : standingOf(instance).hasFailed ? 'down' : 'unknown';
       nodes.set(node, { node, state, isDraining: instance.maintenance?.draining === true });
     }
     if (slice.isOver()) yield;

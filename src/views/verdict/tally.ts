@@ -1,36 +1,46 @@
 /** Counts the listed instances of a service by environment, and by what the traffic table says about them. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { environmentOf, minUpOf } from '../../model/drains/guard.ts';
+import { TopN } from '../../base/top-n.ts';
+import { type Drained, isListedBefore, maxDrained } from '../../model/drains/drained-instance.ts';
+import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
-import { isNodeInstance } from '../../model/nodes/nodes.ts';
+import { agentService, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Unserved } from '../../model/overview.ts';
 import type { Environment } from '../../model/records.ts';
-import { conditionOf, isTakenAsUp } from '../../model/traffic.ts';
+import { conditionOf, isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
 import { isTerminating } from './rollouts.ts';
 
 export interface Tally {
-  /** False if no instance names the environment, so that all of them only count as production. */
-  isNamed: boolean;
   serving: number;
   /** The instances that are up, and drain. */
   draining: number;
-  /** The part of `serving` and `draining` that names the environment. Clients that are set to it use no other instance. */
-  readonly named: { serving: number; draining: number };
+  /** The instances that count towards a minimum, or are presumed to. A restart of the registry must raise no alarm. */
+  counting: number;
   unknown: number;
+  /** The ids of those unknown instances that wait for the first result of a check. */
+  readonly unchecked: Set<string>;
+  /** The draining instances that a verdict lists, in any status. */
+  drained: TopN<Drained> | null;
   /** The greatest minimum that an instance declares, or 0. */
   minUp: number;
   /** The instances that no longer serve because their source ends them. */
   terminating: number;
   /** The ids of the other unhealthy instances. */
   readonly unhealthy: string[];
+  /** How many of those drain. */
+  unhealthyInDrain: number;
   unserved: Unserved | null;
+  hasLeader: boolean;
+  /** When the oldest serving candidate registered. The time is infinite without such a candidate. */
+  candidateSinceMs: number;
 }
 
-export type Tallies = ReadonlyMap<Environment, Readonly<Tally>>;
+/** The instances without an environment have the key `undefined`. */
+export type Tallies = ReadonlyMap<Environment | undefined, Readonly<Tally>>;
 
 /** The tallies of a smaller service are not cached, because counting again is cheap and saves the memory. */
 const leastCachedSize = 8;
@@ -39,17 +49,20 @@ const leastCachedSize = 8;
 const cache = new WeakMap<ListedService, { revision: number; size: number; tallies: Tallies }>();
 
 export function emptyTally(): Tally {
-  const named = { serving: 0, draining: 0 };
   return {
-    isNamed: false,
     serving: 0,
     draining: 0,
     unknown: 0,
     terminating: 0,
-    named,
+    counting: 0,
+    unchecked: new Set(),
+    drained: null,
     minUp: 0,
     unhealthy: [],
+    unhealthyInDrain: 0,
     unserved: null,
+    hasLeader: false,
+    candidateSinceMs: Number.POSITIVE_INFINITY,
   };
 }
 
@@ -60,20 +73,30 @@ export function emptyTally(): Tally {
 export function isPlainlyUp(service: ListedService): boolean {
   const { size, counts } = service;
   const largest = Math.max(service.sizeIn('production'), service.sizeIn('staging'), service.sizeIn('development'));
-  if (service.hasCandidates || service.declaresMinimum) return false;
+  if (service.hasCandidates || service.declaresMinimum || service.draining > 0) return false;
   if (counts.up < size || (largest > 0 && largest < size)) return false;
   for (const { instance } of service.entries()) return isReturnedEverywhere(instance, size);
   return false;
+}
+
+/** Returns whether a listed instance has failed or was never checked, so that the verdict needs the history. */
+export function* hasUnready(service: ListedService): Sliced<boolean> {
+  const { unhealthy, unknown } = service.counts;
+  if (service.name === agentService || unhealthy + unknown === 0) return false;
+  return (
+    unhealthy > 0 ||
+    [...(yield* tallying(service)).values()].some((each) => each.unhealthy.length + each.unchecked.size > 0)
+  );
 }
 
 export function* tallying(service: ListedService): Sliced<Tallies> {
   const { revision, size } = service;
   const known = size >= leastCachedSize ? cache.get(service) : undefined;
   if (known?.revision === revision && known.size === size) return known.tallies;
-  const tallies = new Map<Environment, Tally>();
+  const tallies = new Map<Environment | undefined, Tally>();
   const plain = new Set<Tally>();
   for (const { instance } of service.entries()) {
-    const environment = environmentOf(instance);
+    const { environment } = instance.registration.metadata;
     let tally = tallies.get(environment);
     if (!tally) {
       tally = emptyTally();
@@ -90,27 +113,36 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
   for (const [environment, tally] of tallies) {
     if (plain.has(tally) || service.name === membersService) continue;
     if (tally.serving + tally.draining + tally.unknown === 0) continue;
-    tally.unserved = yield* findingUnserved(service, (instance) => environmentOf(instance) === environment);
+    tally.unserved = yield* findingUnserved(service, environment);
   }
   if (size >= leastCachedSize) cache.set(service, { revision, size, tallies });
   return tallies;
 }
 
 function count(instance: Instance, tally: Tally): void {
-  const { name, id, metadata } = instance.registration;
-  if (metadata.environment !== undefined) tally.isNamed = true;
+  const { registration, maintenance } = instance;
+  const { name, id, metadata } = registration;
+  const { serves, countsTowardsMinimum, hasFailed } = standingOf(instance);
   tally.minUp = Math.max(tally.minUp, minUpOf(metadata) ?? 0);
-  const add = (kind: 'serving' | 'draining') => {
-    tally[kind]++;
-    if (metadata.environment !== undefined) tally.named[kind]++;
-  };
-  const isUp = isTakenAsUp(instance);
-  if (!isUp && conditionOf(instance).health === 'unhealthy') {
-    if (isTerminating(instance)) tally.terminating++;
-    else tally.unhealthy.push(id);
-  } else if (name === membersService) {
-    // The status of the cluster reports the members that drain or have restarted.
-    add('serving');
-  } else if (!isUp) tally.unknown++;
-  else add(instance.maintenance?.draining ? 'draining' : 'serving');
+  if (countsTowardsMinimum || (serves && conditionOf(instance).health === 'presumed')) tally.counting++;
+  if (instance.leaderToken !== undefined) tally.hasLeader = true;
+  if (serves && registration.candidate)
+    tally.candidateSinceMs = Math.min(tally.candidateSinceMs, instance.registeredAtMs);
+  // The status of the cluster reports the members that drain or have restarted.
+  if (serves || (name === membersService && !hasFailed)) {
+    tally.serving++;
+    return;
+  }
+  if (maintenance?.draining) {
+    tally.drained ??= new TopN(maxDrained, isListedBefore);
+    tally.drained.take({ registration, maintenance });
+    if (hasFailed && !isTerminating(instance)) tally.unhealthyInDrain++;
+  }
+  if (hasFailed && isTerminating(instance)) tally.terminating++;
+  else if (hasFailed) tally.unhealthy.push(id);
+  else if (isTakenAsUp(instance)) tally.draining++;
+  else {
+    tally.unknown++;
+    if (conditionOf(instance).health === 'unchecked') tally.unchecked.add(id);
+  }
 }

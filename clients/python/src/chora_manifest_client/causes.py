@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Dict, List
+from typing import Any, Dict, List
 
 from .typed_dict import TypedDict
 
@@ -23,7 +23,19 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     environment: str
     #: The minimum of serving instances, if the service declares one.
     min_up: int
-    #: The ``kind`` of a failure and its ``instance``, and possibly its ``reason``, ``refused_from`` or ``node``.
+    #: True if the instances name no environment, and only count as production.
+    environment_assumed: bool
+    #: Number of instances that count towards min_up, if it differs from serving.
+    counting: int
+    #: Number of new or restarted instances that are not ready yet.
+    starting: int
+    #: Version of the newest instance that has not become ready.
+    starting_version: str
+    #: Number of instances that served before the new ones started, if fewer serve now.
+    served_before: int
+    #: At most 10 drained instances, with restarts first.
+    drained: List[Dict[str, Any]]
+    #: The ``kind`` of a failure and its ``instance``, and possibly its ``label``, ``reason``, ``refused_from`` or ``node``.
     failure: Dict[str, str]
     #: The peer region that serves instead, or that has this state.
     region: str

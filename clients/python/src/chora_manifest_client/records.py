@@ -230,6 +230,18 @@ class _OptionalOfOverview(TypedDict, total=False):
     #: At most 10 notes on a ``min_up`` that is not met or blocks every drain, each with its ``service`` and ``text``.
     minimum_notes: List[Dict[str, Any]]
     minimum_notes_total: int
+    #: Number of instances that are up or presumed up, and do not drain.
+    instances_serving: int
+    #: At most 10 drained instances, without those that only drain with their node.
+    drained_instances: List[Dict[str, Any]]
+    #: Number of all such instances. Absent if there is none.
+    drained_instances_total: int
+    #: Groups of instances that fell silent together, at most 10.
+    silences: List[Dict[str, Any]]
+    #: The starting or failed instances of at most 10 services that need no attention.
+    service_notes: List[Dict[str, Any]]
+    #: Number of all such notes. Absent if there is none.
+    service_notes_total: int
 
 
 class Overview(_OptionalOfOverview):

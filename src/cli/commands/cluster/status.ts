@@ -4,8 +4,6 @@ import { namesWith } from '../../../model/advice/advice-text.ts';
 import { diskTextOf, problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
 import { nextStep, nothingToDo, stepsForUnreachable } from '../../../model/advice/next-step.ts';
 import { roleOf } from '../../../model/member-role.ts';
-import { nodeProblemAdvice, nodeProblemText } from '../../../model/nodes/node-problems.ts';
-import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
 import type { SourceRecord } from '../../../model/sources/sources.ts';
 import { lacksMajority, lastResort } from '../../cluster/checks.ts';
@@ -32,7 +30,9 @@ import {
   renderDuration,
   renderTable,
 } from '../../terminal/output.ts';
-import { colourOfState, problemsIn, problemText } from '../../terminal/verdicts.ts';
+import { renderGap, renderOverview } from '../../terminal/overview.ts';
+
+export { renderOverview };
 
 interface StatusFlags extends ConnectionFlags {
   readonly environment?: string;
@@ -89,11 +89,6 @@ const sourceColumns: readonly Column<SourceRecord>[] = [
   { title: 'IN SYNC', value: ({ age, synced_at }) => (synced_at === null ? 'never' : `${renderDuration(age)} ago`) },
   { title: 'HOLDER', value: ({ holder }) => holder ?? '-' },
 ];
-
-/** The command prints at most this many problems, although the overview can contain more. */
-const maxProblems = 10;
-
-const maxDependents = 3;
 
 /** Formats the state of the cluster in one sentence, its members, the services that need attention, the peer regions and the sources. */
 function renderStatus(
@@ -163,99 +158,6 @@ function renderSources(sources: readonly SourceRecord[], colour: boolean): strin
   const regions = sources.filter(({ remote }) => remote);
   const others = sources.filter(({ remote }) => !remote);
   return table(regionColumns, regions) + table(sourceColumns, others);
-}
-
-export function renderOverview(whole: Overview, colour: boolean, environment?: string): string {
-  const overview = problemsIn(whole, environment);
-  // A member or a gateway of 0.2.0 sends no verdicts, so its problems are those of all environments.
-  const isNarrowed = environment !== undefined && whole.problems.every(({ verdict }) => verdict);
-  const where = isNarrowed ? ` in ${environment}` : '';
-  const { instances, instances_up, failed_regions, problems, problems_total } = overview;
-  const up = `${instances_up} of ${instances} instances up`;
-  const nodes = renderNodeProblems(whole, colour) + renderDrainedNodes(whole, colour);
-  const notes = renderMinimumNotes(whole, environment);
-  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n${nodes}${notes}`;
-  const shown = problems.slice(0, maxProblems);
-  const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
-  const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
-  const regions = failed_regions.map(({ region, instances, instances_left: left, services }) => {
-    const state = left === 0 ? 'no instance up' : `${instances} of ${instances + left} instances failed`;
-    return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
-  });
-  return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${notes}`;
-}
-
-function renderNodeProblems(
-  { node_problems: shown = [], node_problems_total: total = 0 }: Overview,
-  colour: boolean,
-): string {
-  const lines = shown.map((problem) => {
-    const node = paint(printable(`node ${problem.node} at ${problem.address}`), 'red', colour);
-    return `${node}: ${printable(nodeProblemText(problem) + nodeProblemAdvice(problem))}\n`;
-  });
-  const more = total > shown.length ? `and ${total - shown.length} more; run "chora-manifest nodes"\n` : '';
-  return lines.join('') + more;
-}
-
-function renderDrainedNodes(
-  { drained_nodes: shown = [], drained_nodes_total: total = 0 }: Overview,
-  colour: boolean,
-): string {
-  const lines = shown.map(
-    ({ node, text }) => `${paint(printable(`node ${node}`), 'yellow', colour)}: ${printable(text)}\n`,
-  );
-  if (total > shown.length) lines.push(`and ${total - shown.length} more drained nodes; run "chora-manifest nodes"\n`);
-  return lines.join('');
-}
-
-function renderMinimumNotes(overview: Overview, environment: string | undefined): string {
-  const { minimum_notes: notes = [], minimum_notes_total: total = 0 } = overview;
-  const lines = notes
-    .filter((note) => environment === undefined || environment === (note.environment ?? environment))
-    .map(({ text }) => `${printable(text)}\n`);
-  if (total > notes.length) lines.push(`and ${total - notes.length} more minimums; run "chora-manifest services"\n`);
-  return lines.length > 0 ? `\n${lines.join('')}` : '';
-}
-
-/** Explains why services are up although their instances are not, as after a restart of the registry. */
-function renderUnknown({ instances_unknown: unknown, problems_total }: Overview): string {
-  if (!unknown || problems_total > 0) return '';
-  return `, ${unknown} ${unknown === 1 ? 'is unknown and waits for its' : 'are unknown and wait for their'} next heartbeat or check`;
-}
-
-/**
- * Warns that failures can be missing. A member that received a snapshot does not know which instances were removed
- * earlier.
- */
-function renderGap({ failures_known_since: since }: Overview): string {
-  return since ? `Failures before ${since} can be missing. Ask a member that has run for longer.\n` : '';
-}
-
-function problemColumns({ at }: Overview): readonly Column<Problem>[] {
-  return [
-    { title: 'SERVICE', value: ({ service }) => service },
-    {
-      title: 'PROBLEM',
-      value: problemText,
-      colour: ({ verdict }) => colourOfState({ status: 'unhealthy', verdict }),
-    },
-    {
-      title: 'UP',
-      // The total includes crashed and expired instances: they are no longer registered, but nothing has replaced them.
-      value: ({ instances, instances_up, instances_expired }) => `${instances_up} of ${instances + instances_expired}`,
-    },
-    {
-      title: 'FOR',
-      value: ({ since }) => (since === null ? '?' : renderDuration((Date.parse(at) - Date.parse(since)) / 1_000)),
-    },
-    { title: 'NEEDED BY', value: dependentsOf },
-  ];
-}
-
-function dependentsOf({ dependents, dependents_total }: Problem): string {
-  const shown = dependents.slice(0, maxDependents);
-  const more = dependents_total - shown.length;
-  return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ') || '-';
 }
 
 export function addStatusCommand(program: Command, io: CommandIo): void {

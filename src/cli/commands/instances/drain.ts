@@ -197,8 +197,8 @@ export function drainWarningOf(
   environment: string = assumedEnvironment,
 ): string | null {
   const own = verdictIn(verdict, environment);
-  if (own.state !== 'draining') return null;
-  if (own.serving > 0)
+  if (own.state !== 'draining' && (own.serving > 0 || !own.drained)) return null;
+  if (own.serving > 0 || verdictsOf(verdict).some((each) => !each.environment && each.serving > 0))
     return `${name} is draining in ${environment}: only instances without an environment serve, so clients that are set to ${environment} still use a draining instance`;
   const serving = verdictsOf(verdict).flatMap((each) => (each.serving > 0 ? (each.environment ?? []) : []));
   if (serving.length === 0) return `no other instance of ${name} is up${effectOf(own.region)}`;

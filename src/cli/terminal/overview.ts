@@ -1,0 +1,145 @@
+/** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
+
+import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../model/nodes/node-problems.ts';
+import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
+import { type DrainedInstance, servingOf } from '../../model/verdict.ts';
+import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
+import { colourOfState, problemsIn, problemText } from './verdicts.ts';
+
+/** The command prints at most this many problems, although the overview can contain more. */
+const maxProblems = 10;
+
+const maxDependents = 3;
+
+export function renderOverview(whole: Overview, colour: boolean, environment?: string): string {
+  const overview = problemsIn(whole, environment);
+  // A member or a gateway of 0.2.0 sends no verdicts, so its problems are those of all environments.
+  const isNarrowed = environment !== undefined && whole.problems.every(({ verdict }) => verdict);
+  const where = isNarrowed ? ` in ${environment}` : '';
+  const {
+    instances,
+    instances_up,
+    instances_serving = instances_up,
+    failed_regions,
+    problems,
+    problems_total,
+  } = overview;
+  const up = `${instances_serving} of ${instances} instances up`;
+  const nodes = renderSilences(whole, colour) + renderNodeProblems(whole, colour) + renderDrainedNodes(whole, colour);
+  const notes = renderNotes(whole, environment);
+  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n${nodes}${notes}`;
+  const shown = problems.slice(0, maxProblems);
+  const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
+  const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
+  const regions = failed_regions.map(({ region, instances, instances_left: left, services }) => {
+    const state = left === 0 ? 'no instance up' : `${instances} of ${instances + left} instances failed`;
+    return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
+  });
+  return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${notes}`;
+}
+
+function renderSilences({ silences = [] }: Overview, colour: boolean): string {
+  return silences.map(({ text }) => `${paint(printable(text), 'red', colour)}\n`).join('');
+}
+
+function renderNodeProblems(
+  { node_problems: shown = [], node_problems_total: total = 0, silences }: Overview,
+  colour: boolean,
+): string {
+  const lines = shown
+    .filter((problem) => !isPartOfSilence(problem, silences))
+    .map((problem) => {
+      const node = paint(printable(`node ${problem.node} at ${problem.address}`), 'red', colour);
+      return `${node}: ${printable(nodeProblemText(problem) + nodeProblemAdvice(problem))}\n`;
+    });
+  const more =
+    total > shown.length
+      ? `${lines.length > 0 ? `and ${total - shown.length} more` : `${total} nodes need attention`}; run "chora-manifest nodes"\n`
+      : '';
+  return lines.join('') + more;
+}
+
+function renderDrainedNodes(
+  { drained_nodes: shown = [], drained_nodes_total: total = 0 }: Overview,
+  colour: boolean,
+): string {
+  const lines = shown.map(
+    ({ node, text }) => `${paint(printable(`node ${node}`), 'yellow', colour)}: ${printable(text)}\n`,
+  );
+  if (total > shown.length) lines.push(`and ${total - shown.length} more drained nodes; run "chora-manifest nodes"\n`);
+  return lines.join('');
+}
+
+function renderNotes(overview: Overview, environment: string | undefined): string {
+  const linesOf = (subject: string, notes: readonly ServiceNote[] = [], total = 0): string[] => [
+    ...notes
+      .filter((note) => environment === undefined || environment === (note.environment ?? environment))
+      .map(({ text }) => `${printable(text)}\n`),
+    ...(total > notes.length ? [`and ${total - notes.length} more ${subject}; run "chora-manifest services"\n`] : []),
+  ];
+  const drains = overview.drained_instances?.map((each) => ({ ...each, text: drainText(each, overview.at) }));
+  const lines = [
+    ...linesOf('minimums', overview.minimum_notes, overview.minimum_notes_total),
+    ...linesOf('drained instances', drains, overview.drained_instances_total),
+    ...linesOf('services with starting or failed instances', overview.service_notes, overview.service_notes_total),
+  ];
+  return lines.length > 0 ? `\n${lines.join('')}` : '';
+}
+
+function drainText({ service, id, label, since, reason, restart, overdue }: DrainedInstance, at: string): string {
+  const parts = [
+    since ? `has been drained for ${renderSince(since, at)}` : 'is drained',
+    restart && 'by a restart',
+    reason && `(${reason})`,
+  ];
+  const fix = overdue
+    ? ` The restart is overdue. Run it again, or "chora-manifest drain ${service} ${id} --undo".`
+    : '';
+  return `${service}: ${label} ${parts.filter(Boolean).join(' ')}.${fix}`;
+}
+
+function renderSince(since: string, at: string): string {
+  return renderDuration((Date.parse(at) - Date.parse(since)) / 1_000);
+}
+
+/** Mentions the instances of which the registry has no current evidence, as after a restart of the registry. */
+function renderUnknown({ instances_unknown: unknown, problems_total }: Overview): string {
+  if (!unknown || problems_total > 0) return '';
+  return `, ${unknown} ${unknown === 1 ? 'is unknown and waits for its' : 'are unknown and wait for their'} next heartbeat or check`;
+}
+
+/**
+ * Warns that failures can be missing. A member that received a snapshot does not know which instances were removed
+ * earlier.
+ */
+export function renderGap({ failures_known_since: since }: Overview): string {
+  return since ? `Failures before ${since} can be missing. Ask a member that has run for longer.\n` : '';
+}
+
+function problemColumns({ at }: Overview): readonly Column<Problem>[] {
+  return [
+    { title: 'SERVICE', value: ({ service }) => service },
+    {
+      title: 'PROBLEM',
+      value: problemText,
+      colour: ({ verdict }) => colourOfState({ status: 'unhealthy', verdict }),
+    },
+    {
+      title: 'UP',
+      // The total includes crashed and expired instances: they are no longer registered, but nothing has replaced them.
+      value: ({ instances, instances_up, instances_expired, verdict }) =>
+        `${verdict ? servingOf(verdict) : instances_up} of ${instances + instances_expired}`,
+    },
+    {
+      title: 'FOR',
+      value: ({ since }) => (since === null ? '?' : renderSince(since, at)),
+    },
+    { title: 'NEEDED BY', value: dependentsOf },
+  ];
+}
+
+function dependentsOf({ dependents, dependents_total }: Problem): string {
+  const shown = dependents.slice(0, maxDependents);
+  const more = dependents_total - shown.length;
+  return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ') || '-';
+}

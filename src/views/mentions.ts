@@ -1,0 +1,47 @@
+/** Collects what the overview mentions although it needs no attention: drains, starts, and failures that cost nothing. */
+
+import { type Sliced, slice } from '../base/slices.ts';
+import { TopN } from '../base/top-n.ts';
+import { type Drained, drainedInstanceOf, isListedBefore, maxDrained } from '../model/drains/drained-instance.ts';
+import { holdersOf } from '../model/maintenance.ts';
+import { membersService } from '../model/members-service.ts';
+import { agentService } from '../model/nodes/nodes.ts';
+import type { Overview, ServiceNote } from '../model/overview.ts';
+import { failureText, startingText, type Verdict, verdictsOf } from '../model/verdict.ts';
+import type { ListedService } from '../registry/catalog/listed-service.ts';
+
+const maxNotes = 10;
+
+type Fields = 'drained_instances' | 'drained_instances_total' | 'service_notes' | 'service_notes_total';
+
+export class Mentions {
+  readonly #drained = new TopN<Drained>(maxDrained, isListedBefore);
+  readonly #notes = new TopN<ServiceNote>(maxNotes, (one, other) => one.text < other.text);
+
+  *adding(listed: ListedService, whole: Verdict): Sliced<void> {
+    const { name: service } = listed;
+    // Nodes and members have reports of their own.
+    if (service === agentService || service === membersService) return;
+    for (const { instance } of listed.draining > 0 ? listed.entries() : []) {
+      const { registration, maintenance } = instance;
+      const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
+      if (isOwn) this.#drained.take({ registration, maintenance });
+      if (slice.isOver()) yield;
+    }
+    for (const verdict of verdictsOf(whole)) {
+      const { needs_attention, environment, serving, starting, failure } = verdict;
+      if (needs_attention || !(starting || failure)) continue;
+      const parts = [`${serving} serving`, startingText(verdict), failure && failureText(failure)];
+      const text = `${service}${environment ? ` in ${environment}` : ''}: ${parts.filter(Boolean).join('; ')}.`;
+      this.#notes.take({ service, ...(environment && { environment }), text });
+    }
+  }
+
+  fields(nowMs: number): Pick<Overview, Fields> {
+    const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
+    return {
+      ...(this.#drained.total > 0 && { drained_instances, drained_instances_total: this.#drained.total }),
+      ...(this.#notes.total > 0 && { service_notes: this.#notes.items, service_notes_total: this.#notes.total }),
+    };
+  }
+}

@@ -1,0 +1,100 @@
+/** Compares the instances that serve in one environment with those that served before the present change began. */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { statedVersion } from '../../model/nodes/instance-names.ts';
+import { type RecentFailures, servingChangeOf } from '../service-past.ts';
+import { exchangeMs } from './replacements.ts';
+import { startingMs } from './rollouts.ts';
+import type { Tally } from './tally.ts';
+
+export interface Capacity {
+  /** The ids of the listed instances that have failed, or that are still not ready after their time to start. */
+  readonly unhealthy: readonly string[];
+  /** The removals that count as failures, with the latest first. */
+  readonly removed: readonly RegistryEvent[];
+  /** The ids of those failed instances, listed or removed, in whose place nothing serves. */
+  readonly lacking: readonly string[];
+  /** The ids of the instances that still have time to become ready. */
+  readonly starting: readonly string[];
+  /** The version of the newest instance that has never been ready. */
+  readonly version: string | undefined;
+  /** How many instances served before those started that are not ready. It is 0 without such instances. */
+  readonly before: number;
+}
+
+/** What the history says about a service in all its environments. */
+export interface Past {
+  readonly failures: RecentFailures;
+  /** For each instance that is unhealthy only because of a planned restart, the event with which it stopped. */
+  readonly restarting: ReadonlyMap<string, RegistryEvent>;
+  /** Returns the events of the service, with the latest first. */
+  events(): Iterable<RegistryEvent>;
+  readonly nowMs: number;
+}
+
+/** @param covers whether an instance belongs to the environment of the tally */
+export function* measuring(
+  tally: Readonly<Tally>,
+  covers: (instance: Instance) => boolean,
+  past: Past,
+): Sliced<Capacity> {
+  const { expired, neverReady, failedStarts, replaced } = past.failures;
+  const removed = expired.filter(({ instance }) => covers(instance));
+  const removedIds = new Set(removed.map(idOf));
+  const lacking = removed.filter((event) => !failedStarts.has(event)).map(idOf);
+  const givenUp = removed.filter((event) => failedStarts.has(event)).map(idOf);
+  const starts = removed.flatMap((event) => failedStarts.get(event) ?? []);
+  const unhealthy: string[] = [];
+  const starting: string[] = [];
+  let newest: RegistryEvent | undefined;
+  for (const id of [...tally.unhealthy, ...tally.unchecked]) {
+    if (slice.isOver()) yield;
+    const first = neverReady.get(id);
+    if (first && first.revision > (newest?.revision ?? 0)) newest = first;
+    // An instance that has returned after a failure still counts as that failure, until it is ready.
+    if (removedIds.has(id)) continue;
+    const start = past.restarting.get(id) ?? first;
+    if (start) starts.push(start);
+    if (start && start.atMs > past.nowMs - startingMs) starting.push(id);
+    else if (!tally.unchecked.has(id)) {
+      unhealthy.push(id);
+      if (start && !past.restarting.has(id)) givenUp.push(id);
+      else if (!replaced.has(id)) lacking.push(id);
+    }
+  }
+  const peak = starts.length > 0 ? yield* findingPeak(tally.serving, starts, covers, past) : 0;
+  // Instances that were stopped or drained without a successor were taken away on purpose.
+  const before = Math.min(peak, tally.serving + starts.length + lacking.length);
+  const version = newest && statedVersion(newest.instance.registration.version);
+  return {
+    unhealthy,
+    removed,
+    lacking: tally.serving < before ? [...lacking, ...givenUp] : lacking,
+    starting,
+    version,
+    before,
+  };
+}
+
+/** Finds the most instances that served together since shortly before the first of the starts. */
+function* findingPeak(
+  serving: number,
+  starts: readonly RegistryEvent[],
+  covers: (instance: Instance) => boolean,
+  past: Past,
+): Sliced<number> {
+  const fromMs = starts.reduce((first, { atMs }) => Math.min(first, atMs), past.nowMs) - exchangeMs;
+  let [level, peak] = [serving, serving];
+  for (const event of past.events()) {
+    if (slice.isOver()) yield;
+    if (event.atMs < fromMs) break;
+    level -= servingChangeOf(event, covers);
+    peak = Math.max(peak, level);
+  }
+  return peak;
+}
+
+function idOf({ instance }: RegistryEvent): string {
+  return instance.registration.id;
+}

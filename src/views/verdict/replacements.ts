@@ -1,0 +1,220 @@
+/** Decides for which failed instances another instance now serves. */
+
+import { longStep, type Sliced, slice, sorting } from '../../base/slices.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import { hasSentHeartbeat, isLoss, isShortLife, leftToRestart, ranUntilMs } from './endings.ts';
+
+/** A registration and a deregistration within this time count as one step of a rolling deployment. */
+export const exchangeMs = 300_000;
+
+/**
+ * At most this many addresses of an instance are compared to recognise it after a restart. Most instances have one to
+ * three.
+ */
+const mostAddresses = 8;
+
+/** Events of those instances of a service that have been ready. */
+interface PastEvents {
+  /** The events with which instances failed or left for a restart, with the latest first. */
+  readonly expired: readonly RegistryEvent[];
+  /** Registrations, deregistrations and expiries, oldest first. A registration has the time at which it became ready. */
+  readonly startsAndStops: readonly RegistryEvent[];
+}
+
+interface TimedFailure {
+  readonly event: RegistryEvent;
+  readonly failedMs: number;
+}
+
+/**
+ * Returns the failures of instances that were not replaced. Each instance that was added in the same environment and
+ * region after a failure replaces one failed instance, even if it registered before the failed instance expired.
+ *
+ * If the latest failure came before the instance's first heartbeat, a new instance counts only after its own first
+ * heartbeat. Otherwise a service that crashes at each start would look healthy after each restart.
+ */
+export function* findingNotReplaced(
+  past: PastEvents,
+  listed: ListedService | undefined,
+): Sliced<readonly RegistryEvent[]> {
+  if (past.expired.length === 0) return [];
+  const added = yield* findingAdded(past);
+  const unsorted = yield* findingTimesOfFailure(past, listed);
+  const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs);
+  const latest = failures[0]?.event;
+  const failsAtStart = latest && latest.type !== 'deregistered' && !hasSentHeartbeat(latest.instance);
+  const places = new Map<string, { readonly replacing: RegistryEvent[]; candidates: number; replaced: number }>();
+  const inPlaceOf = (event: RegistryEvent) => {
+    const found = places.get(placeOf(event)) ?? { replacing: [], candidates: 0, replaced: 0 };
+    places.set(placeOf(event), found);
+    return found;
+  };
+  const running = new Set<RegistryEvent>();
+  for (const event of added) {
+    if (slice.isOver()) yield;
+    const { instance } = event;
+    const current = listed?.find(instance.registration.id)?.instance;
+    const isRunning = !failsAtStart || current?.leaseId !== instance.leaseId || hasSentHeartbeat(current);
+    if (isRunning) running.add(event);
+  }
+  const open = yield* takingSuccessors(failures, running);
+  for (const event of running) {
+    if (slice.isOver()) yield;
+    inPlaceOf(event).replacing.push(event);
+  }
+  const notReplaced: RegistryEvent[] = [];
+  for (const { event, failedMs } of open) {
+    if (slice.isOver()) yield;
+    const place = inPlaceOf(event);
+    while ((place.replacing[place.candidates]?.atMs ?? 0) > failedMs) place.candidates++;
+    if (place.replaced === place.candidates) notReplaced.push(event);
+    else place.replaced++;
+  }
+  return notReplaced;
+}
+
+/**
+ * An instance with the id or the address of a failed one replaces that one, and no other.
+ * @param starts with the latest first. The successors are removed from this set.
+ * @returns the failures without such a successor
+ */
+function* takingSuccessors(
+  failures: readonly TimedFailure[],
+  starts: Set<RegistryEvent>,
+): Sliced<readonly TimedFailure[]> {
+  if (starts.size === 0) return failures;
+  const keysOf = (event: RegistryEvent) => namesOf(event.instance).map((name) => `${placeOf(event)} ${name}`);
+  const later = new Map<string, RegistryEvent>();
+  const waiting = [...starts].reverse();
+  const open: TimedFailure[] = [];
+  for (const failure of failures) {
+    if (slice.isOver(longStep)) yield;
+    for (let start = waiting.at(-1); start && start.atMs > failure.failedMs; start = waiting.at(-1)) {
+      for (const key of keysOf(start)) later.set(key, start);
+      waiting.pop();
+      if (slice.isOver(longStep)) yield;
+    }
+    const successors = keysOf(failure.event).flatMap((key) => later.get(key) ?? []);
+    if (!successors.some((start) => starts.delete(start))) open.push(failure);
+  }
+  return open;
+}
+
+/**
+ * Returns a key for the environment and region of an instance. Only instances with the same key can replace each other.
+ */
+export function placeOf({ instance }: RegistryEvent): string {
+  const { environment = '', region = '' } = instance.registration.metadata;
+  return `${environment} ${region}`;
+}
+
+/**
+ * Returns the registrations that added capacity, with the latest first. It omits short jobs, and each registration that
+ * pairs with a deregistration shortly before or after it in the same environment and region.
+ */
+function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly RegistryEvent[]> {
+  const unpaired = new Set<RegistryEvent>();
+  const startOf = new Map<string, RegistryEvent>();
+  const expiredIds = new Set<string>();
+  const restartingIds = new Set<string>();
+  const places = new Map<string, Record<'started' | 'stopped', RegistryEvent[]>>();
+  for (const event of startsAndStops) {
+    if (slice.isOver()) yield;
+    const { id } = event.instance.registration;
+    if (isLoss(event) || leftToRestart(event)) {
+      expiredIds.add(id);
+      if (!isLoss(event)) restartingIds.add(id);
+      continue;
+    }
+    const place = placeOf(event);
+    const { started, stopped } = places.get(place) ?? { started: [], stopped: [] };
+    places.set(place, { started, stopped });
+    if (event.type === 'registered') {
+      // An instance that returns after its expiry replaces itself, so it is not paired with a deregistration.
+      if (!expiredIds.delete(id)) {
+        const stop = stopped.pop();
+        if (stop && isExchange(event, stop)) continue;
+        started.push(event);
+      }
+      // An instance that returns from its restart adds no capacity.
+      if (restartingIds.delete(id)) continue;
+      startOf.set(id, event);
+      unpaired.add(event);
+      continue;
+    }
+    let latest = started.at(-1);
+    for (; latest && !unpaired.has(latest); latest = started.at(-1)) started.pop();
+    const own = isShortLife(event) ? startOf.get(id) : undefined;
+    const start = latest && isExchange(latest, event) ? latest : own;
+    if (!start || !unpaired.delete(start)) stopped.push(event);
+    startOf.delete(id);
+  }
+  return [...unpaired].reverse();
+}
+
+/**
+ * Returns whether the started instance replaced the stopped instance. Instances that started together did not replace
+ * each other.
+ */
+function isExchange(start: RegistryEvent, stop: RegistryEvent): boolean {
+  const apartMs = Math.abs(stop.atMs - start.atMs);
+  return apartMs < exchangeMs && apartMs < start.atMs - stop.instance.registeredAtMs;
+}
+
+/**
+ * Estimates when each expired instance failed, which is normally at its last heartbeat. An instance that never sent a
+ * heartbeat counts as running until its first heartbeat was due, unless it was restarted earlier. Otherwise the
+ * instances that started together with it would seem to have replaced it.
+ */
+function* findingTimesOfFailure(
+  { expired, startsAndStops }: PastEvents,
+  listed: ListedService | undefined,
+): Sliced<TimedFailure[]> {
+  const latestStartMs = new Map<string, number>();
+  const isNeeded = expired.some(({ instance }) => !hasSentHeartbeat(instance));
+  for (const { type, atMs, instance } of isNeeded ? startsAndStops : []) {
+    if (slice.isOver(longStep)) yield;
+    if (type === 'registered') for (const key of namesOf(instance)) latestStartMs.set(key, atMs);
+  }
+  // A shared address, such as that of a load balancer, does not indicate a restart. It is recognised by an older
+  // instance that still sends heartbeats after a newer instance with that address has started.
+  for (const instance of isNeeded ? instancesOf(listed?.entries() ?? [], startsAndStops) : []) {
+    if (slice.isOver(longStep)) yield;
+    for (const key of namesOf(instance)) {
+      const startMs = latestStartMs.get(key) ?? 0;
+      if (instance.registeredAtMs < startMs && instance.lastHeartbeatMs > startMs) latestStartMs.delete(key);
+    }
+  }
+  const readyMs = new Map<string, number>();
+  const lifeOf = ({ registration, registeredAtMs }: Instance) => `${registration.id} ${registeredAtMs}`;
+  for (const { type, atMs, instance } of startsAndStops) {
+    if (slice.isOver()) yield;
+    if (type === 'registered' && instance.checks) readyMs.set(lifeOf(instance), atMs);
+  }
+  const failures: TimedFailure[] = [];
+  for (const event of expired) {
+    if (slice.isOver(longStep)) yield;
+    const { instance } = event;
+    const isRestarted = namesOf(instance).some((key) => (latestStartMs.get(key) ?? 0) > instance.lastHeartbeatMs);
+    const expiredAtMs =
+      isRestarted && !instance.checks && !instance.registration.source
+        ? instance.lastHeartbeatMs
+        : ranUntilMs(event, readyMs.get(lifeOf(instance)));
+    failures.push({ event, failedMs: event.type === 'deregistered' ? event.atMs : expiredAtMs });
+  }
+  return failures;
+}
+
+function* instancesOf(...lists: readonly Iterable<{ readonly instance: Instance }>[]): Iterable<Instance> {
+  for (const list of lists) for (const { instance } of list) yield instance;
+}
+
+/**
+ * Returns the id and the network addresses by which a restarted process is recognised. Commands are omitted, because
+ * all instances of a service can have the same command.
+ */
+function namesOf({ registration: { id, interfaces } }: Instance): readonly string[] {
+  const addresses = Object.values(interfaces).slice(0, mostAddresses);
+  return [id, ...addresses.filter((each) => each.includes(':'))];
+}
