@@ -122,6 +122,8 @@ export interface Silence {
   readonly instances: number;
   /** At most 100 of the affected services. */
   readonly services: readonly string[];
+  /** At most 100 of the nodes whose agents fell silent. The field is absent without any. */
+  readonly silent_nodes?: readonly string[] | undefined;
 }
 
 /** Mentions the starting or failed instances of a service that needs no attention. */

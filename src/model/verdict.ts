@@ -205,11 +205,6 @@ export function servingOf(verdict: Verdict): number {
   return verdictsOf(verdict).reduce((sum, { serving }) => sum + serving, 0);
 }
 
-/** Returns whether a failure says more than the counts and the checks that a report shows beside it. */
-export function isTelling({ kind, refused_from, node }: Failure): boolean {
-  return kind === 'crash' || kind === 'restart' || refused_from !== undefined || node !== undefined;
-}
-
 function rowOf(state: string): StateRow | undefined {
   return Object.hasOwn(verdictStates, state) ? verdictStates[state as VerdictState] : undefined;
 }

@@ -4,7 +4,6 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { leadingNames } from '../base/top-n.ts';
 import { endpointsOf } from '../model/endpoints.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
-import { togetherMs } from '../model/nodes/node-problems.ts';
 import { nodeNameOf } from '../model/nodes/nodes.ts';
 import type { Overview, Silence } from '../model/overview.ts';
 import { standingOf } from '../model/traffic.ts';
@@ -14,8 +13,11 @@ import { lastFailedCheckOf } from '../registry/presumptions.ts';
 import { unhealthySince } from './verdict/endings.ts';
 import { counted } from './why/sentences.ts';
 
+/** Instances fell silent together if their last heartbeats are at most this far apart. */
+const togetherMs = 15_000;
+
 const maxSilences = 10;
-const maxServices = 100;
+const maxNames = 100;
 const maxNamedHosts = 5;
 
 /** Fewer instances can fall silent together by chance, unless they share a host. */
@@ -84,11 +86,13 @@ function* describingGroup(instances: readonly Instance[], nowMs: number): Sliced
   if (nodes.size === 1 && (services.size === 1 || !nodes.has(undefined))) return null;
   if (!isOneHost && instances.length < leastOnSeveralHosts) return null;
   const where = hosts.has(undefined) || hosts.size > maxNamedHosts ? '' : ` on ${[...hosts].sort().join(', ')}`;
+  const named = [...nodes].filter((node) => node !== undefined);
   const suspect = isOneHost ? 'that host' : 'what they share, such as the network, a proxy or a certificate';
   return {
     text: `${instances.length} instances of ${counted(services.size, 'service')}${where} fell silent together. Check ${suspect}.`,
     since: formatTimestamp(Math.round(sinceMs)),
     instances: instances.length,
-    services: leadingNames([...services], maxServices),
+    services: leadingNames([...services], maxNames),
+    ...(named.length > 0 && { silent_nodes: leadingNames(named, maxNames) }),
   };
 }

@@ -123,6 +123,7 @@ const optionalLists = [
   'drained',
   'drained_instances',
   'silences',
+  'silent_nodes',
   'service_notes',
 ];
 

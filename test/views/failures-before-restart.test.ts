@@ -9,6 +9,7 @@ test.each(['down', 'unhealthy'])('keeps the start of a problem of the kind %s ac
     inOneGo(makingOverview(stage.state.catalog, stage.state.position, stage.history.recent)).value.problems;
   if (kind === 'unhealthy') stage.start('db/b');
   stage.start('db', { hasCheck: true });
+  stage.report('db', 'passing');
   stage.report('db', 'critical');
   const since = stage.now;
   for (let restarts = 0; restarts < 2; restarts++) {

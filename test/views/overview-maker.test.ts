@@ -28,6 +28,7 @@ test('counts services and instances, and finds no problem if all are up', () => 
     services_missing: 0,
     instances: 3,
     instances_up: 3,
+    instances_serving: 3,
     instances_unhealthy: 0,
     instances_unknown: 0,
     failed_regions: [],
@@ -859,6 +860,13 @@ function startProbed(id: string): number {
   return registerWith({ id, checks, origin: { address: '10.0.0.1' } });
 }
 
+function passProbe(leaseId: number): number {
+  const { revision } = machine.lease(leaseId);
+  const report = { leaseId, position: 0, revision, status: 'passing', output: '', removes: false } as const;
+  machine.apply({ type: 'report-checks', reports: [report] });
+  return leaseId;
+}
+
 /** One probe fails, and the next one removes the instance. */
 function failProbes(leaseId: number): void {
   for (const removes of [false, true]) {
@@ -872,13 +880,14 @@ function failProbes(leaseId: number): void {
 test.each([0, 10_000, 14_850, 60_000])(
   'lists an instance whose check fails after %i ms, although others started together with it',
   (lifeMs) => {
-    const [failed = 0] = ['a', 'b', 'c'].map(startProbed);
+    const [failed = 0] = ['a', 'b', 'c'].map((id) => passProbe(startProbed(id)));
     machine.pass(lifeMs);
     failProbes(failed);
     expect(overview().problems).toMatchObject([{ kind: 'expired', instances: 2, affected: ['a'] }]);
-    startProbed('d');
-    // No probe has passed yet.
-    expect(problems()).toEqual([['db', 'unserved']]);
+    const added = startProbed('d');
+    expect(problems()).toEqual([['db', 'expired']]);
+    passProbe(added);
+    expect(problems()).toEqual([]);
   },
 );
 
@@ -888,13 +897,12 @@ test('counts all instances of a deployment whose checks never pass', () => {
 });
 
 test('an instance that starts just before the probe of another one fails replaces it', () => {
-  const failed = startProbed('a');
+  const failed = passProbe(startProbed('a'));
   machine.pass(60_000);
-  startProbed('b');
+  passProbe(startProbed('b'));
   machine.pass(9_000);
   failProbes(failed);
-  // The failed instance is no problem any more, but the new one has not passed a probe yet.
-  expect(problems()).toEqual([['db', 'unserved']]);
+  expect(problems()).toEqual([]);
 });
 
 test('does not take changes of a permanent instance for restarts', () => {

@@ -6,6 +6,7 @@ import { agentParameter } from './strays.ts';
 
 /** The check with which Consul's API shows that a service is drained. */
 export interface DrainCheck {
+  readonly CheckID: string;
   readonly ServiceID: string;
   readonly Status: string;
   readonly Type: string;

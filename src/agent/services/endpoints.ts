@@ -12,7 +12,7 @@ import { readCheck, readService } from './definitions.ts';
 import type { Host } from './host.ts';
 import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, bodyOf, flagOf, json } from './requests.ts';
-import { toChecks, toHealth, toSelf, toService } from './views.ts';
+import { drainsOf, toChecks, toHealth, toSelf, toService } from './views.ts';
 
 export interface Endpoint {
   readonly method: 'GET' | 'PUT';
@@ -134,7 +134,11 @@ export function readEndpoints(host: Host, environment: Environment): Endpoint[] 
     ),
     read('checks', async (request) => {
       const { services, seesNode } = await visible(request);
-      const checks = [...(seesNode ? toChecks(host) : []), ...services.flatMap((service) => toChecks(host, service))];
+      const drains = services.length > 0 ? await host.drains.current() : [];
+      const checks = [
+        ...(seesNode ? toChecks(host) : []),
+        ...services.flatMap((service) => [...drainsOf(host, service, drains), ...toChecks(host, service)]),
+      ];
       return byKey(request, checkShape, 'CheckID', checks);
     }),
     read('health/service/name', health('name'), 'service name'),

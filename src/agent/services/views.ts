@@ -32,9 +32,13 @@ export function toChecks(host: Host, service?: OwnedService) {
 
 export function toHealth(host: Host, service: OwnedService, drains: readonly DrainCheck[]): ServiceHealth {
   const own = [...toChecks(host, service), ...toChecks(host)];
-  // The members show the agent's own maintenance as a drain too.
-  const others = own.some(({ Type }) => Type === 'maintenance') ? [] : drains;
-  return serviceHealthOf(toService(service), [...others.filter(({ ServiceID }) => ServiceID === service.id), ...own]);
+  return serviceHealthOf(toService(service), [...drainsOf(host, service, drains), ...own]);
+}
+
+/** Returns the check of an operator's drain. The members also show the agent's own maintenance so, which `toChecks` has. */
+export function drainsOf(host: Host, service: OwnedService, drains: readonly DrainCheck[]): readonly DrainCheck[] {
+  const isInMaintenance = service.maintenance !== null || host.inventory.record.maintenance !== null;
+  return isInMaintenance ? [] : drains.filter(({ ServiceID }) => ServiceID === service.id);
 }
 
 /** @param showsDetails is false for a caller whose token no member could check */

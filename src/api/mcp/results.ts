@@ -10,6 +10,7 @@ import type { InstanceRecord, Metadata, WatchedRecord } from '../../model/record
 import { descriptionIn } from '../../model/tasks/description.ts';
 import { toolCountIn, toolsIn } from '../../model/tasks/listed-tools.ts';
 import { fitOf, weightedTermsOf } from '../../model/tasks/terms.ts';
+import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 
 export type Result = Record<string, unknown>;
 
@@ -113,10 +114,11 @@ export function matchOf(record: InstanceRecord, task: string): Result {
 /** Counts the instances of each version, with the newest version first. The counts show how far a rollout has come. */
 export function versionsOf(instances: readonly InstanceRecord[]): Result {
   const counts = new Map<string, { instances: number; instances_up: number }>();
-  for (const { version, status } of instances) {
+  for (const instance of instances) {
+    const { version } = instance;
     const count = counts.get(version) ?? { instances: 0, instances_up: 0 };
     count.instances++;
-    if (status === 'up') count.instances_up++;
+    if (isServing(instance)) count.instances_up++;
     counts.set(version, count);
   }
   const newestFirst = [...counts.keys()].map((version) => ({ version, parsed: new semver.SemVer(version) }));
@@ -130,8 +132,8 @@ export function versionsOf(instances: readonly InstanceRecord[]): Result {
  */
 function instanceFields(instances: readonly InstanceRecord[]): Result {
   const leadersFirst = [...instances.filter(({ leader }) => leader), ...instances.filter(({ leader }) => !leader)];
-  const up = leadersFirst.filter(({ status }) => status === 'up');
-  const failing = leadersFirst.filter(({ status }) => status !== 'up');
+  const up = leadersFirst.filter(isServing);
+  const failing = leadersFirst.filter((each) => !isServing(each));
   const placesOfUp = maxInstances - Math.min(failing.length, maxInstances / 2);
   const ordered = [...up.slice(0, placesOfUp), ...failing, ...up.slice(placesOfUp)];
   return { instances_up: up.length, ...listOf('instances', ordered, instanceOf, maxInstances) };
@@ -139,7 +141,7 @@ function instanceFields(instances: readonly InstanceRecord[]): Result {
 
 /** @param instances sorted with the healthy instances first */
 export function serviceOf(instances: readonly [InstanceRecord, ...InstanceRecord[]], toolQuery: ToolQuery): Result {
-  const { name, metadata } = instances.find((each) => each.status === 'up' && each.metadata.mcp_tools) ?? instances[0];
+  const { name, metadata } = instances.find((each) => isTakenAsUp(each) && each.metadata.mcp_tools) ?? instances[0];
   return {
     service: name,
     description: cut(descriptionIn(metadata)),

@@ -7,6 +7,7 @@ import type { Metadata } from '../../model/records.ts';
 import { localDatacenter } from '../../model/regions/datacenters.ts';
 import type { CatalogQuery } from '../../model/service.ts';
 import { descriptionIn } from '../../model/tasks/description.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { serves, type Verdict } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { latestRemovals, oneOfEachService, summariesOf } from './lookups.ts';
@@ -125,7 +126,7 @@ async function* otherRows(
 }
 
 function hasStatus(row: Row, { status }: ServiceListQuery): boolean {
-  const isUp = row.verdict ? serves(row.verdict) : row.status === 'up';
+  const isUp = row.verdict ? serves(row.verdict) : isTakenAsUp(row);
   if (status === 'up' || status === 'down') return isUp === (status === 'up');
   return status === undefined || status === row.status;
 }

@@ -8,9 +8,10 @@ import { defaultCapabilityLimit } from '../../model/queries/queries.ts';
 import { querySchemas } from '../../model/queries/query-schemas.ts';
 import { placeOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { serviceName } from '../../model/validation/registration-schemas.ts';
 import { parseWith } from '../../model/validation/validation.ts';
-import { serves, verdictFor, verdictText } from '../../model/verdict.ts';
+import { serves, servingOf, verdictFor, verdictText } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { downMatches } from './down-matches.ts';
 import { notRegistered, ownersOf, summariesOf, unlessUnavailable } from './lookups.ts';
@@ -155,7 +156,7 @@ export const tools: readonly AgentTool[] = [
         owner: ownerOf(name),
         status: own?.status ?? 'missing',
         ...verdictBeside(own?.status ?? 'missing', (own ?? graph.missing.find((each) => each.name === name))?.verdict),
-        instances_up: own?.instances_up ?? 0,
+        instances_up: own?.verdict ? servingOf(own.verdict) : (own?.instances_up ?? 0),
         ...listOf('dependents', directFirst, ({ name, status, verdict, direct }) => ({
           service: name,
           status,
@@ -247,9 +248,7 @@ export async function readService(
   const filter = datacenter === undefined ? {} : { datacenter };
   const found = await reader.run(operations.instances, { name, filter });
   const [first, ...others] = found.value;
-  const elsewhere = found.value.some(({ status }) => status === 'up')
-    ? undefined
-    : await otherRegions(reader, name, filter);
+  const elsewhere = found.value.some(isTakenAsUp) ? undefined : await otherRegions(reader, name, filter);
   if (!first && elsewhere) {
     const message = `No instance of service '${name}' is registered${placeOf(filter) || ' in this region'}.`;
     throw new RegistryError('service_not_found', message, { details: elsewhere });
@@ -273,7 +272,7 @@ async function readDependencies(reader: Reader, name: string): Promise<Result> {
   const own = graph.services.find((each) => each.name === name)?.verdict;
   const found = related.map((each) => ({ ...each, verdict: each.verdict && verdictFor(own, each.verdict) }));
   const direct = found.filter((each) => each.direct).slice(0, maxItems);
-  const down = found.filter(({ status, verdict }) => (verdict ? !serves(verdict) : status !== 'up'));
+  const down = found.filter(({ status, verdict }) => (verdict ? !serves(verdict) : !isTakenAsUp({ status })));
   return {
     dependency_status: Object.fromEntries(
       direct.map((each) => [each.name, each.verdict ? verdictText(each.verdict) : each.status]),

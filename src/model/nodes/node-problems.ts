@@ -27,17 +27,12 @@ export interface NodeProblem {
   readonly since: string;
 }
 
-/** Instances fell silent together if their last heartbeats are at most this far apart. */
-export const togetherMs = 15_000;
-
 /** Returns whether one of the overview's `silences` stands for a silent node, so that the node needs no line of its own. */
 export function isPartOfSilence(
-  { kind, since, services }: NodeProblem,
-  silences: readonly { readonly since: string }[] = [],
+  { kind, node }: NodeProblem,
+  silences: readonly { readonly silent_nodes?: readonly string[] | undefined }[] = [],
 ): boolean {
-  const isThen = (silence: { readonly since: string }) =>
-    Math.abs(Date.parse(since) - Date.parse(silence.since)) <= togetherMs;
-  return kind === 'heartbeats' && services > 0 && silences.some(isThen);
+  return kind === 'heartbeats' && silences.some(({ silent_nodes }) => silent_nodes?.includes(node));
 }
 
 /** Describes a problem in words that follow the name and the address of its node. */

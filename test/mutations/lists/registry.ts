@@ -15,9 +15,9 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An instance that drains counts towards min_up, so two drains use the same spare instance',
-    file: 'src/model/drains/guard.ts',
-    search: "  if (drain) return 'draining';\n",
-    replacement: '',
+    file: 'src/model/traffic.ts',
+    search: 'draining: { serves: false, countsTowardsMinimum: false',
+    replacement: 'draining: { serves: false, countsTowardsMinimum: true',
     caughtBy: [
       { test: 'test/node/service/guarded-drains.test.ts', named: 'of fifty drains' },
       { simulatorSeeds: 10, world: 'drains' },
@@ -27,7 +27,7 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'After a restart of the registry, all presumed instances can be drained at once',
     file: 'src/model/drains/guard.ts',
-    search: "health !== 'unhealthy' && health !== 'unchecked'",
+    search: "!standingOf(instance).hasFailed && health !== 'unchecked'",
     replacement: "health === 'up'",
     caughtBy: [{ simulatorSeeds: 10, world: 'drains' }],
   },

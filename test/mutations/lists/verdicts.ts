@@ -13,7 +13,7 @@ export const verdictMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A service whose instances have all crashed needs no attention',
-    file: 'src/views/service-past.ts',
+    file: 'src/views/verdict/endings.ts',
     search: " || (type === 'deregistered' && isCrashReason(readReason(reason)))",
     replacement: '',
     caughtBy: [{ test: 'test/views/verdict/histories.test.ts' }],

@@ -26,13 +26,13 @@ async function expectAgreement(world: World, story: string): Promise<void> {
   }
 }
 
-/** `why` may give no cause, or a guess that it calls likely. Any other cause must be the true one. */
+/** A failure must have a cause. A cause must be the true one, or a guess that `why` calls likely. */
 async function expectTrueCause(world: World, place: Place, name: keyof typeof steps, story: string): Promise<void> {
   const { cause, summary } = await whyOf(world, place.service, place.environment);
   const step: Step = steps[name];
   const message = `"${summary}" after ${story}`;
   if (cause === 'release' || cause === 'dependency') expect(summary, message).toContain('likely');
-  else if (cause !== undefined) expect(cause, message).toBe(step.cause);
+  else if (cause !== undefined || step.fails) expect(cause, message).toBe(step.cause);
   if (name !== 'refuse heartbeats') return;
   expect(cause, message).not.toBe('release');
   expect(summary, message).toContain(refusedFrom);
@@ -60,7 +60,12 @@ test.each(seeds)(
       taken.push(`${name} (${place.service}, ${place.environment})`);
       const story = taken.join(', ');
       const wereUp = places.filter((each) => verdictAt(world, each.service, each.environment).state === 'up');
+      const wereFailing = places.filter((each) =>
+        ['down', 'degraded'].includes(verdictAt(world, each.service, each.environment).state),
+      );
       const check = async () => {
+        for (const each of name === 'restart the registry' ? wereFailing : [])
+          expect(verdictAt(world, each.service, each.environment).needs_attention, story).toBe(true);
         await expectAgreement(world, story);
         for (const each of wereUp) {
           const verdict = verdictAt(world, each.service, each.environment);

@@ -67,16 +67,16 @@ test('does not let an instance without an environment stand in for those that na
   world.start('mail/new', production);
   expect(said('mail')).toEqual(['up', false]);
   world.drain('mail/new');
-  expect(said('mail')).toEqual(['draining', true]);
+  expect(said('mail')).toEqual(['draining in production', true]);
   expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('mail');
   expect(drainWarningOf('mail', verdictOf('mail'))).toContain('clients that are set to production');
   expect((await world.why('mail')).summary).toMatch(/^mail has been draining.* was drained/);
   world.drain('mail/new', false);
   world.lapse('mail/new');
-  expect(said('mail')).toEqual(['partly down', true]);
+  expect(said('mail')).toEqual(['down in production', true]);
   world.stop('mail/new');
   world.start('mail/starting', { ...production, version: '2.0.0', hasCheck: true });
-  expect(said('mail')).toEqual(['partly served', true]);
+  expect(said('mail')).toEqual(['unknown in production', true]);
 });
 
 test('follows a dependency in a peer region', () => {

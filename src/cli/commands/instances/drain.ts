@@ -198,12 +198,13 @@ export function drainWarningOf(
 ): string | null {
   const own = verdictIn(verdict, environment);
   if (own.state !== 'draining' && (own.serving > 0 || !own.drained)) return null;
+  const word = own.state === 'down' ? 'down' : 'draining';
   if (own.serving > 0 || verdictsOf(verdict).some((each) => !each.environment && each.serving > 0))
-    return `${name} is draining in ${environment}: only instances without an environment serve, so clients that are set to ${environment} still use a draining instance`;
+    return `${name} is ${word} in ${environment}: only instances without an environment serve, so clients that are set to ${environment} still use a draining instance`;
   const serving = verdictsOf(verdict).flatMap((each) => (each.serving > 0 ? (each.environment ?? []) : []));
   if (serving.length === 0) return `no other instance of ${name} is up${effectOf(own.region)}`;
   const moved = `clients that name no environment move to ${serving.join(' and ')}`;
-  return `${name} is draining in ${environment}: no other instance is up there, so ${moved}`;
+  return `${name} is ${word} in ${environment}: no other instance is up there, so ${moved}`;
 }
 
 function effectOf(region: string | undefined): string {

@@ -138,7 +138,7 @@ export const overview = fieldsOf<Overview>()({
         kind: z
           .enum(nodeProblemKinds)
           .describe(
-            'heartbeats: its agent stopped sending heartbeats. check: a check of the node is critical. conflict: the agent of another machine asks for its name. A later release can add kinds.',
+            'heartbeats: its agent stopped sending heartbeats. check: a check of the node is critical. conflict: the agent of another machine asks for its name. services: its agent runs, but all its services fail. A later release can add kinds.',
           ),
         check: z.string().optional().describe('Id of the critical check.'),
         claimed_from: z.string().optional().describe('Address of the other machine.'),
@@ -174,6 +174,7 @@ export const overview = fieldsOf<Overview>()({
         since: timestamp.describe('When the first of them became unhealthy.'),
         instances: count,
         services: z.array(z.string()).describe('At most 100 of the affected services.'),
+        silent_nodes: z.array(z.string()).optional().describe('At most 100 of the nodes whose agents fell silent.'),
       }),
     )
     .optional()
