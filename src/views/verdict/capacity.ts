@@ -28,6 +28,8 @@ export interface Past {
   readonly failures: RecentFailures;
   /** For each instance that is unhealthy only because of a planned restart, the event with which it stopped. */
   readonly restarting: ReadonlyMap<string, RegistryEvent>;
+  /** A planned reboot is no rollout, however many instances it takes. */
+  isRebooting(id: string): boolean;
   /** Returns the events of the service, with the latest first. */
   events(): Iterable<RegistryEvent>;
   readonly nowMs: number;
@@ -55,7 +57,7 @@ export function* measuring(
     // An instance that has returned after a failure still counts as that failure, until it is ready.
     if (removedIds.has(id)) continue;
     const start = past.restarting.get(id) ?? first;
-    if (start) starts.push(start);
+    if (start && !past.isRebooting(id)) starts.push(start);
     if (start && start.atMs > past.nowMs - startingMs) starting.push(id);
     else if (!tally.unchecked.has(id)) {
       unhealthy.push(id);

@@ -23,7 +23,7 @@ import { measuring, type Past } from './capacity.ts';
 import { type FailingServices, findingFailures } from './failing-services.ts';
 import { failureOf } from './failure.ts';
 import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds } from './needs.ts';
-import { findingRestarting } from './rollouts.ts';
+import { findingRestarting, isRebooting } from './rollouts.ts';
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
 import { type Abroad, stateOf } from './states.ts';
 import { emptyTally, hasUnready, type Tallies, tallying } from './tally.ts';
@@ -143,7 +143,16 @@ export class Verdicts {
     const tallies = listed ? yield* tallying(listed) : noTallies;
     const needs = yield* this.#findingNeeds(service, listed, tallies);
     const restarting = listed?.draining ? yield* findingRestarting(listed, history) : noRestarts;
-    const past: Past = { failures, restarting, nowMs, events: () => history.ofService(service) };
+    const past: Past = {
+      failures,
+      restarting,
+      nowMs,
+      events: () => history.ofService(service),
+      isRebooting: (id) => {
+        const entry = listed?.find(id);
+        return !!entry && isRebooting(entry.instance);
+      },
+    };
     const present: Environments = new Set([...failures.flappingIn, ...tallies.keys()]);
     for (const { instance } of failures.expired) present.add(instance.registration.metadata.environment);
     // Every dependent reaches the instances without an environment, so no environment lacks the service beside them.
@@ -189,7 +198,7 @@ export class Verdicts {
     });
     const failed = unhealthy.length + removed.length;
     const isStalled = failed === 0 && (state === 'degraded' || state === 'down');
-    const blamed = isStalled ? starting.filter((id) => !tally.unchecked.has(id)) : unhealthy;
+    const blamed = isStalled ? starting.filter((id) => !tally.unchecked.has(id) && !past.isRebooting(id)) : unhealthy;
     const failure = failureOf(listed, blamed, removed, this.#records.refusals);
     if (failedIds) {
       for (const id of isStalled && serving > 0 ? starting : unhealthy) failedIds.add(id);
