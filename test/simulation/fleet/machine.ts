@@ -59,7 +59,9 @@ export class Machine {
       () => {},
     );
     this.#processes.push(process);
-    const environment = { ...process.clock, random: () => this.#random.fraction() };
+    // Real timers round up too. A tiny rest of a delay would otherwise never move the clock.
+    const after = (delayMs: number, work: () => void) => process.clock.after(Math.ceil(delayMs), work);
+    const environment = { ...process.clock, after, random: () => this.#random.fraction() };
     const transport = new LinkTransport(process, this.#link, members.hosts);
     return { process, client: new ManifestClient(transport, members.ids, { environment }) };
   }
