@@ -1,4 +1,4 @@
-/** Says which figures the README, docs/performance.md and docs/sizing.md show. */
+/** Says which figures the README and docs/performance.md show. */
 import { regionCases } from '../regions/cases.ts';
 import type { Figures, PageRow, PageTable, Place } from './figures.ts';
 
@@ -52,6 +52,7 @@ const headlines: PageTable = {
   head: head.slice(0, -1),
   rows: [
     beside("pause of writes when the leader's process dies", failover('medianMs'), false),
+    beside('slowest single write during five such failures', failover('slowestAnswerMs'), false),
     beside('linearizable lookups a second, over gRPC', lookups, false),
     beside('registrations with a lease, a second', registrations, false),
     beside('share of a core that a member uses for 5,000 instances', ordinary('cpu', '%'), false),
@@ -201,41 +202,6 @@ const features: PageTable = {
   ],
 };
 
-const inPhases = (title: string, key: string, unit = ''): PageRow => ({
-  title,
-  scenario: 'million',
-  cells: (figures) =>
-    ['the first minute', 'the next four minutes'].map((name) => figures.text([name, 'manifest', 'batches', key], unit)),
-});
-
-const ofWholeRun = (title: string, key: string, unit = ''): PageRow => ({
-  title: `${title}, in the whole run`,
-  scenario: 'million',
-  cells: (figures) => ['', figures.text(['the whole run', 'manifest', 'batches', key], unit)],
-});
-
-const million: PageTable = {
-  head: ['measurement', 'the first minute', 'the next four minutes'],
-  rows: [
-    {
-      title: 'from the start to the first successful batch',
-      scenario: 'million',
-      cells: (figures) => [figures.text(['start', 'manifest', 'batches', 'seconds'], 's'), ''],
-    },
-    inPhases('successful heartbeats a second, of 100,000', 'renewed'),
-    inPhases('failed batches', 'failed'),
-    ofWholeRun('expiries', 'expiries'),
-    { ...ofWholeRun('', 'notUp'), title: 'instances that were not up at the end' },
-    inPhases('share of a core for a member', 'cpu', '%'),
-    inPhases('most memory of a member', 'peakMemory', 'MiB'),
-    { ...ofWholeRun('', 'quota', 'MiB'), title: 'counted towards `max-state-bytes`' },
-    ofWholeRun('pauses of more than 1 s', 'pauses over 1'),
-    ofWholeRun('pauses of more than 2.5 s', 'pauses over 2.5'),
-    ofWholeRun('elections', 'elections'),
-    inPhases('data directory', 'disk', 'MiB'),
-  ],
-};
-
 /** The keys are the names of the blocks in the pages. */
 export const pageTables: Readonly<Record<string, PageTable>> = {
   headlines,
@@ -245,5 +211,4 @@ export const pageTables: Readonly<Record<string, PageTable>> = {
   'large fleet': largeFleet,
   restart: restarting,
   features,
-  million,
 };
