@@ -154,6 +154,11 @@ describe('the document', () => {
     expect(text).not.toContain('CPU time');
   });
 
+  test('names a run only once if all rows of a table are from that run', () => {
+    const text = fillDocument(blockOf('restart'), complete);
+    expect(text).toContain('| 2,000 ms | 0.45 |\n\nBuild and date: aaa, 2026-01-02, etcd 3.10.1.');
+  });
+
   test('keeps the table of a complete run beside that of a shorter run, until the next complete run', () => {
     const shorter = runOf('bbb', 'restart', [restarted('manifest', 500)]);
     const runsIn = (...runs: Results[]) => runs.reduce(fillDocument, blockOf('scenario restart')).match(/aaa|bbb/g);

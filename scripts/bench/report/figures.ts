@@ -1,4 +1,4 @@
-/** Builds the tables of the manual. Each row names its run, and stays until a later run has all its figures. */
+/** Builds the tables of the manual. Each row keeps the name of its run, and stays until a later run has all its figures. */
 import { markdownTable } from '../../docs/markdown.ts';
 import type { Results } from '../results.ts';
 import type { Row } from '../scenario.ts';
@@ -14,7 +14,7 @@ export interface PageRow {
 }
 
 export interface PageTable {
-  /** The titles of the columns, without the last one, which names the run. */
+  /** The titles of the columns, without the column that names the runs if they differ. */
   readonly head: readonly string[];
   readonly rows: readonly PageRow[];
 }
@@ -63,14 +63,27 @@ export function runName({ versions, startedAt }: Results): string {
 
 /** @param earlier the table as it is now. A row that neither the table nor the results have is omitted. */
 export function pageTable({ head, rows }: PageTable, results: Results, earlier: string): string {
-  const kept = earlier.split('\n').map((line) => line.slice(2, -2).split(' | '));
+  const kept = rowsIn(earlier);
   const lines = rows.flatMap((row) => {
     const cells = measuredCells(row, results) ?? kept.find(([title]) => title === row.title);
     return cells ? [cells] : [];
   });
-  return lines.length === 0
-    ? 'This has not been measured yet.'
-    : markdownTable([[...head, 'build and date'], ...lines]);
+  if (lines.length === 0) return 'This has not been measured yet.';
+  const runs = lines.map((cells) => cells.at(-1) ?? '');
+  const shared = runs.find((run) => runs.every((other) => other === run || other === withoutEtcd(run)));
+  if (shared === undefined) return markdownTable([[...head, 'build and date'], ...lines]);
+  return `${markdownTable([[...head], ...lines.map((cells) => cells.slice(0, -1))])}\n\nBuild and date: ${shared}.`;
+}
+
+const withoutEtcd = (run: string): string => run.replace(/, etcd .*/, '');
+
+/** Returns the cells of each row with its run, also if the table names one run for all rows. */
+function rowsIn(table: string): string[][] {
+  const rows = table.split('\n').map((line) => line.slice(2, -2).split(' | '));
+  const shared = /^Build and date: (.+)\.$/m.exec(table)?.[1];
+  if (shared === undefined) return rows;
+  // A row has empty cells if it has no figure of etcd.
+  return rows.map((cells) => [...cells, cells.includes('') ? withoutEtcd(shared) : shared]);
 }
 
 function measuredCells({ title, scenario, cells }: PageRow, results: Results): string[] | null {
