@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -11,13 +11,37 @@ import { run } from '../cli/command-line.ts';
 import { Cluster, fastProgram, patientRequests } from './cluster.ts';
 import { projectDirectory } from './python.ts';
 import { consulProgram } from './real-consul.ts';
-import { sectionOf } from './recipes/pages.ts';
 import { toolPath } from './tools.ts';
 
-/** The page has ports at fixed distances. These are below the ranges of `freePorts` and of the tutorial's test. */
+/** The script has ports at fixed distances. These are below the ranges of `freePorts` and of the tutorial's test. */
 const basePort = 10_000 + (process.pid % 10) * 200;
 
-const endOfBlock = 'END-OF-BLOCK\n';
+const withLocalPorts = (text: string) =>
+  text.replaceAll(/\b9[56]\d\d\b/g, (port) => String(basePort + Number(port) - 9500));
+
+/** Each number stands for the title of a step. */
+const expectedOutput = `1.
+2.
+SERVICE  ID   NODE       PROBED  STATUS ONLY  RESULT
+web      web  127.0.0.1  0       0            skipped
+3.
+node web-1 at 127.0.0.1, API on 127.0.0.1:9560, DNS on 127.0.0.1:9660
+SERVICE  ID   FILE     CHECKS
+web      web  web.hcl  http
+Not needed: retry_join, disable_update_check, ports.serf_lan.
+From Consul's data: service shop with the id shop
+4.
+1 25600 9580 web-1.node.dc1.consul.
+1 25600 9581 web-1.node.dc1.consul.
+blue
+consul
+5.
+Success! Deleted keys with prefix: config/
+Imported: config/web/colour
+Graceful leave complete
+green
+1 1 9580 web-1.node.dc1.consul.
+`;
 
 function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-leaving-consul-'));
@@ -26,21 +50,13 @@ function temporaryDirectory(): string {
 }
 
 describe.skipIf(!consulProgram || !toolPath('dig'))('leaving Consul', () => {
-  test('the rehearsal of docs/leaving-consul.md moves a host to its host agent and back, and prints what the page shows', async () => {
-    const page = sectionOf('leaving-consul.md', 'Rehearse on one machine').replaceAll(/\b9[56]\d\d\b/g, (port) =>
-      String(basePort + Number(port) - 9500),
-    );
-    const [install, ...steps] = [...page.matchAll(/^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?/gms)];
-    expect(install?.[1]).toBe('npm ci && npm run build\n');
-    expect(steps.length).toBeGreaterThan(5);
-    const script = steps
-      .map(([, code]) => `${code}echo ${endOfBlock}`)
-      .join('')
-      .replaceAll(/npx chora-manifest|node bin\/chora-manifest\.js/g, `node '${fastProgram()}'`)
+  test('the rehearsal moves a host to its host agent and back', async () => {
+    const script = withLocalPorts(readFileSync(join(projectDirectory, 'examples/leaving-consul.sh'), 'utf8'))
+      .replaceAll('node bin/chora-manifest.js', `node '${fastProgram()}'`)
       .replaceAll('sleep 1;', 'sleep 0.5;');
     const PATH = `${dirname(consulProgram)}${delimiter}${process.env.PATH}`;
     const env = { ...process.env, PATH, TMPDIR: temporaryDirectory() };
-    const shell = spawn('bash', ['-ec', `exec 2>&1\n${script}`], { cwd: projectDirectory, env, detached: true });
+    const shell = spawn('bash', ['-c', `exec 2>&1\n${script}`], { cwd: projectDirectory, env, detached: true });
     let output = '';
     shell.stdout.setEncoding('utf8').on('data', (text: string) => {
       output += text;
@@ -51,10 +67,7 @@ describe.skipIf(!consulProgram || !toolPath('dig'))('leaving Consul', () => {
     const [code] = await once(shell, 'exit');
     expect(code, output).toBe(0);
     await closed;
-    const outputs = output.split(endOfBlock);
-    for (const [at, [, commands, shown]] of steps.entries()) {
-      expect(outputs[at], commands).toBe(shown ?? '');
-    }
+    expect(output.replaceAll(/^(\d\.) .*/gm, '$1')).toBe(withLocalPorts(expectedOutput));
   });
 
   test('`apply` finds nothing to change after `consul services register` has read the same files', async () => {
