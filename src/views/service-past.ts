@@ -24,7 +24,7 @@ export const expiredMs = 3_600_000;
 const flappingMs = 600_000;
 
 /** Three successive crashes in this time are flapping too, however long each process lived. */
-const crashingMs = 900_000;
+export const crashingMs = 900_000;
 
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;

@@ -33,10 +33,12 @@ interface TimedFailure {
  *
  * If the latest failure came before the instance's first heartbeat, a new instance counts only after its own first
  * heartbeat. Otherwise a service that crashes at each start would look healthy after each restart.
+ * @param replacedBy receives the other failures, each with the registration that replaced it
  */
 export function* findingNotReplaced(
   past: PastEvents,
   listed: ListedService | undefined,
+  replacedBy?: Map<RegistryEvent, RegistryEvent>,
 ): Sliced<readonly RegistryEvent[]> {
   if (past.expired.length === 0) return [];
   const added = yield* findingAdded(past);
@@ -44,9 +46,12 @@ export function* findingNotReplaced(
   const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs);
   const latest = failures[0]?.event;
   const failsAtStart = latest && latest.type !== 'deregistered' && !hasSentHeartbeat(latest.instance);
-  const places = new Map<string, { readonly replacing: RegistryEvent[]; candidates: number; replaced: number }>();
+  const places = new Map<
+    string,
+    { readonly replacing: RegistryEvent[]; candidates: number; readonly free: RegistryEvent[] }
+  >();
   const inPlaceOf = (event: RegistryEvent) => {
-    const found = places.get(placeOf(event)) ?? { replacing: [], candidates: 0, replaced: 0 };
+    const found = places.get(placeOf(event)) ?? { replacing: [], candidates: 0, free: [] };
     places.set(placeOf(event), found);
     return found;
   };
@@ -58,7 +63,7 @@ export function* findingNotReplaced(
     const isRunning = !failsAtStart || current?.leaseId !== instance.leaseId || hasSentHeartbeat(current);
     if (isRunning) running.add(event);
   }
-  const open = yield* takingSuccessors(failures, running);
+  const open = yield* takingSuccessors(failures, running, replacedBy);
   for (const event of running) {
     if (slice.isOver()) yield;
     inPlaceOf(event).replacing.push(event);
@@ -67,9 +72,11 @@ export function* findingNotReplaced(
   for (const { event, failedMs } of open) {
     if (slice.isOver()) yield;
     const place = inPlaceOf(event);
-    while ((place.replacing[place.candidates]?.atMs ?? 0) > failedMs) place.candidates++;
-    if (place.replaced === place.candidates) notReplaced.push(event);
-    else place.replaced++;
+    while ((place.replacing[place.candidates]?.atMs ?? 0) > failedMs)
+      place.free.push(place.replacing[place.candidates++] as RegistryEvent);
+    const earliest = place.free.pop();
+    if (earliest) replacedBy?.set(event, earliest);
+    else notReplaced.push(event);
   }
   return notReplaced;
 }
@@ -82,6 +89,7 @@ export function* findingNotReplaced(
 function* takingSuccessors(
   failures: readonly TimedFailure[],
   starts: Set<RegistryEvent>,
+  replacedBy: Map<RegistryEvent, RegistryEvent> | undefined,
 ): Sliced<readonly TimedFailure[]> {
   if (starts.size === 0) return failures;
   const keysOf = (event: RegistryEvent) => namesOf(event.instance).map((name) => `${placeOf(event)} ${name}`);
@@ -96,7 +104,9 @@ function* takingSuccessors(
       if (slice.isOver(longStep)) yield;
     }
     const successors = keysOf(failure.event).flatMap((key) => later.get(key) ?? []);
-    if (!successors.some((start) => starts.delete(start))) open.push(failure);
+    const successor = successors.find((start) => starts.delete(start));
+    if (successor) replacedBy?.set(failure.event, successor);
+    else open.push(failure);
   }
   return open;
 }

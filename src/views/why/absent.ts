@@ -28,16 +28,13 @@ export function* findingAbsent(
     if (!kind || kind === 'drain' || instance.maintenance?.draining || !timeline.includes(instance)) continue;
     const known = timeline.lastLossOf(instance.registration.id);
     const isStart = timeline.isStarting(instance.registration.id);
-    // After a restart of the registry, only the event still has the result of the failed check.
-    if (known && !known.end && instance.presumed) absent.push(known);
-    else
-      absent.push({
-        kind,
-        instance,
-        event: known?.kind === kind ? known.event : undefined,
-        release: undefined,
-        isStart,
-      });
+    absent.push({
+      kind,
+      instance,
+      event: known?.kind === kind ? known.event : undefined,
+      release: undefined,
+      isStart,
+    });
   }
   for (const id of failed) {
     if (slice.isOver()) yield;

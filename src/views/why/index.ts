@@ -18,6 +18,8 @@ import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { findingNodeProblems } from '../nodes.ts';
 import { type Records, Verdicts } from '../verdict/index.ts';
+import { scopesOf } from '../verdict/scopes.ts';
+import { type Tallies, tallying } from '../verdict/tally.ts';
 import { describingAbsent } from './absent.ts';
 import { type OwnCause, ownCauseOf, registryClauseOf } from './causes.ts';
 import { describingDependencies, findFailedDependencies } from './dependencies.ts';
@@ -115,6 +117,7 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
 interface Present {
   readonly verdicts: Verdicts;
   readonly verdict: Verdict;
+  readonly tallies: Tallies;
   /** The ids of the instances that count as failed, in all environments. */
   readonly failed: ReadonlySet<string>;
 }
@@ -122,11 +125,18 @@ interface Present {
 function* findingPresent(records: Records, { service, environment }: Inquiry): Sliced<Present> {
   const verdicts = yield* Verdicts.preparing(records);
   const failed = new Set<string>();
-  return { verdicts, failed, verdict: verdictIn(yield* verdicts.judging(service, undefined, failed), environment) };
+  const listed = records.catalog.service(service);
+  const tallies: Tallies = listed ? yield* tallying(listed) : new Map();
+  return {
+    verdicts,
+    failed,
+    tallies,
+    verdict: verdictIn(yield* verdicts.judging(service, undefined, failed), environment),
+  };
 }
 
 /** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
-function focusedOn({ verdict, failed }: Present, inquiry: Inquiry): Inquiry {
+function focusedOn({ verdict, failed, tallies }: Present, inquiry: Inquiry): Inquiry {
   const { needs_attention, others, environment, environment_assumed } = verdict;
   const isChosen = needs_attention && others !== undefined;
   const isOfOne = isChosen || (inquiry.environment !== undefined && verdict.serving + verdict.failed > 0);
@@ -134,7 +144,9 @@ function focusedOn({ verdict, failed }: Present, inquiry: Inquiry): Inquiry {
     ...inquiry,
     ...(isChosen && { environment }),
     ...(needs_attention && { failed }),
-    isUnnamed: isOfOne && (environment === undefined || environment_assumed),
+    covers: isOfOne
+      ? scopesOf(new Set([environment_assumed ? undefined : environment]), tallies)[0]?.covers
+      : undefined,
   };
 }
 

@@ -8,13 +8,14 @@ import { readReason, writeReason } from '../../model/causes/recorded-reasons.ts'
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
+import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { mergedElectionsLevel } from '../../registry/levels.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { Budget, EventReader } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
-import { isRemoval, isServing, kindOfChange } from './losses.ts';
-import { clauseOf, listOf, sentence, timeOf } from './sentences.ts';
+import { isRemoval, kindOfChange } from './losses.ts';
+import { clauseOf, labelOf, listOf, sentence, timeOf } from './sentences.ts';
 import { type ServicePast, shortlyMs } from './timeline.ts';
 
 /** The search for the last change of a leader reads at most this many events beyond those of the outage. */
@@ -150,7 +151,7 @@ function* describing(group: Group, circumstances: Circumstances): Sliced<Leaders
   const counts = { eligible: 0, draining: 0, unhealthy: 0, unknown: 0 };
   for (const candidate of candidates) {
     if (slice.isOver()) yield;
-    counts[candidate.status !== 'up' ? candidate.status : isServing(candidate) ? 'eligible' : 'draining']++;
+    counts[chanceOf(candidate)]++;
   }
   const change = last?.isElection === (leader !== undefined) ? last : undefined;
   const since = change ? ` since ${timeOf(change.event.atMs)}` : '';
@@ -160,7 +161,7 @@ function* describing(group: Group, circumstances: Circumstances): Sliced<Leaders
     const [instance, token] = [leader.registration.id, leader.leaderToken];
     const verb = isPast ? (change ? 'had been' : 'was') : change ? 'has been' : 'is';
     const reason = change ? electionSentenceOf(change.event) : 'Its election is older than the changes that were read.';
-    const text = `Instance ${instance} ${verb} the leader${where}${since}, with the fencing token ${token}. ${reason}`;
+    const text = `Instance ${labelOf(leader)} ${verb} the leader${where}${since}, with the fencing token ${token}. ${reason}`;
     return { ...known, instance, leader_token: token, text };
   }
   if (isPartial && !change) {
@@ -183,7 +184,7 @@ function isDeposition({ event: { type, instance, reason } }: Change): boolean {
 function lossClauseOf(loss: Change): string {
   const { event, instance: leader } = loss;
   const { instance } = event;
-  const subject = `instance ${leader.registration.id}`;
+  const subject = `instance ${labelOf(leader)}`;
   if (instance.leaseId !== leader.leaseId) return `${subject} registered again`;
   if (environmentOf(instance) !== environmentOf(leader)) return `${subject} moved to another environment`;
   const reason = isDeposition(loss) ? readReason(event.reason) : undefined;
@@ -195,6 +196,14 @@ function lossClauseOf(loss: Change): string {
 }
 
 type Counts = Readonly<Record<'eligible' | 'draining' | 'unhealthy' | 'unknown', number>>;
+
+/** An election needs an observed status, so a candidate that is only presumed to be up cannot lead. */
+function chanceOf(candidate: Instance): keyof Counts {
+  const { serves, hasFailed } = standingOf(candidate);
+  if (hasFailed) return 'unhealthy';
+  if (candidate.presumed || !isTakenAsUp(candidate)) return 'unknown';
+  return serves ? 'eligible' : 'draining';
+}
 
 /** Says why none of the candidates was elected. */
 function obstacleOf({ eligible, ...others }: Counts, loss: Change | undefined, circumstances: Circumstances): string {

@@ -1,7 +1,7 @@
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { standingOf } from '../../model/traffic.ts';
-import { heartbeatsMissing } from '../../registry/check-states.ts';
+import { lastFailedCheckOf } from '../../registry/presumptions.ts';
 import { isTerminating, startingMs } from '../verdict/rollouts.ts';
 
 /**
@@ -40,6 +40,8 @@ export interface Loss {
   readonly release: Release | undefined;
   /** True if the instance was new and had not been ready yet, or if a safe restart or a planned reboot had stopped it. */
   readonly isStart?: boolean;
+  /** True if the instance had never been ready. */
+  readonly isNew?: boolean;
   /** When the instance first stopped during its current drain. */
   readonly stoppedMs?: number | undefined;
   /** The removal of the instance, if it came later than `event`. */
@@ -74,13 +76,10 @@ export function isSourceExpiry({ type, instance, reason }: RegistryEvent): boole
   return source !== undefined && (type === 'expired' || readReason(reason)?.kind === 'source-not-renewed');
 }
 
-/** Returns the first critical check. A `ttl` check that has only run out is a matter of heartbeats, and is omitted. */
-export function failingCheckOf({ registration, checks = [] }: Instance) {
-  const position = checks.findIndex(
-    ({ status, output }, at) =>
-      status === 'critical' && !(registration.checks?.[at]?.type === 'ttl' && output === heartbeatsMissing.output),
-  );
-  const [check, state] = [registration.checks?.[position], checks[position]];
+/** Returns the definition and the state of the check through which an instance has failed. */
+export function failingCheckOf(instance: Instance) {
+  const state = lastFailedCheckOf(instance);
+  const check = state && instance.registration.checks?.[instance.checks?.indexOf(state) ?? -1];
   return check && state && { ...check, ...state };
 }
 

@@ -4,6 +4,7 @@ import type { Environment } from '../../model/records.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import { expiredMs } from '../service-past.ts';
 import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
+import { findingStalled } from './stalled.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
 
 /** Failures belong to one crash loop if the service was up for at most this long between them. */
@@ -38,8 +39,8 @@ export interface Question {
   readonly atMs: number | undefined;
   readonly nowMs: number;
   readonly environment: Environment | undefined;
-  /** If true, the question is about the instances without an environment, because the verdict is. */
-  readonly isUnnamed?: boolean | undefined;
+  /** Selects the environments of the verdict that the question is about. It is absent if the verdict does not narrow the question. */
+  readonly covers?: ((environment: Environment | undefined) => boolean) | undefined;
   /** If true, a question without an environment is about all instances together, because such a caller reaches them all. */
   readonly isForDependent?: boolean | undefined;
   /** The ids of the instances for which the verdict asks for attention. Only a question about the present has them. */
@@ -62,15 +63,15 @@ export function* findingOutage(past: ServicePast, question: Question): Sliced<Fi
     if (slice.isOver()) yield;
     environments.add(environmentOf(instance));
   }
-  const { environment, isForDependent, isUnnamed } = question;
+  const { environment, isForDependent, covers } = question;
   const namesNone = environments.size === 1 && environments.has(undefined);
   const findingFor = (caller: Environment | undefined) =>
     findingIn(past, question, caller, (instance) => {
       const own = environmentOf(instance);
-      return isUnnamed ? own === undefined : !caller || isReached(own, caller, environments.has(caller));
+      return covers ? covers(own) : !caller || isReached(own, caller, environments.has(caller));
     });
   const whole = yield* findingFor(namesNone ? undefined : environment);
-  if (environment !== undefined || isForDependent || isUnnamed || environments.size < 2) return whole;
+  if (environment !== undefined || isForDependent || covers || environments.size < 2) return whole;
   let best = whole;
   for (const each of ['production', 'staging', 'development'] as const) {
     if (!environments.has(each)) continue;
@@ -118,7 +119,23 @@ function* findingAt(timeline: Timeline, atMs: number): Sliced<Found | undefined>
   const near = yield* findingLast(downtimes, (each) => signsMs(each) <= atMs && lasts(each));
   if (near >= 0) return yield* describingDowntime(timeline, near, true);
   const lost = yield* findingLast(losses, (loss) => lacksAt(loss, atMs + roundingMs) && lasts(loss));
-  return yield* describingPartial(timeline, losses[lost], true, atMs);
+  return (
+    (yield* describingPartial(timeline, losses[lost], true, atMs)) ??
+    (yield* describingStalled(timeline, atMs + roundingMs, true))
+  );
+}
+
+function* describingStalled(timeline: Timeline, atMs: number, isCurrent: boolean): Sliced<Found | undefined> {
+  const losses = yield* findingStalled(timeline, atMs);
+  const [loss] = losses;
+  return loss && { isPartial: true, loss, losses, begin: loss.event, end: losses.at(-1)?.end, isCurrent };
+}
+
+/** A new instance that is only not ready is no outage by itself. `stalled.ts` decides whether the service lacked it. */
+function isUnready(loss: Loss, atMs: number): boolean {
+  return (
+    isOnlyStarting(loss, atMs) || (loss.isNew === true && !isCrash(loss.removal) && loss.removal?.type !== 'expired')
+  );
 }
 
 function* findingLatest(timeline: Timeline, { nowMs, failed }: Question): Sliced<Found | undefined> {
@@ -132,8 +149,12 @@ function* findingLatest(timeline: Timeline, { nowMs, failed }: Question): Sliced
   const isLater = ({ event }: Loss) => (event?.revision ?? 0) > endRevision;
   const isLacking = (loss: Loss) => !loss.end && lacksAt(loss, nowMs);
   const isTelling = (loss: Loss) =>
-    isFailureKind(loss.kind) ? !isOnlyStarting(loss, nowMs) : isLacking(loss) && !isPassing(loss);
+    isFailureKind(loss.kind) ? !isUnready(loss, nowMs) : isLacking(loss) && !isPassing(loss);
   const latest = losses[yield* findingLast(losses, (loss) => isLater(loss) && isTelling(loss))];
+  const start = losses[yield* findingLast(losses, (loss) => loss.isNew === true && isLater(loss))]?.event;
+  const isNewer = start && start.revision > (latest?.event?.revision ?? 0);
+  const stalled = isNewer ? yield* describingStalled(timeline, start.atMs, false) : undefined;
+  if (stalled?.end) return stalled;
   if (latest) return yield* describingPartial(timeline, latest, isLacking(latest), latest.event?.atMs ?? nowMs);
   return downtimes.length > 0
     ? yield* describingDowntime(timeline, real >= 0 ? real : downtimes.length - 1, false)
@@ -163,7 +184,7 @@ export function isPassing(loss: Loss): boolean {
  * stopped. A removed instance is missed for an hour, as in the verdict. After that, the service counts as scaled down.
  */
 function lacksAt(loss: Loss, atMs: number): boolean {
-  const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isOnlyStarting(loss, atMs);
+  const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isUnready(loss, atMs);
   if (isPlanned || (loss.event?.atMs ?? 0) > atMs) return false;
   return !hasLeft(loss) || atMs - ((loss.removal ?? loss.event)?.atMs ?? 0) < expiredMs;
 }

@@ -4,15 +4,16 @@ import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
-import { environmentOf } from '../../model/drains/guard.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Unserved } from '../../model/overview.ts';
 import { assumedEnvironment } from '../../model/records.ts';
-import { interfaceNames, isTakenAsUp, type TrafficInterface } from '../../model/traffic.ts';
+import { reachedAmong } from '../../model/selector/reach.ts';
+import { interfaceNames, isServing, isTakenAsUp, standingOf, type TrafficInterface } from '../../model/traffic.ts';
 import { failureText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { describingMinimum } from '../minimums.ts';
+import { crashingMs } from '../service-past.ts';
 import { tallying } from '../verdict/tally.ts';
 import { describingAbsent, findingAbsent } from './absent.ts';
 import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
@@ -20,7 +21,7 @@ import type { Inquiry, Investigation } from './investigation.ts';
 import { isRemoval, type Loss } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { counted, listOf, quoted, timeOf } from './sentences.ts';
-import { shortlyMs } from './timeline.ts';
+import type { Timeline } from './timeline.ts';
 
 /** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
 export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage): boolean {
@@ -51,7 +52,7 @@ export function* describingPresent(
   const out = absent.length + drained.length;
   if (state === 'degraded') sentences.push(`It lacks ${out} of its ${out + verdict.serving} instances.`);
   sentences.push(...(yield* describingAbsent(absent.filter(isOmitted), 'present', { refusals })));
-  if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, verdict, nowMs));
+  if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, timeline, nowMs));
   else if (failure && (failure.kind === 'restart' || out + named.size === 0))
     sentences.push(`Instance ${shortLine(failureText(failure), 3 * maxReasonCharacters)}.`);
   if (unserved && (state === 'unserved' || state === 'draining')) sentences.push(unservedSentenceOf(unserved));
@@ -63,11 +64,16 @@ export function* describingPresent(
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
   // Below the minimum, the sentences on the minimum name the drains.
-  if (verdict.serving >= (verdict.min_up ?? 0)) {
+  if ((verdict.counting ?? verdict.serving) >= (verdict.min_up ?? 0)) {
     // While other instances serve, a lasting outage is about the failure of an instance, and not about its drain.
     sentences.push(...(yield* describingDrains(catalog, verdict.serving > 0 ? drained : drained.filter(isOmitted))));
   }
   sentences.push(...sentencesOnFailures(verdict.serving > 0 ? drained.filter(isOmitted) : drained));
+  const overdue = verdict.drained?.filter((each) => each.overdue).map(({ label }) => label) ?? [];
+  if (overdue.length > 0)
+    sentences.push(
+      `The restart of ${listOf(overdue)} should have ended by now. Repeat its command, or undo the drain.`,
+    );
   const tombstones = registry.drainedTombstones(service);
   sentences.push(
     ...(yield* describingMinimum(catalog.service(service), verdict, past.events.toReversed(), tombstones)),
@@ -101,7 +107,12 @@ function* describingRegions(
   const regions = new Set([region]);
   for (const [name, catalog] of copies.all()) {
     const copied = catalog.service(service);
-    if (copied && (yield* tallying(copied)).get(environment ?? assumedEnvironment)?.serving) regions.add(name);
+    const reached = reachedAmong(
+      copied ? [...(yield* tallying(copied))] : [],
+      environment ?? assumedEnvironment,
+      ([key]) => key,
+    );
+    if (reached.some(([, { serving }]) => serving > 0)) regions.add(name);
   }
   const where = `the ${regions.size > 1 ? 'regions' : 'region'} ${listOf([...regions].sort())}`;
   return `${service} is up in ${where}, where clients find it if they ask for the nearest region.`;
@@ -117,16 +128,16 @@ function addressOf({ registration }: Instance): string {
 }
 
 /** Names the id whose address keeps changing back and forth, or else counts the starts. */
-function* describingFlapping(events: readonly RegistryEvent[], verdict: Verdict, nowMs: number): Sliced<string> {
+function* describingFlapping(events: readonly RegistryEvent[], timeline: Timeline, nowMs: number): Sliced<string> {
   const left = new Map<string, Set<string>>();
   let [starts, failures, conflict] = [0, 0, ''];
-  const sinceMs = nowMs - shortlyMs;
+  const sinceMs = nowMs - crashingMs;
   for (const event of events) {
     if (slice.isOver(longStep / 4)) yield;
     const { instance, previous, atMs } = event;
-    if (atMs < sinceMs || environmentOf(instance) !== (verdict.environment ?? assumedEnvironment)) continue;
+    if (atMs < sinceMs || !timeline.includes(instance)) continue;
     if (previous?.maintenance?.draining) continue;
-    if (previous?.status === 'up' && (isRemoval(event) || instance.status === 'unhealthy')) failures++;
+    if (isServing(previous) && (isRemoval(event) || standingOf(instance).hasFailed)) failures++;
     if (instance.leaseId === previous?.leaseId) continue;
     starts++;
     const { id } = instance.registration;

@@ -2,6 +2,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import { isReached } from '../../model/selector/reach.ts';
+import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { Budget, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
@@ -114,7 +115,8 @@ function failureOf(event: RegistryEvent): Loss[] {
   const { instance, previous } = event;
   if (isNodeInstance(instance.registration)) return [];
   // An instance that is `unknown` after a restart may have failed long before, and its removal says nothing new.
-  if (previous?.status === 'unhealthy' || (previous?.status === 'unknown' && event.type === 'expired')) return [];
+  if ((previous && standingOf(previous).hasFailed) || (previous?.status === 'unknown' && event.type === 'expired'))
+    return [];
   const kind = kindOfChange(event);
   return kind && isFailureKind(kind) ? [{ kind, instance, event, release: undefined }] : [];
 }

@@ -2,6 +2,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { holdersOf } from '../../model/maintenance.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import { isLoss } from '../verdict/endings.ts';
 import { mayRestart, stopsInDrain } from '../verdict/rollouts.ts';
 import {
   isFailureKind,
@@ -15,6 +16,7 @@ import {
   type LossKind,
   type Release,
 } from './losses.ts';
+import { findingSuccessors } from './successors.ts';
 
 /** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
 export const shortlyMs = 600_000;
@@ -51,13 +53,13 @@ export class Timeline {
   latest: Instance | undefined;
   /** Returns whether the question is about an instance. */
   readonly includes: (instance: Instance) => boolean;
-  #serving = 0;
+  events: readonly RegistryEvent[] = [];
+  /** The number of instances that serve after the events that were replayed. */
+  serving = 0;
   readonly #open = new Map<string, Loss>();
   readonly #last = new Map<string, Loss>();
-  /** The losses of removed instances. Each new instance replaces the latest of them. */
-  readonly #vacancies: Loss[] = [];
-  /** When instances were added that replaced no removed instance. */
-  readonly #additionsMs: number[] = [];
+  /** The removed instances that had stopped normally or had never served. They are missed only until a new instance serves. */
+  readonly #withdrawn: Loss[] = [];
   /** The ids of new instances that have not served yet. */
   readonly #starting = new Set<string>();
   /** When each draining instance first stopped during its drain. */
@@ -72,7 +74,8 @@ export class Timeline {
   }
 
   *replaying({ events, initial, unseen }: ServicePast): Sliced<this> {
-    this.#serving = unseen;
+    this.events = events;
+    this.serving = unseen;
     for (const instance of initial) {
       if (slice.isOver()) yield;
       if (!this.includes(instance)) continue;
@@ -83,12 +86,29 @@ export class Timeline {
       if (kind) this.#begin(kind, instance, undefined);
     }
     const loss = this.losses.at(-1);
-    if (loss && this.#serving === 0) this.downtimes.push({ loss, first: loss, begin: undefined });
+    if (loss && this.serving === 0) this.downtimes.push({ loss, first: loss, begin: undefined });
     for (const event of events) {
       if (slice.isOver()) yield;
       this.#apply(event);
     }
+    yield* this.#endingReplaced(events);
     return this;
+  }
+
+  *#endingReplaced(events: readonly RegistryEvent[]): Sliced<void> {
+    const hasFailed = (id: string) => isFailureKind(this.#open.get(id)?.kind ?? null);
+    const successors = yield* findingSuccessors(events, hasFailed);
+    for (const loss of this.losses) {
+      if (slice.isOver()) yield;
+      const { event, removal = event, end } = loss;
+      const successor = removal && successors.get(removal);
+      if (!successor || (end && end.revision <= successor.revision)) continue;
+      // A supervisor can start the successor before the registry notices the failure.
+      loss.end =
+        event && event.revision > successor.revision
+          ? { ...successor, revision: event.revision, atMs: event.atMs }
+          : successor;
+    }
   }
 
   lastLossOf(id: string): Loss | undefined {
@@ -123,7 +143,7 @@ export class Timeline {
   #count(instance: Instance, change: 1 | -1): void {
     const { version } = instance.registration;
     this.#instancesOfVersion.set(version, (this.#instancesOfVersion.get(version) ?? 0) + change);
-    if (isServing(instance)) this.#serving += change;
+    if (isServing(instance)) this.serving += change;
   }
 
   #noteVersion(event: RegistryEvent): void {
@@ -145,11 +165,7 @@ export class Timeline {
     const isNew = this.#starting.delete(id);
     const own = this.#open.get(id);
     if (own) this.#end(own, event);
-    if (!isNew || (own && hasLeft(own))) return;
-    let vacancy = this.#vacancies.pop();
-    while (vacancy?.end) vacancy = this.#vacancies.pop();
-    if (vacancy) this.#end(vacancy, event);
-    else this.#additionsMs.push(event.atMs);
+    if (isNew) for (const loss of this.#withdrawn.splice(0)) if (!loss.end) this.#end(loss, event);
   }
 
   /** Returns the loss that the event begins, or `undefined` if the event only continues an earlier loss. */
@@ -168,7 +184,7 @@ export class Timeline {
       (open.kind === 'restart' && kind === 'heartbeats') || (open.kind === 'unconfirmed' && kind === 'stop');
     const saysMore = isUnknownKind(open.kind) && !isSequel;
     // The drain of the last instance stays the cause of the downtime. Beside other instances, only the failure matters.
-    const failsInDrain = open.kind === 'drain' && isFailureKind(kind) && this.#serving > 0;
+    const failsInDrain = open.kind === 'drain' && isFailureKind(kind) && this.serving > 0;
     if (!isNewProcess && !isUndrained && !isDrainLeft && !saysMore && !failsInDrain && !hasLeft(open)) return undefined;
     this.#end(open, event);
     return this.#begin(kind, instance, event);
@@ -180,11 +196,11 @@ export class Timeline {
     if (isSuspect) suspect.untilMs = event.atMs + shortlyMs;
     const isNew = (kind === 'check' || kind === 'reported') && this.#starting.has(instance.registration.id);
     const stoppedMs = this.#stoppedMs.get(instance.registration.id);
-    const restarts = isFailureKind(kind) && this.#serving > 0 && stoppedMs !== undefined && mayRestart(instance);
+    const restarts = isFailureKind(kind) && this.serving > 0 && stoppedMs !== undefined && mayRestart(instance);
     // The boot ends the drain of a reboot, and does not wait until the checks pass.
     const reboots = isFailureKind(kind) && holdersOf(event?.previous?.maintenance).includes('node-restart');
     const isStart = (isNew || restarts || reboots) && !(event && isRemoval(event));
-    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart, stoppedMs };
+    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart, isNew, stoppedMs };
     this.losses.push(loss);
     this.#last.set(instance.registration.id, loss);
     this.#open.set(instance.registration.id, loss);
@@ -199,23 +215,19 @@ export class Timeline {
   #remove(event: RegistryEvent): void {
     const { instance } = event;
     const loss = this.#open.get(instance.registration.id);
-    this.#starting.delete(instance.registration.id);
+    const isNew = this.#starting.delete(instance.registration.id);
     if (!loss) return;
     if (loss.event !== event) loss.removal = event;
-    // A supervisor can start the replacement before the registry notices that the heartbeats have stopped.
-    const silentMs = instance.lastHeartbeatMs + instance.registration.ttl.heartbeat_interval * 1_000;
-    const isReplaced = loss.kind === 'heartbeats' && (this.#additionsMs.at(-1) ?? 0) > silentMs;
-    if (isReplaced) this.#additionsMs.pop();
-    const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isOnlyStarting(loss, event.atMs);
-    if (this.#serving > 0 && (isPlanned || isReplaced)) this.#end(loss, event);
-    else this.#vacancies.push(loss);
+    const isPlanned = !isLoss(event) || loss.kind === 'drain';
+    if (this.serving > 0 && isPlanned) this.#end(loss, event);
+    else if (isPlanned || isNew) this.#withdrawn.push(loss);
   }
 
   #noteDowntime(event: RegistryEvent, loss: Loss | undefined): void {
     const last = this.downtimes.at(-1);
     if (!last || last.end) {
-      if (loss && this.#serving === 0) this.downtimes.push({ loss, first: loss, begin: event });
-    } else if (this.#serving > 0) this.#endDowntime(last, event);
+      if (loss && this.serving === 0) this.downtimes.push({ loss, first: loss, begin: event });
+    } else if (this.serving > 0) this.#endDowntime(last, event);
     else if (loss && explainsBetter(loss, last)) last.loss = loss;
     else if (loss && isFailureKind(loss.kind)) last.laterFailure = loss;
   }

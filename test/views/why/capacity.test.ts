@@ -28,6 +28,44 @@ describe('instances that do not serve', () => {
     stage.wait(10);
     const why = await stage.why('shop');
     expect([why.verdict?.state, why.cause, why.ended_at]).toEqual(['degraded', 'crash', undefined]);
+    const at = stage.now;
+    stage.wait(400);
+    stage.start('shop/e');
+    const replaced = stage.now;
+    stage.wait(400);
+    stage.start('shop/f');
+    expect(await stage.why('shop', { at })).toMatchObject({ cause: 'crash', ended_at: replaced });
+  });
+
+  it('blame the release that has replaced most of them, and is not ready', async () => {
+    const stage = new Incidents();
+    for (const id of 'abcd') startChecked(stage, `shop/${id}`, '1.0.0');
+    stage.wait(900);
+    for (const id of 'abc') {
+      stage.stop(`shop/${id}`);
+      startChecked(stage, `shop/${id}`, '2.0.0', 'HTTP 503');
+    }
+    stage.wait(10);
+    const { cause, summary } = await stage.why('shop');
+    expect(summary).toMatch(/partly down.*HTTP 503.*Version 2.0.0.*It lacks 3 of its 4 instances/);
+    expect(cause).toBe('release');
+    const at = stage.now;
+    stage.wait(60);
+    for (const id of 'abc') stage.report(`shop/${id}`, 'passing');
+    for (const query of [{ at }, {}])
+      expect(await stage.why('shop', query)).toMatchObject({ cause, ended_at: stage.now });
+  });
+
+  it('are counted in a slow crash loop', async () => {
+    const stage = new Incidents();
+    stage.start('shop');
+    for (let crashes = 0; crashes < 3; crashes++) {
+      stage.wait(400);
+      stage.crash('shop');
+      stage.wait(4);
+      stage.start('shop');
+    }
+    expect((await stage.why('shop')).summary).toMatch(/^shop is flapping.*unhealthy 3 times.*exit code 7/);
   });
 
   it('have no version unless somebody stated one', async () => {

@@ -217,7 +217,7 @@ describe('a drained node', () => {
     expect(await summaryOf('shop')).toMatch(/^shop is up.*the agent of n1 stopped sending heartbeats/);
     expect(await stage.why('front')).toMatchObject({ cause: 'drain', verdict: { state: 'down', failed: 0 } });
     stage.wait(601);
-    expect(status()).toContain('partly down; s1 failed with its node n1');
+    expect(status()).toContain('partly down; s1 on n1 failed with its node');
     expect(status()).toContain('force-leave');
     expect(await summaryOf('shop')).toMatch(/It lacks 2 of its 3 instances/);
     expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');

@@ -134,11 +134,11 @@ test.each([true, false])(
   },
 );
 
-test('reports a new instance that is still not ready after ten minutes', async () => {
+test('names an added instance that never becomes ready, and sees no outage in it', async () => {
   put({ status: 'unhealthy' }, 'prod-2');
   stage.pass(601_000);
   put();
-  await expectWhy('source', 'db has been partly down since');
+  expect((await stage.why('db')).summary).toMatch(/^db is up, .* no outage .* prod-2 .* does not serve yet/);
 });
 
 test('names the staleness of a source before its later deletion', async () => {

@@ -1,0 +1,33 @@
+/** Applies the verdict's rule for replacements to any period of the history, so that `--at` agrees with the verdict of that time. */
+
+import { type Sliced, slice, sorting } from '../../base/slices.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
+import { isLoss } from '../verdict/endings.ts';
+import { findingLives } from '../verdict/lives.ts';
+import { findingNotReplaced } from '../verdict/replacements.ts';
+
+/**
+ * Maps the removal of each replaced instance, or its failure if it is still listed, to the change with which its
+ * successor became ready.
+ * @param events the events of one service, oldest first
+ * @param hasFailed returns whether a listed instance is a failure after the last of the events
+ */
+export function* findingSuccessors(
+  events: readonly RegistryEvent[],
+  hasFailed: (id: string) => boolean,
+): Sliced<ReadonlyMap<RegistryEvent, RegistryEvent>> {
+  const expired: RegistryEvent[] = [];
+  const changes: RegistryEvent[] = [];
+  for (const { start, ready, failure, end } of yield* findingLives(events.toReversed())) {
+    if (slice.isOver()) yield;
+    if (start && !ready) continue;
+    if (start && ready) changes.push({ ...ready, type: 'registered', previous: null });
+    if (end) changes.push(end);
+    if (end && isLoss(end)) expired.push(end);
+    else if (!end && failure && hasFailed(failure.instance.registration.id)) expired.push(failure);
+  }
+  const startsAndStops = yield* sorting(changes, (one, other) => one.revision - other.revision);
+  const successors = new Map<RegistryEvent, RegistryEvent>();
+  yield* findingNotReplaced({ expired, startsAndStops }, undefined, successors);
+  return successors;
+}
