@@ -5,7 +5,7 @@ const sharedModules =
 
 /** The page of a service needs all of these small modules, and they compress better together. */
 const instanceModules =
-  /\/src\/(model\/(endpoints|traffic|drains\/min-up|drains\/minimum-texts)|ui\/pages\/problem-summary)\.ts$/;
+  /\/src\/(model\/(endpoints|traffic|drains\/min-up|drains\/minimum-texts)|ui\/(pages\/(problem-summary|cli-program)|parts\/(commands|lists\/change-list)))\.tsx?$/;
 
 export default defineConfig({
   root: import.meta.dirname,

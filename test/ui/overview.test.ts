@@ -43,7 +43,9 @@ describeInBrowser('the overview', () => {
     await headline(page, '2 services need attention.', '4 instances of 3 services.').waitFor();
     const problems = page.locator('.problems li');
     expect(await problems.allInnerTexts()).toEqual([
-      expect.stringMatching(/^billing partly down: 2 of 3 serving\s+At risk: reports\. billing-3 is removed in 2 h\./),
+      expect.stringMatching(
+        /^billing partly down: 2 of 3 serving\s+billing-3 sent no heartbeat\s+At risk: reports\. billing-3 is removed in 2 h\./,
+      ),
       expect.stringMatching(/^pdf missing: no instances registered\s+Breaks reports\./),
     ]);
     expect(
@@ -76,6 +78,7 @@ describeInBrowser('the overview', () => {
     await page.getByText('Region eu-2 no instance up').waitFor();
     expect(await page.locator('.problems li').allInnerTexts()).toEqual([
       expect.stringMatching(/^Region eu-2 no instance up\s+Instances of 3 services unhealthy or removed\.\s+\d+ s/),
+      expect.stringMatching(/^Silence 3 instances of 3 services .*\s+Partly down: billing, shop, web\s/),
       expect.stringMatching(/^billing partly down: 1 of 2 serving/),
       expect.stringMatching(/^shop partly down: 1 of 2 serving/),
       expect.stringMatching(/^web partly down: 1 of 2 serving/),

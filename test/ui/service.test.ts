@@ -178,7 +178,7 @@ describeInBrowser('the page of a service', () => {
     for (const size of ['desktop', 'phone'] as const) {
       await using page = await openUi(registry.url, { path: '/services/billing?instance=billing-2', size });
       await page.locator('.service-instances .heading').getByText('1 draining').waitFor();
-      await headline(page, 'up, 1 draining').waitFor();
+      await headline(page, 'serving, 1 draining').waitFor();
       const icons = page.locator('.service-instances tbody td:first-child > svg');
       const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
       await expect.poll(names, patience).toEqual(['draining', ...Array(11).fill('up')]);

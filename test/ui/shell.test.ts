@@ -33,7 +33,7 @@ describeInBrowser('the web UI', () => {
     await page.getByRole('heading', { name: 'name can contain only' }).waitFor();
   });
 
-  it.each(['/', '/services', '/services/web', '/graph', '/timeline', '/locks', '/keys', '/cluster'])(
+  it.each(['/', '/services', '/services/web', '/nodes/h1', '/graph', '/timeline', '/locks', '/keys', '/cluster'])(
     'loads at most 100 KB first for %s',
     async (path) => {
       await using registry = await startWith(instancesOf('web', 1));

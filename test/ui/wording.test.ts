@@ -5,7 +5,8 @@ import type { InstanceRecord } from '../../src/model/records.ts';
 import type { Verdict } from '../../src/model/verdict.ts';
 import { effectsOfNodeDrain } from '../../src/ui/pages/nodes/node-effects.ts';
 import { shownNodes } from '../../src/ui/pages/nodes/node-words.ts';
-import { isToldBySilence, remarksOf, servingSentence, summaryOf } from '../../src/ui/pages/problem-summary.ts';
+import { isToldBySilence, servingSentence } from '../../src/ui/pages/overview/overview-words.ts';
+import { remarksOf, summaryOf } from '../../src/ui/pages/problem-summary.ts';
 
 const degraded: Verdict = { state: 'degraded', needs_attention: true, serving: 2, failed: 3 };
 
@@ -43,8 +44,9 @@ it.each([
 ] as const)('decides whether the line of a silence covers a service that %s', (_, verdict, dependents, isTold) => {
   const problem = problemWith({ failure: { kind: 'heartbeats', instance: 'a' }, ...verdict }, dependents);
   const silence = { text: '', since: '', instances: 3 };
-  expect(isToldBySilence(problem, { silences: [{ ...silence, services: ['web'] }] })).toBe(isTold);
-  expect(isToldBySilence(problem, { silences: [{ ...silence, services: ['shop'] }] })).toBe(false);
+  expect(isToldBySilence(problem, { silences: [{ ...silence, services: ['a', 'b', 'c', 'web'] }] })).toBe(isTold);
+  expect(isToldBySilence(problem, { silences: [{ ...silence, services: ['a', 'b', 'c', 'd'] }] })).toBe(false);
+  expect(isToldBySilence(problem, { silences: [{ ...silence, services: ['a', 'web'] }] })).toBe(false);
 });
 
 it.each([

@@ -1,6 +1,6 @@
 import { unservedText } from '../../model/advice/unserved.ts';
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
-import type { Overview, Problem } from '../../model/overview.ts';
+import type { Problem } from '../../model/overview.ts';
 import { startingText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
 import { breaksCallers, isDownInProduction, servingCount, verdictOfProblem } from '../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../parts/words.ts';
@@ -46,24 +46,6 @@ export function remarksOf(verdict: Verdict): readonly string[] {
       (sentence) => sentence ?? [],
     );
   });
-}
-
-/** Returns whether the line of a silence says enough about a service. An outage that breaks others keeps its own row. */
-export function isToldBySilence(problem: Problem, { silences = [] }: Pick<Overview, 'silences'>): boolean {
-  const { service, verdict, dependents_total } = problem;
-  if (verdict?.failure?.kind !== 'heartbeats' || !silences.some(({ services }) => services.includes(service)))
-    return false;
-  return breaksCallers(verdict) ? dependents_total === 0 : remarksOf(verdict).length === 0;
-}
-
-/** Counts the serving instances of the whole registry. @param isCurrent false if the numbers can be outdated */
-export function servingSentence(overview: Overview, isCurrent: boolean): string {
-  const { instances, instances_up, instances_serving: serving = instances_up } = overview;
-  const [is, are] = isCurrent ? ['is', 'are'] : ['was', 'were'];
-  if (instances === 0) return 'No instances are registered.';
-  if (serving < instances)
-    return `${count(serving)} of ${counted(instances, 'instance')} ${serving === 1 ? is : are} serving.`;
-  return instances === 1 ? `The only instance ${is} serving.` : `All ${count(instances)} instances ${are} serving.`;
 }
 
 export function breaksDependents(problem: Problem): boolean {

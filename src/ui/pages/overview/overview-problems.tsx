@@ -3,7 +3,12 @@ import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
 import { statedVersion } from '../../../model/nodes/instance-names.ts';
-import { type NodeProblem, nodeProblemAdvice, nodeProblemText } from '../../../model/nodes/node-problems.ts';
+import {
+  isPartOfSilence,
+  type NodeProblem,
+  nodeProblemAdvice,
+  nodeProblemText,
+} from '../../../model/nodes/node-problems.ts';
 import type { FailedRegion, Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
 import { nowMs } from '../../live/clock.ts';
@@ -24,11 +29,12 @@ import {
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import { breaksDependents, isToldBySilence, remarksOf, servingSentence, summaryOf } from '../problem-summary.ts';
+import { breaksDependents, remarksOf, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Reason } from './overview-reason.tsx';
 import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
+import { isToldBySilence, servingSentence } from './overview-words.ts';
 
 const maxShown = 12;
 const historyMs = 30 * 60_000;
@@ -54,7 +60,9 @@ export function Problems({ status, overview }: ProblemsProps) {
     ...(overview.silences ?? []).map((each, i) => (
       <SilenceText key={`silence ${i}`} silence={each} problems={problems} />
     )),
-    ...nodes.map((each) => <NodeText key={`node ${each.node} ${each.claimed_from}`} problem={each} />),
+    ...nodes
+      .filter((each) => !isPartOfSilence(each, overview.silences))
+      .map((each) => <NodeText key={`node ${each.node} ${each.claimed_from}`} problem={each} />),
   ];
   const listed = problems.filter((problem) => !isToldBySilence(problem, overview));
   const more = total - problems.length + listed.length - maxShown;

@@ -11,7 +11,7 @@ interface SilenceProps {
 }
 
 /** Shows instances that fell silent together as one problem, and lists their services by verdict. */
-export function SilenceText({ silence: { text, since, services }, problems }: SilenceProps) {
+export function SilenceText({ silence: { text, since, services, silent_nodes }, problems }: SilenceProps) {
   const affected = problems
     .filter(({ service }) => services.includes(service))
     .map((problem) => ({ service: problem.service, ...shownVerdict(verdictOfProblem(problem)) }));
@@ -21,19 +21,17 @@ export function SilenceText({ silence: { text, since, services }, problems }: Si
       <Icon name={affected[0]?.icon ?? 'unhealthy'} isNamed={false} />
       <div>
         <p>
-          <b>Silent together</b> <bdi>{withLocalTimes(text)}</bdi>
+          <b>Silence</b> <bdi>{withLocalTimes(text)}</bdi>
         </p>
+        {silent_nodes && (
+          <p class="links">
+            Nodes: <Links page="nodes" names={silent_nodes} />
+          </p>
+        )}
         {[...colours].map(([verdict, colour]) => (
           <p key={verdict} class="links">
             <span class={colour}>{capitalised(verdict)}: </span>
-            {affected
-              .filter((each) => each.text === verdict)
-              .map(({ service }, i) => [
-                i > 0 && ', ',
-                <a key={service} href={linkTo('services', service)}>
-                  {service}
-                </a>,
-              ])}
+            <Links page="services" names={affected.flatMap((each) => (each.text === verdict ? each.service : []))} />
           </p>
         ))}
       </div>
@@ -43,4 +41,13 @@ export function SilenceText({ silence: { text, since, services }, problems }: Si
       </div>
     </>
   );
+}
+
+function Links({ page, names }: { readonly page: string; readonly names: readonly string[] }) {
+  return names.map((name, i) => [
+    i > 0 && ', ',
+    <a key={name} href={linkTo(page, name)}>
+      {name}
+    </a>,
+  ]);
 }

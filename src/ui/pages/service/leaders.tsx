@@ -1,5 +1,4 @@
 import { useRef } from 'preact/hooks';
-import type { InstanceRecord } from '../../../model/records.ts';
 import { useView } from '../../live/use-view.ts';
 import { Icon } from '../../parts/icon.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
@@ -28,10 +27,4 @@ export function Leaders({ name, isHeld }: LeadersProps) {
       ))}
     </ul>
   );
-}
-
-/** Marks the service's leader, and the other candidates, in the list of instances. */
-export function Role({ instance: { leader, candidate } }: { readonly instance: InstanceRecord }) {
-  if (leader) return <b class="live">leader</b>;
-  return candidate ? <span class="soft">candidate</span> : null;
 }

@@ -24,7 +24,6 @@ import { clockOffsetMs, duration, exactDuration, exactTime, inSeconds, Since } f
 import { count } from '../../parts/words.ts';
 import { linkTo, replaceRoute } from '../../route.ts';
 import type { Action } from './actions/actions.ts';
-import { Role } from './leaders.tsx';
 import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
 import { onDemand } from './on-demand.tsx';
 import { useStacking } from './stacking.ts';
@@ -257,6 +256,12 @@ function Row(props: RowProps) {
       </td>
     </tr>
   );
+}
+
+/** Marks the service's leader, and the other candidates, in the list of instances. */
+function Role({ instance: { leader, candidate } }: { readonly instance: InstanceRecord }) {
+  if (leader) return <b class="live">leader</b>;
+  return candidate ? <span class="soft">candidate</span> : null;
 }
 
 /** Shows the source or the types of the checks of an instance that has no lease to draw. */

@@ -33,9 +33,7 @@ import type { Action } from './actions/actions.ts';
 import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
 import { DnsName } from './dns-name.tsx';
-import { Drains } from './drains.tsx';
 import { Headline } from './headline.tsx';
-import { Leaders } from './leaders.tsx';
 import { onDemand } from './on-demand.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
@@ -43,6 +41,8 @@ import { ServingChart } from './serving-chart.tsx';
 import './service.css';
 
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
+const Drains = onDemand(async () => (await import('./drains.tsx')).Drains);
+const Leaders = onDemand(async () => (await import('./leaders.tsx')).Leaders);
 const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
 const McpTools = onDemand(async () => (await import('./mcp-tools.tsx')).McpTools);
 const XdsAddress = onDemand(async () => (await import('./xds-address.tsx')).XdsAddress);
@@ -149,7 +149,9 @@ function Service({ name, query }: ServiceProps) {
         </div>
         <div>
           <ServingChart name={name} instances={instances} verdict={summary.verdict} />
-          {summary.verdict && <Drains verdict={summary.verdict} />}
+          {summary.verdict && (summary.instances_draining > 0 || summary.verdict.drained) && (
+            <Drains verdict={summary.verdict} />
+          )}
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
             {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
               <p class="soft">

@@ -16,8 +16,8 @@ import { useSources } from '../../parts/sources.ts';
 import { Choice, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo, type Route, replaceRoute, unknownParameters } from '../../route.ts';
+import { servingSentence } from '../overview/overview-words.ts';
 import type { Page } from '../page.ts';
-import { servingSentence } from '../problem-summary.ts';
 import { ServiceTable } from './service-table.tsx';
 import './services.css';
 
