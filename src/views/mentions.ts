@@ -19,6 +19,7 @@ export class Mentions {
   readonly #notes = new TopN<ServiceNote>(maxNotes, (one, other) => one.text < other.text);
 
   *adding(listed: ListedService, whole: Verdict): Sliced<void> {
+    if (listed.draining === 0 && !whole.others && !whole.starting && !whole.failure) return;
     const { name: service } = listed;
     // Nodes and members have reports of their own.
     if (service === agentService || service === membersService) return;

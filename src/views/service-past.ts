@@ -146,7 +146,6 @@ function* findingLosses(
   const gone: RegistryEvent[] = [];
   const changes: RegistryEvent[] = [];
   const registeredLater = new Set<string>();
-  const lastReady = new Map<string, number>();
   for (const { start, ready, failure, end } of yield* findingLives(events)) {
     if (slice.isOver()) yield;
     const id = (start ?? failure ?? end)?.instance.registration.id ?? '';
@@ -160,7 +159,6 @@ function* findingLosses(
     }
     if (start && ready) {
       changes.push(start === ready ? start : { ...ready, type: 'registered' });
-      lastReady.set(placeOf(ready), Math.max(ready.revision, lastReady.get(placeOf(ready)) ?? 0));
     }
     if (end) changes.push(end);
     if (isGone) gone.push(end);
@@ -172,6 +170,11 @@ function* findingLosses(
   }
   const startsAndStops = yield* sorting(changes, (one, other) => one.revision - other.revision);
   const expired: RegistryEvent[] = [];
+  const lastReady = new Map<string, number>();
+  for (const event of failedStarts.size > 0 ? startsAndStops : []) {
+    if (slice.isOver()) yield;
+    if (event.type === 'registered') lastReady.set(placeOf(event), event.revision);
+  }
   const unanswered = [...failedStarts.keys()].filter((end) => end.revision > (lastReady.get(placeOf(end)) ?? 0));
   for (const event of [...unanswered, ...(yield* findingNotReplaced({ expired: gone, startsAndStops }, listed))]) {
     if (slice.isOver()) yield;

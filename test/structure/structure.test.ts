@@ -22,6 +22,11 @@ function isAllowed({ from, to }: Pick<Import, 'from' | 'to'>): boolean {
   return topOf(from) === topOf(to) || (user.only?.some((folder) => to.startsWith(`${folder}/`)) ?? true);
 }
 
+test('no report decides from the status of an instance whether it is up', () => {
+  const reports = modules.filter((file) => /^(views|api\/mcp)\//.test(file));
+  expect(reports.filter((file) => /\.status [!=]== 'up'|=> status [!=]== 'up'/.test(read(`src/${file}`)))).toEqual([]);
+});
+
 describe('the folders of src', () => {
   test('are those of the table', () => {
     expect(modules.filter((file) => !layerOf(file))).toEqual([]);

@@ -35,6 +35,8 @@ export interface Past {
   readonly nowMs: number;
 }
 
+const whole: Capacity = { unhealthy: [], removed: [], lacking: [], starting: [], version: undefined, before: 0 };
+
 /** @param covers whether an instance belongs to the environment of the tally */
 export function* measuring(
   tally: Readonly<Tally>,
@@ -42,6 +44,7 @@ export function* measuring(
   past: Past,
 ): Sliced<Capacity> {
   const { expired, neverReady, failedStarts, replaced } = past.failures;
+  if (expired.length + tally.unhealthy.length + tally.unchecked.size === 0) return whole;
   const removed = expired.filter(({ instance }) => covers(instance));
   const removedIds = new Set(removed.map(idOf));
   const lacking = removed.filter((event) => !failedStarts.has(event)).map(idOf);

@@ -40,7 +40,7 @@ export function* findingNotReplaced(
   listed: ListedService | undefined,
   replacedBy?: Map<RegistryEvent, RegistryEvent>,
 ): Sliced<readonly RegistryEvent[]> {
-  if (past.expired.length === 0) return [];
+  if (past.expired.length === 0 || !(yield* needingSearch(past))) return past.expired;
   const added = yield* findingAdded(past);
   const unsorted = yield* findingTimesOfFailure(past, listed);
   const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs);
@@ -79,6 +79,17 @@ export function* findingNotReplaced(
     else notReplaced.push(event);
   }
   return notReplaced;
+}
+
+/** In most incidents, instances have only become unhealthy, and nothing has started since. That needs no search. */
+function* needingSearch({ expired, startsAndStops }: PastEvents): Sliced<boolean> {
+  const startMs = startsAndStops.findLast(({ type }) => type === 'registered')?.atMs ?? 0;
+  for (const event of expired) {
+    if (slice.isOver()) yield;
+    const { checks, lastHeartbeatMs } = event.instance;
+    if (event.type !== 'status' || startMs > (checks ? ranUntilMs(event) : lastHeartbeatMs)) return true;
+  }
+  return false;
 }
 
 /**

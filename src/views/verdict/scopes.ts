@@ -15,12 +15,20 @@ export interface Scope {
 
 const keys = [...productionFirst, undefined];
 
+/** Most services have one environment, and the overview asks for thousands of them. */
+const onlyScopes = new Map(keys.map((key) => [key, divided(new Set([key]), new Map())]));
+
 /**
  * Instances without an environment share the verdict of production. They get their own while other listed instances name
  * production, because callers in production then do not reach them.
  * @param present the environments in which the service runs, has failed or is needed
  */
 export function scopesOf(present: Environments, tallies: Tallies): readonly Scope[] {
+  const only = present.size === 1 ? onlyScopes.get(present.values().next().value) : undefined;
+  return only ?? divided(present, tallies);
+}
+
+function divided(present: Environments, tallies: Tallies): readonly Scope[] {
   const isSplit = tallies.has(undefined) && tallies.has(assumedEnvironment);
   const shared = tallies.has(undefined) || !present.has(assumedEnvironment) ? undefined : assumedEnvironment;
   const keyOf = (each: Environment | undefined) =>
