@@ -484,3 +484,27 @@ tests:
         exp_samples:
           - labels: '{alertname="ManifestServicesNotScraped"}'
             value: 1
+
+  # The service mail has no minimum, the restart of cart is overdue, and the verdict on shop keeps changing.
+  - interval: 1m
+    input_series:
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", instance="a"}'
+        values: "0x5"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="mail", environment="production", state="degraded"}'
+        values: "1x5"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="cart", environment="production", state="restart_overdue"}'
+        values: "1x5"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="shop", environment="production", state="degraded"}'
+        values: "1 stale 1 stale 1"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="shop", environment="production", state="down"}'
+        values: "_ 1 stale 1 stale"
+    promql_expr_test:
+      - expr: count by (alertname, service) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - labels: '{alertname="ManifestServiceDegraded", service="mail"}'
+            value: 1
+          - labels: '{alertname="ManifestServiceNeedsAttention", service="cart"}'
+            value: 1
+          - labels: '{alertname="ManifestServiceNeedsAttention", service="shop"}'
+            value: 1

@@ -275,26 +275,26 @@ groups:
           summary: "{{ $labels.service }} is partly down in {{ $labels.environment }}"
           description: Fewer instances serve than before. "chora-manifest why {{ $labels.service }}" names the instance and its failure.
 
-      # This rule sees "below_minimum" only if enough instances serve, but too many of them have a warning.
-      # It looks back for "flapping", because such a service is down for a moment after each crash.
+      # This rule covers the other verdicts, and a service whose verdict changes too often for the rules above. Its
+      # expression waits for 2 minutes of trouble, except for "flapping", which already means repeated failures.
       - alert: ManifestServiceNeedsAttention
         expr: >
-          max by (job, cluster, service, environment, state) (
-            manifest_service_verdict{state=~"restart_overdue|unserved|below_minimum"}
-            unless ignoring (state) (
-              sum without (state) (manifest_service_instances{state=~"serving|unknown"}) < manifest_service_min_up
+          max by (job, cluster, service, environment) (
+            (
+              manifest_service_verdict{state=~"down|degraded|below_minimum|unserved|restart_overdue"}
+              and ignoring (state)
+                manifest_service_verdict{state=~"down|degraded|flapping|below_minimum|unserved|restart_overdue"} offset 2m
+              unless ignoring (state) max_over_time(manifest_service_verdict{state=~"up|remote"}[110s])
+              or max_over_time(manifest_service_verdict{state="flapping"}[1m])
             )
             and on (job, instance) manifest_service_metrics_age_seconds < 15
           )
-          or max by (job, cluster, service, environment, state) (
-            max_over_time(manifest_service_verdict{state="flapping"}[1m])
-            and on (job, instance) manifest_service_metrics_age_seconds < 15
-          )
-        for: 2m
+          unless on (job, cluster, service, environment)
+            ALERTS{alertname=~"ManifestService(Down|BelowMinimum|Degraded)", alertstate="firing"}
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.service }} has the verdict {{ $labels.state }} in {{ $labels.environment }}"
-          description: Instances still serve. "chora-manifest status" shows the problem and its cause.
+          summary: "{{ $labels.service }} needs attention in {{ $labels.environment }}"
+          description: It may be flapping, lack a leader, or be stuck in a restart. "chora-manifest status" shows the problem and its cause.
 
       - alert: ManifestNodeDown
         expr: >

@@ -98,7 +98,9 @@ function alerts(): string {
       rule.for ?? '',
       rule.annotations.summary
         .replaceAll('{{ $labels.instance }}', 'MEMBER')
-        .replaceAll(/\{\{ \$labels\.(service|environment|node) \}\}/g, (_, label: string) => label.toUpperCase())
+        .replaceAll(/\{\{ \$labels\.(service|environment|node|source|peer_region) \}\}/g, (_, label: string) =>
+          label.toUpperCase(),
+        )
         .replaceAll(/\{\{.*?\}\}B?/g, 'N'),
     ]);
   return markdownTable([['alert', 'severity', 'after', 'summary'], ...rows]);

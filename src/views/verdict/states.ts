@@ -29,8 +29,8 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   if (tally.serving > 0 || evidence.fallsBack) {
     // A flapping instance does not count as lacking, or the state would change with each of its restarts.
     if (capacity.lacking.some((id) => !flapping.has(id))) return { state: 'degraded' };
-    if (flapping.size > 0) return { state: 'flapping' };
     if (tally.serving * 2 < capacity.before) return { state: 'degraded' };
+    if (flapping.size > 0) return { state: 'flapping' };
     if (evidence.isUnserved) return { state: 'unserved' };
     if (evidence.isBelowMinimum) return { state: 'below_minimum' };
     return { state: evidence.hasOverdueRestart ? 'restart_overdue' : 'up' };

@@ -70,7 +70,7 @@ test('does not let an instance without an environment stand in for those that na
   expect(said('mail')).toEqual(['draining in production', true]);
   expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('mail');
   expect(drainWarningOf('mail', verdictOf('mail'))).toContain('clients that are set to production');
-  expect((await world.why('mail')).summary).toMatch(/^mail has been draining.* was drained/);
+  expect((await world.why('mail')).summary).toMatch(/^mail is draining in production.* was drained/);
   world.drain('mail/new', false);
   world.lapse('mail/new');
   expect(said('mail')).toEqual(['down in production', true]);
