@@ -126,6 +126,7 @@ test("the health at the agent shows an operator's drain, also after the members 
   for (const draining of [true, false, true]) {
     await member.member.registry.setMaintenance({ name: 'drained', id, draining });
     expect(await health()).toBe(draining ? 'maintenance' : 'passing');
+    expect(JSON.stringify((await host.send('GET', 'checks')).body).includes('_service_maintenance:')).toBe(draining);
   }
   host.member = null;
   expect(await health()).toBe('maintenance');

@@ -151,10 +151,7 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
   'the warning of drain'({ overview, service, environment, verdict }) {
     const found = overview.problems.find((each) => each.service === service)?.verdict;
     if (!environment) return null;
-    return [
-      Boolean(found && drainWarningOf(service, found, environment)),
-      verdict.serving === 0 && verdict.drained !== undefined,
-    ];
+    return [Boolean(found && drainWarningOf(service, found, environment)), verdict.state === 'draining'];
   },
   'the headline of a service and the list in the web UI'({ catalog, overview, service, environment, verdict }) {
     const summary = catalog(environment).find(({ name }) => name === service);

@@ -197,7 +197,9 @@ export function drainWarningOf(
   environment: string = assumedEnvironment,
 ): string | null {
   const own = verdictIn(verdict, environment);
-  if (own.state !== 'draining' && (own.serving > 0 || !own.drained)) return null;
+  // Beside failed instances, clients use a drained one only if that one works.
+  const isLastWorking = own.serving === 0 && own.failed > 0 && own.unserved?.states.includes('draining');
+  if (own.state !== 'draining' && !isLastWorking) return null;
   const word = own.state === 'down' ? 'down' : 'draining';
   if (own.serving > 0 || verdictsOf(verdict).some((each) => !each.environment && each.serving > 0))
     return `${name} is ${word} in ${environment}: only instances without an environment serve, so clients that are set to ${environment} still use a draining instance`;
