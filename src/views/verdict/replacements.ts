@@ -134,9 +134,13 @@ export function placeOf({ instance }: RegistryEvent): string {
  * Returns the registrations that added capacity, with the latest first. It omits short jobs, and each registration that
  * pairs with a deregistration shortly before or after it in the same environment and region.
  */
-function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly RegistryEvent[]> {
+function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly RegistryEvent[]> {
   const unpaired = new Set<RegistryEvent>();
   const startOf = new Map<string, RegistryEvent>();
+  const firstFailure = expired.reduce((first, { revision }) => Math.min(first, revision), Number.POSITIVE_INFINITY);
+  /** The addresses of short-lived instances from before the failures. One that returns was restarted, and was no job. */
+  const vacated = new Set<string>();
+  const addressesOf = ({ instance }: RegistryEvent) => namesOf(instance).slice(1).join(' ') || instance.registration.id;
   const expiredIds = new Set<string>();
   const restartingIds = new Set<string>();
   const places = new Map<string, Record<'started' | 'stopped', RegistryEvent[]>>();
@@ -154,6 +158,7 @@ function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly Registry
     if (event.type === 'registered') {
       // An instance that returns after its expiry replaces itself, so it is not paired with a deregistration.
       if (!expiredIds.delete(id)) {
+        if (vacated.delete(addressesOf(event))) continue;
         const stop = stopped.pop();
         if (stop && isExchange(event, stop)) continue;
         started.push(event);
@@ -169,6 +174,7 @@ function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly Registry
     const own = isShortLife(event) ? startOf.get(id) : undefined;
     const start = latest && isExchange(latest, event) ? latest : own;
     if (!start || !unpaired.delete(start)) stopped.push(event);
+    else if (start === own && own.revision < firstFailure) vacated.add(addressesOf(event));
     startOf.delete(id);
   }
   return [...unpaired].reverse();

@@ -65,6 +65,16 @@ test.each(['crashed', 'unhealthy'])('a %s instance is replaced only by one that 
   expect(verdictOf().state).toBe('up');
 });
 
+test('the restart of a young instance under a new id replaces no other instance', () => {
+  for (const id of 'abc') world.start(`shop/${id}`, { host: `host-${id}` });
+  world.wait(50);
+  world.stop('shop/a');
+  world.crash('shop/b');
+  world.wait(20);
+  world.start('shop/d', { host: 'host-a' });
+  expect(verdictOf().state).toBe('degraded');
+});
+
 test('an abandoned restart needs attention, and the drain of an operator does not', () => {
   launch('abc', 'passing');
   world.drain('shop/a');
