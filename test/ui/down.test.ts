@@ -25,11 +25,12 @@ describeInBrowser('a service with no instance up', () => {
 
     await open('Overview', /^ledger is down\. .* of 5 services\. 3 services need attention\.$/);
     expect(await icons('.problems li').evaluateAll((all) => all.map((icon) => icon.ariaLabel))).toEqual([
+      'silent',
       'down',
       'partly down',
       'missing',
     ]);
-    expect(await icons('.problems li').first().getAttribute('class')).toContain('bad');
+    expect(await icons('.problems li').nth(1).getAttribute('class')).toContain('bad');
     expect(await page.locator('.strip span', { hasText: 'ledger' }).getAttribute('class')).toContain('bad');
     await page.getByText(/^Times in \S+$/).waitFor();
     await expectAccessible(page);

@@ -125,9 +125,10 @@ describeInBrowser('an incident on all pages', () => {
       const name = page.locator('.problems, .services').getByRole('link', { name: 'database', exact: true });
       await name.focus();
       for (const { name, id = '' } of silent) await registry.heartbeat({ name, id });
-      await page.locator('.removed').waitFor();
+      const row = page.locator('.removed', { hasText: 'database' });
+      await row.waitFor();
       expect(await name.evaluate((link) => getComputedStyle(link).textDecorationLine)).toBe('none');
-      expect(await page.getByText('No longer needs attention.').isVisible()).toBe(path === '/');
+      expect(await row.getByText('No longer needs attention.').isVisible()).toBe(path === '/');
     },
   );
 

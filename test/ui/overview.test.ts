@@ -78,7 +78,7 @@ describeInBrowser('the overview', () => {
     await page.getByText('Region eu-2 no instance up').waitFor();
     expect(await page.locator('.problems li').allInnerTexts()).toEqual([
       expect.stringMatching(/^Region eu-2 no instance up\s+Instances of 3 services unhealthy or removed\.\s+\d+ s/),
-      expect.stringMatching(/^Silence 3 instances of 3 services .*\s+Partly down: billing, shop, web\s/),
+      expect.stringMatching(/^Silence: 3 instances of 3 services /),
       expect.stringMatching(/^billing partly down: 1 of 2 serving/),
       expect.stringMatching(/^shop partly down: 1 of 2 serving/),
       expect.stringMatching(/^web partly down: 1 of 2 serving/),
@@ -169,7 +169,7 @@ describeInBrowser('the overview', () => {
     await headline(page, 'web is partly down. 1 instance removed after a failure, 1 serving.').waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
-    await headline(page, 'web is down. Its only instance is unhealthy, 1 instance removed after a failure').waitFor();
+    await headline(page, 'web is down. 0 of 2 serving, 1 instance removed after a failure').waitFor();
   });
 
   it('still marks services of a large registry after their failed instances are removed', async () => {
@@ -316,7 +316,12 @@ describeInBrowser('the overview', () => {
 
     // After a restart of the cluster, clients can still call the instances that are left.
     const overview = await registry.overview();
-    const problems = overview.problems.map((each) => ({ ...each, kind: 'expired', instances_up: 0 }));
+    const problems = overview.problems.map((each) => ({
+      ...each,
+      kind: 'expired',
+      instances_up: 0,
+      verdict: { ...each.verdict, serving: 0 },
+    }));
     await page.addInitScript('delete globalThis.SharedWorker');
     await page.route('**/v1/overview*', async (route) => {
       await route.fulfill({ response: await route.fetch(), json: { ...overview, problems } });

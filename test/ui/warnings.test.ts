@@ -76,6 +76,7 @@ describeInBrowser('a cluster whose members all respond', () => {
     await reloadWith(page, /\/v1\/catalog/, (body) =>
       body
         .replace('"state":"up"', '"state":"unknown"')
+        .replace('"serving":3', '"serving":0')
         .replace('"instances_up":3', '"instances_up":0')
         .replace('"instances_unknown":0', '"instances_unknown":3'),
     );

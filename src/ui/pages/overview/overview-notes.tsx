@@ -30,7 +30,7 @@ export function Notes({ overview }: { readonly overview: Overview }) {
         {service_notes.map(({ service, environment, text }) => (
           <li key={`${service} ${environment}`}>
             <a href={linkTo('services', service)}>{service}</a>
-            {environment && ` in ${environment}`}: <bdi>{withLocalTimes(text)}</bdi>
+            <bdi>{text.startsWith(service) ? text.slice(service.length) : `: ${text}`}</bdi>
           </li>
         ))}
         {hidden > 0 && <li class="soft">and {count(hidden)} more</li>}

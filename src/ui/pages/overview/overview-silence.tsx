@@ -4,6 +4,7 @@ import { shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { Since, withLocalTimes } from '../../parts/time.tsx';
 import { capitalised } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
+import { isListedIn } from './overview-words.ts';
 
 interface SilenceProps {
   readonly silence: Silence;
@@ -11,17 +12,18 @@ interface SilenceProps {
 }
 
 /** Shows instances that fell silent together as one problem, and lists their services by verdict. */
-export function SilenceText({ silence: { text, since, services, silent_nodes }, problems }: SilenceProps) {
+export function SilenceText({ silence, problems }: SilenceProps) {
+  const { text, since, silent_nodes } = silence;
   const affected = problems
-    .filter(({ service }) => services.includes(service))
+    .filter(({ service }) => isListedIn(silence, service))
     .map((problem) => ({ service: problem.service, ...shownVerdict(verdictOfProblem(problem)) }));
   const colours = new Map(affected.map((each) => [each.text, each.colour]));
   return (
     <>
-      <Icon name={affected[0]?.icon ?? 'unhealthy'} isNamed={false} />
+      <Icon name={affected[0]?.icon ?? 'unhealthy'} label="silent" />
       <div>
         <p>
-          <b>Silence</b> <bdi>{withLocalTimes(text)}</bdi>
+          <b>Silence:</b> <bdi>{withLocalTimes(text)}</bdi>
         </p>
         {silent_nodes && (
           <p class="links">

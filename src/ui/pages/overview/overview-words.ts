@@ -1,4 +1,4 @@
-import type { Overview, Problem } from '../../../model/overview.ts';
+import type { Overview, Problem, Silence } from '../../../model/overview.ts';
 import { breaksCallers } from '../../parts/shown-verdict.ts';
 import { count, counted } from '../../parts/words.ts';
 import { remarksOf } from '../problem-summary.ts';
@@ -6,10 +6,15 @@ import { remarksOf } from '../problem-summary.ts';
 /** The rows of so few services hide no other problem, so they keep their details below the line of their silence. */
 const fewServices = 3;
 
+/** Returns whether the line of a silence lists a service. */
+export function isListedIn({ services }: Silence, service: string): boolean {
+  return services.length > fewServices && services.includes(service);
+}
+
 /** Returns whether the line of a silence says enough about a service. An outage that breaks others keeps its own row. */
 export function isToldBySilence(problem: Problem, { silences = [] }: Pick<Overview, 'silences'>): boolean {
   const { service, verdict, dependents_total } = problem;
-  const isNamed = silences.some(({ services }) => services.length > fewServices && services.includes(service));
+  const isNamed = silences.some((silence) => isListedIn(silence, service));
   if (!isNamed || verdict?.failure?.kind !== 'heartbeats') return false;
   return breaksCallers(verdict) ? dependents_total === 0 : remarksOf(verdict).length === 0;
 }
