@@ -429,7 +429,9 @@ function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf 
  * Returns whether more than half of the instances have failed. Such a service ranks higher, so that a bad deployment
  * stands out among hundreds of services that each lost a third of their instances with a region.
  */
-function hasMostlyFailed({ kind, affected_total, environments: [first], ...summary }: ProblemSummary): boolean {
+function hasMostlyFailed(summary: ProblemSummary): boolean {
+  const { kind, affected_total } = summary;
+  const first = summary.environments[0];
   const counts = kind !== 'flapping' && first?.environment === 'production' ? first : summary;
   const all = counts.instances + counts.instances_expired;
   const failed = kind === 'flapping' ? affected_total : all - counts.instances_up;

@@ -84,10 +84,10 @@ export function* findingFailuresOf(
     // The loop continues past an old event, because its time may be wrong and earlier events may still be recent.
     if (isFarAhead(event, nowMs)) continue;
     events.push(event);
-    const { id } = event.instance.registration;
     const isCrash = event.type === 'deregistered' && isLoss(event) && !event.instance.maintenance?.draining;
     if (isCrash && event.atMs > nowMs - crashingMs) crashes.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;
+    const { id } = event.instance.registration;
     const current = listed?.find(id)?.instance;
     if (isShortLife(event) && !(current && isTakenAsUp(current))) shortLived.push(event);
     const stops = stopsOf.get(id);

@@ -6,11 +6,11 @@ import { endpointsOf } from '../model/endpoints.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { nodeNameOf } from '../model/nodes/nodes.ts';
 import type { Overview, Silence } from '../model/overview.ts';
-import { standingOf } from '../model/traffic.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { lastFailedCheckOf } from '../registry/presumptions.ts';
 import { unhealthySince } from './verdict/endings.ts';
+import { tallying } from './verdict/tally.ts';
 import { counted } from './why/sentences.ts';
 
 /** Instances fell silent together if their last heartbeats are at most this far apart. */
@@ -34,9 +34,12 @@ export class Silences {
 
   /** @param removals the crashes and expiries of the service that count as failures */
   *adding(service: ListedService | undefined, removals: readonly RegistryEvent[]): Sliced<void> {
-    for (const instance of service && service.counts.up < service.size ? service.sorted() : []) {
-      if (standingOf(instance).hasFailed) this.#add(instance);
-      if (slice.isOver()) yield;
+    for (const { unhealthy } of service ? (yield* tallying(service)).values() : []) {
+      for (const id of unhealthy) {
+        const instance = service?.find(id)?.instance;
+        if (instance) this.#add(instance);
+        if (slice.isOver()) yield;
+      }
     }
     for (const { type, instance } of removals) {
       if (type === 'expired') this.#add(instance);
@@ -79,7 +82,8 @@ function* describingGroup(instances: readonly Instance[], nowMs: number): Sliced
     const node = nodeNameOf(registration);
     services.add(registration.name);
     nodes.add(node);
-    if (hosts.size <= maxNamedHosts) hosts.add(node ?? endpointsOf(registration.interfaces)[0]?.host);
+    if (hosts.size <= maxNamedHosts && !hosts.has(undefined))
+      hosts.add(node ?? endpointsOf(registration.interfaces)[0]?.host);
     sinceMs = Math.min(sinceMs, unhealthySince(instance));
   }
   const isOneHost = hosts.size === 1 && !hosts.has(undefined);
