@@ -11,6 +11,7 @@ import type { Instance } from '../model/machine.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../model/nodes/hosted.ts';
 import { isRegisteredAs, toHostedRegistration } from '../model/nodes/hosted-registration.ts';
 import { agentCheckId } from '../model/nodes/nodes.ts';
+import { refuseHosted } from '../model/owners.ts';
 import type { Registration } from '../model/records.ts';
 import type { InstanceKey, ServedOptions } from '../model/service.ts';
 import { ownedBySource } from '../model/sources/source-errors.ts';
@@ -169,7 +170,7 @@ export class ConsulAgent {
   async updateCheck(check: string, result: CheckResult): Promise<void> {
     const instance = await this.#find('check', check, { ...this.#options, consistency: 'stale' });
     if (!instance) throw unknown('check', check);
-    refuseHosted(instance);
+    refuseHosted(instance.registration);
     const { name, id, checks = [] } = instance.registration;
     const position = checks.findIndex((each) => each.id === check);
     if (checks[position]?.type !== 'ttl') {
@@ -202,7 +203,7 @@ export class ConsulAgent {
   ): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const before = await this.#find(kind, id);
-      refuseHosted(before);
+      refuseHosted(before?.registration);
       const service = change(before ? toDefinition(before.registration) : null);
       const { body, compat } = toRegistration(service);
       const refusal = this.#caller.refusalToChange(body) ?? this.#refusalAtBoundary(body, 'after');
@@ -301,14 +302,6 @@ function heldByOther(
     'forbidden',
     `The ${kind} ID ${quoted(id)} ${place} belongs to the service ${quoted(name)}. ${refusal.message} If that is not your instance, choose another ID, or ask its owner or an admin to deregister it.`,
   );
-}
-
-/** The agent would not learn of such a change, and would undo it at some later time. */
-function refuseHosted(instance: Instance | undefined): void {
-  const service = instance?.registration.compat?.consul;
-  if (!service?.hosted) return;
-  const message = `The service ${quoted(service.id)} belongs to the host agent of ${service.agent}. Send the request to that agent.`;
-  throw new RegistryError('validation_error', message);
 }
 
 function notOfConsul(id: string): RegistryError {

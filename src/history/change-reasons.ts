@@ -1,8 +1,7 @@
 import { writeReason } from '../model/causes/recorded-reasons.ts';
 import type { CheckState } from '../model/checks/checks.ts';
 import type { RegistryEvent } from '../model/machine.ts';
-import { isSilence } from '../model/nodes/node-problems.ts';
-import { agentCheckId, nodeNameOf } from '../model/nodes/nodes.ts';
+import { agentCheckId, isSilence, nodeNameOf } from '../model/nodes/nodes.ts';
 import { heartbeatsMissing, noResult } from '../registry/check-states.ts';
 
 const noHeartbeat = writeReason({ kind: 'no-heartbeat' });

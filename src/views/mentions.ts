@@ -5,7 +5,7 @@ import { TopN } from '../base/top-n.ts';
 import { type Drained, drainedInstanceOf, isListedBefore, maxDrained } from '../model/drains/drained-instance.ts';
 import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
-import { agentService } from '../model/nodes/nodes.ts';
+import { standsForNodes } from '../model/nodes/nodes.ts';
 import type { Overview, ServiceNote } from '../model/overview.ts';
 import { failureText, startingText, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
@@ -22,7 +22,7 @@ export class Mentions {
     if (listed.draining === 0 && !whole.others && !whole.starting && !whole.failure) return;
     const { name: service } = listed;
     // Nodes and members have reports of their own.
-    if (service === agentService || service === membersService) return;
+    if (standsForNodes(service) || service === membersService) return;
     for (const { instance } of listed.draining > 0 ? listed.entries() : []) {
       const { registration, maintenance } = instance;
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');

@@ -1,18 +1,19 @@
 /**
- * Decides when a node is the cause of a failure, and which nodes need attention. The instances of `agentService` are
+ * Decides when a node is the cause of a failure, and which nodes need attention. The nodes' own instances are
  * reported only here: they give their own service no problem, so a dead host is no outage of that service.
  */
 
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { Refusals } from '../model/causes/refused-heartbeats.ts';
-import { keyOfNode, keyOfNodeInstance } from '../model/compat.ts';
+import { keyOfNode } from '../model/compat.ts';
 import type { Instance } from '../model/machine.ts';
-import { isSilence, type NodeProblem } from '../model/nodes/node-problems.ts';
-import { agentService, isNodeInstance, nodeNameOf, nodeOfRecord } from '../model/nodes/nodes.ts';
+import type { NodeProblem } from '../model/nodes/node-problems.ts';
+import { isNodeInstance, nodeNameOf, nodeOfRecord, silentSince, standsForNodes } from '../model/nodes/nodes.ts';
 import type { Overview } from '../model/overview.ts';
 import { isServing } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
+import { nodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { isRebooting, startingMs } from './verdict/rollouts.ts';
 import { failingCheckOf } from './why/losses.ts';
@@ -26,13 +27,7 @@ const conflictMs = 120_000;
 /** Returns the instance that stands for the node of a hosted instance. */
 export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
   const node = nodeNameOf(registration);
-  const [leaseId] = node === undefined ? [] : catalog.checked.withConsulKey(keyOfNodeInstance(node));
-  return leaseId === undefined ? undefined : catalog.byLease(leaseId);
-}
-
-/** Returns when the heartbeats of an instance's agent were missed. The check of the agent is the first one. */
-function silentSince({ registration, checks: [state] = [] }: Instance): number | undefined {
-  return registration.compat?.consul.hosted && state && isSilence(state) ? state.sinceMs : undefined;
+  return node === undefined ? undefined : nodeNamed(catalog, node);
 }
 
 /** Returns the node of an instance if the instance failed through it: its agent is silent, or a check of the node fails. */
@@ -53,7 +48,7 @@ export function* findingNodeProblems(
   refusals: Refusals | undefined,
   nowMs: number,
 ): Sliced<Pick<Overview, 'node_problems' | 'node_problems_total'>> {
-  const agents = catalog.service(agentService);
+  const agents = serviceOfNodes(catalog);
   if (!agents) return {};
   const losses = yield* countingLosses(catalog);
   const rivals = refusals?.rivalsSince(nowMs - conflictMs) ?? [];
@@ -122,9 +117,9 @@ export function* findingDrainedNodes(
     maxNodeProblems,
     (one, other) => (drainedMsOf(one) - drainedMsOf(other) || one.revision - other.revision) < 0,
   );
-  for (const { instance } of catalog.service(agentService)?.entries() ?? []) {
+  for (const { instance } of nodesIn(catalog)) {
     if (slice.isOver()) yield;
-    if (instance.maintenance?.draining && isNodeInstance(instance.registration)) oldest.take(instance);
+    if (instance.maintenance?.draining) oldest.take(instance);
   }
   const drained_nodes = oldest.items.map((instance) => {
     const { reason, note, drainedAtMs } = instance.maintenance ?? {};
@@ -145,7 +140,7 @@ function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, n
   const counts = new Map<string, number>();
   for (const service of [...catalog.unhealthy]) {
     const nodes = new Set<string>();
-    for (const { instance } of service.name === agentService ? [] : service.entries()) {
+    for (const { instance } of standsForNodes(service.name) ? [] : service.entries()) {
       if (slice.isOver()) yield;
       const node = instance.status === 'unhealthy' ? nodeNameOf(instance.registration) : undefined;
       if (node !== undefined) nodes.add(node);

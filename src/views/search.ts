@@ -1,6 +1,6 @@
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import type { Instance } from '../model/machine.ts';
-import { agentService, isNodeInstance, nodeNameOf } from '../model/nodes/nodes.ts';
+import { isNodeInstance, nodeNameOf, standsForNodes } from '../model/nodes/nodes.ts';
 import type { SearchHit } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
@@ -81,7 +81,7 @@ class TextSearch {
       if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
       const entry = service.find(this.#text);
       if (entry) this.#addInstance(entry.instance);
-      if (name === agentService) yield* this.#inNodes(service);
+      if (standsForNodes(name)) yield* this.#inNodes(service);
       if (slice.isOver()) yield;
       for (const kind of sharedKinds) {
         for (const value of service.valuesOf(kind)) {
@@ -123,7 +123,7 @@ class TextSearch {
       const { registration, status } = instance;
       const match = nodeNameOf(registration);
       if (match !== undefined && this.#isIn(match))
-        this.#add({ kind: 'instance', service: agentService, instance: registration.id, match, status });
+        this.#add({ kind: 'instance', service: agents.name, instance: registration.id, match, status });
       if (slice.isOver(this.#step)) yield;
     }
   }

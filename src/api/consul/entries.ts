@@ -7,6 +7,7 @@ import { nodeOf, type ShownNode, type ShownService, shownService } from '../../m
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
+import { isHosted } from '../../model/owners.ts';
 import type { Elections } from '../../model/selector/selector.ts';
 import { withTrueLabels } from '../../model/selector/shown-labels.ts';
 import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
@@ -74,7 +75,7 @@ export function nodeMetaOf({ instance }: Entry): Readonly<Record<string, string>
  */
 export function toNode(entry: Entry) {
   const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
-  if (!entry.instance.registration.compat?.consul.hosted) return node;
+  if (!isHosted(entry.instance.registration)) return node;
   const [{ Address }, family] = [node, isIPv6(node.Address) ? 'ipv6' : 'ipv4'];
   const TaggedAddresses = { lan: Address, [`lan_${family}`]: Address, wan: Address, [`wan_${family}`]: Address };
   return { ...node, TaggedAddresses, Meta: nodeMetaOf(entry) };

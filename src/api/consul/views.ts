@@ -8,7 +8,7 @@ import {
 import { parseFilter, type Shape } from '../../model/consul/filter.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
-import { agentService } from '../../model/nodes/nodes.ts';
+import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
 import { nearestInstances } from '../../model/regions/nearest.ts';
 import { electionsAmong, matcherOf, selectorOfTags } from '../../model/selector/selector.ts';
@@ -269,7 +269,7 @@ function* puttingNodesFirst(instances: readonly Instance[]): Sliced<readonly Ins
   const [nodes, services]: [Instance[], Instance[]] = [[], []];
   for (const instance of instances) {
     if (slice.isOver()) yield;
-    (instance.registration.name === agentService ? nodes : services).push(instance);
+    (standsForNodes(instance.registration.name) ? nodes : services).push(instance);
   }
   return nodes.concat(services);
 }

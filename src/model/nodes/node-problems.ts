@@ -1,8 +1,7 @@
 /** What can be wrong with a node, and the words in which every report says so. */
 
-import type { CheckResult } from '../checks/checks.ts';
 import type { InstanceRecord } from '../records.ts';
-import { agentCheckId, nodeNameOf } from './nodes.ts';
+import { hasSilentAgent, nodeNameOf } from './nodes.ts';
 
 /**
  * - `heartbeats`: the agent of the node has stopped sending heartbeats.
@@ -52,18 +51,9 @@ export function nodeProblemAdvice({ kind, node }: NodeProblem): string {
   return kind === 'heartbeats' ? `. If the machine is gone, remove it with "consul force-leave ${node}".` : '';
 }
 
-/**
- * Returns whether a result of the check `serfHealth` means that heartbeats are missing. The check is also critical, without
- * an output, for the moment between the registration of an instance in maintenance and its drain.
- */
-export function isSilence({ status, output }: CheckResult): boolean {
-  return status === 'critical' && output !== '';
-}
-
 /** Returns the node of an instance if its agent is silent. Reports then name the node, and not the check `serfHealth`. */
 export function silentNodeOf(record: Pick<InstanceRecord, 'metadata' | 'checks'>): string | undefined {
-  const isSilent = record.checks?.some((check) => check.id === agentCheckId && isSilence(check));
-  return isSilent ? nodeNameOf(record) : undefined;
+  return hasSilentAgent(record) ? nodeNameOf(record) : undefined;
 }
 
 export function silenceText(node: string): string {

@@ -3,10 +3,20 @@
  * `agentService`, and every instance that it registers has the node's name in its metadata.
  */
 
+import type { CheckResult } from '../checks/checks.ts';
+import type { Instance } from '../machine.ts';
 import type { InstanceRecord, Metadata, Status } from '../records.ts';
 
 /** The service whose instances stand for the nodes. Consul's clients do not see it as a service. */
 export const agentService = 'manifest-agent';
+
+/** Whether the instances of the service with this name are nodes. Reports on services leave that service out. */
+export function standsForNodes(service: string | undefined): boolean {
+  return service === agentService;
+}
+
+/** The filter of a list or a watch that selects the instances which stand for the nodes. */
+export const allNodes: { readonly services: readonly string[] } = { services: [agentService] };
 
 /** The key of the metadata that has the name of the node, in every instance that a host agent has registered. */
 export const nodeKey = 'manifest_node';
@@ -69,7 +79,25 @@ export function nodeOfRecord(
     meta: Object.fromEntries(texts),
     version: record.version,
     status: record.status,
-    isSilent: record.checks?.some(({ id, status }) => id === agentCheckId && status === 'critical') ?? false,
+    isSilent: hasSilentAgent(record),
     maintenance: record.maintenance === true,
   };
+}
+
+/**
+ * Returns whether a result of the check `serfHealth` means that heartbeats are missing. The check is also critical, without
+ * an output, for the moment between the registration of an instance in maintenance and its drain.
+ */
+export function isSilence({ status, output }: CheckResult): boolean {
+  return status === 'critical' && output !== '';
+}
+
+/** Whether the record shows that the heartbeats of its agent are missing. */
+export function hasSilentAgent({ checks }: Pick<InstanceRecord, 'checks'>): boolean {
+  return checks?.some((check) => check.id === agentCheckId && isSilence(check)) ?? false;
+}
+
+/** Returns when the heartbeats of an instance's agent were missed, or `undefined` unless it has a silent agent. */
+export function silentSince({ registration, checks: [ofAgent] = [] }: Instance): number | undefined {
+  return registration.compat?.consul.hosted && ofAgent && isSilence(ofAgent) ? ofAgent.sinceMs : undefined;
 }

@@ -1,5 +1,6 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { CommandResult, Instance, RegisterCommand } from '../../model/machine.ts';
+import { ownerOf, refuseHosted } from '../../model/owners.ts';
 import type { InstanceRecord, InstanceUpdate } from '../../model/records.ts';
 import { updated } from '../../model/validation/validation.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
@@ -50,9 +51,14 @@ export class Updates {
     const { name, id, lease_id } = update;
     while (this.#context.nowMs() < untilMs) {
       const instance = this.#context.state.catalog.find(name, id);
-      if (!instance || instance.registration.source || (lease_id !== undefined && lease_id !== instance.leaseId)) {
+      if (
+        !instance ||
+        ownerOf(instance.registration) === 'source' ||
+        (lease_id !== undefined && lease_id !== instance.leaseId)
+      ) {
         throw this.#heartbeats.notRenewable(update, instance, options);
       }
+      refuseHosted(instance.registration);
       // An update that changes nothing is written too. The registry must remember its idempotency key, or a late retry
       // could undo a newer write.
       const command = this.#commandFor(instance, update);

@@ -4,7 +4,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { isSilence } from '../../model/nodes/node-problems.ts';
+import { silentSince } from '../../model/nodes/nodes.ts';
 import { standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 
@@ -17,8 +17,8 @@ export function isTerminating({ registration: { reported } }: Instance): boolean
 }
 
 /** Returns whether an instance drains, and the agent of its node is silent, as it is during a planned reboot. */
-export function isRebooting({ maintenance, registration, checks: [ofAgent] = [] }: Instance): boolean {
-  return !!maintenance?.draining && !!registration.compat?.consul.hosted && !!ofAgent && isSilence(ofAgent);
+export function isRebooting(instance: Instance): boolean {
+  return !!instance.maintenance?.draining && silentSince(instance) !== undefined;
 }
 
 /** Returns whether an instance may be stopped for `startingMs`, because it drains under a minimum, or its node reboots. */

@@ -1,12 +1,13 @@
 /** Collects the verdict and the counts of every service in each environment, and the state of every node, for the metrics. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
+import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { NodeState, ServiceState, ServiceStates } from '../../model/overview.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import { type EnvironmentVerdict, namedEnvironmentOf, verdictsOf } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { type Records, Verdicts } from './index.ts';
 import { maxMissing } from './needs.ts';
 import { type Tallies, tallying } from './tally.ts';
@@ -17,11 +18,11 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
   const verdicts = yield* Verdicts.preparing(records);
   const lost = yield* verdicts.findingLostDependents();
   const services: ServiceState[] = [];
-  // A name can come twice, and Prometheus rejects a repeated series. The instances of `agentService` stand for nodes.
-  const seen = new Set([agentService]);
+  // A name can come twice, and Prometheus rejects a repeated series.
+  const seen = new Set<string>();
   for (const service of namesIn(catalog, verdicts.failing, lost.keys())) {
     if (slice.isOver()) yield;
-    if (seen.has(service)) continue;
+    if (seen.has(service) || standsForNodes(service)) continue;
     seen.add(service);
     const verdict = yield* verdicts.judging(service);
     const listed = catalog.service(service);
@@ -76,12 +77,9 @@ function* namesIn(catalog: ReadonlyCatalog, failing: Iterable<string>, needed: I
 
 function* findingNodeStates(catalog: ReadonlyCatalog): Sliced<readonly NodeState[]> {
   const nodes = new Map<string, NodeState>();
-  for (const { instance } of catalog.service(agentService)?.entries() ?? []) {
-    const node = nodeNameOf(instance.registration);
-    if (node !== undefined) {
-      const state = isTakenAsUp(instance) ? 'up' : standingOf(instance).hasFailed ? 'down' : 'unknown';
-      nodes.set(node, { node, state, isDraining: instance.maintenance?.draining === true });
-    }
+  for (const { node, instance } of nodesIn(catalog)) {
+    const state = isTakenAsUp(instance) ? 'up' : standingOf(instance).hasFailed ? 'down' : 'unknown';
+    nodes.set(node, { node, state, isDraining: instance.maintenance?.draining === true });
     if (slice.isOver()) yield;
   }
   return [...nodes.values()];

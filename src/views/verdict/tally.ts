@@ -6,7 +6,7 @@ import { type Drained, isListedBefore, maxDrained } from '../../model/drains/dra
 import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
-import { agentService, isNodeInstance } from '../../model/nodes/nodes.ts';
+import { isNodeInstance, standsForNodes } from '../../model/nodes/nodes.ts';
 import type { Unserved } from '../../model/overview.ts';
 import type { Environment } from '../../model/records.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../model/traffic.ts';
@@ -82,7 +82,7 @@ export function isPlainlyUp(service: ListedService): boolean {
 /** Returns whether a listed instance has failed or was never checked, so that the verdict needs the history. */
 export function* hasUnready(service: ListedService): Sliced<boolean> {
   const { unhealthy, unknown } = service.counts;
-  if (service.name === agentService || unhealthy + unknown === 0) return false;
+  if (standsForNodes(service.name) || unhealthy + unknown === 0) return false;
   return (
     unhealthy > 0 ||
     [...(yield* tallying(service)).values()].some((each) => each.unhealthy.length + each.unchecked.size > 0)
@@ -106,7 +106,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
     // A node needs attention as a node (`views/nodes.ts`), so its own instance never counts against its service.
     if (isNodeInstance(instance.registration)) {
       plain.add(tally);
-      if (isTakenAsUp(instance)) tally.serving++;
+      if (standingOf(instance).serves) tally.serving++;
     } else count(instance, tally);
     if (slice.isOver()) yield;
   }

@@ -11,9 +11,10 @@ import type { Sliced } from '../../base/slices.ts';
 import type { History } from '../../history/history.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import { noRefusals, type Refusals } from '../../model/causes/refused-heartbeats.ts';
-import { agentService, isNodeInstance } from '../../model/nodes/nodes.ts';
+import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
 import { type Verdict, verdictIn, verdictStates, verdictText } from '../../model/verdict.ts';
+import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { findingNodeProblems } from '../nodes.ts';
@@ -93,8 +94,8 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
   const { catalog, copies } = state;
   const records = { catalog, copies, refusals, history: history.recent, nowMs };
   const present = inquiry.atMs === undefined ? await reader.run(findingPresent(records, inquiry)) : undefined;
-  const [first] = service === agentService ? (catalog.service(service)?.entries() ?? []) : [];
-  if (first && isNodeInstance(first.instance.registration)) {
+  const [first] = standsForNodes(service) ? nodesIn(catalog) : [];
+  if (first) {
     const summary = summaryOfNodes(await reader.run(findingNodeProblems(catalog, refusals, nowMs)));
     return { service, summary, ...(present && { verdict: present.verdict }), facts: [], affected: [] };
   }

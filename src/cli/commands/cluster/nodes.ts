@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
-import { agentService, type NodeRecord, nodeNameOf, nodeOfRecord } from '../../../model/nodes/nodes.ts';
+import { allNodes, type NodeRecord, nodeNameOf, nodeOfRecord, standsForNodes } from '../../../model/nodes/nodes.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -63,7 +63,7 @@ async function showNodes(flags: NodesFlags, io: CommandIo): Promise<void> {
 }
 
 async function readNodes(client: ManifestClient): Promise<readonly ListedNode[]> {
-  const nodes = (await client.list({ services: [agentService] })).flatMap((record) => {
+  const nodes = (await client.list(allNodes)).flatMap((record) => {
     const node = nodeOfRecord(record);
     return node ? [{ ...node, draining: record.draining === true }] : [];
   });
@@ -71,7 +71,7 @@ async function readNodes(client: ManifestClient): Promise<readonly ListedNode[]>
   const counts = new Map<string | undefined, number>();
   for await (const record of client.instances()) {
     const node = nodeNameOf(record);
-    if (record.name !== agentService) counts.set(node, (counts.get(node) ?? 0) + 1);
+    if (!standsForNodes(record.name)) counts.set(node, (counts.get(node) ?? 0) + 1);
   }
   return nodes
     .map(({ isSilent: _, ...node }) => ({ ...node, services: counts.get(node.name) ?? 0 }))

@@ -5,7 +5,7 @@ import { unservedText } from '../../../model/advice/unserved.ts';
 import { shortfallIn } from '../../../model/drains/refusal.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { defaultWeight } from '../../../model/maintenance.ts';
-import { agentService } from '../../../model/nodes/nodes.ts';
+import { standsForNodes } from '../../../model/nodes/nodes.ts';
 import { assumedEnvironment, type MaintenanceResult } from '../../../model/records.ts';
 import { nearestDatacenter } from '../../../model/regions/datacenters.ts';
 import type { InstanceKey } from '../../../model/service.ts';
@@ -140,7 +140,7 @@ async function changeInstance(call: Call, { name, id }: InstanceKey, io: Command
 async function changeNode({ client, plan, patience, surroundings, print }: Call, node: string): Promise<void> {
   const update = { node, draining: plan.changes.draining === true, ...plan.request };
   const result = await takeTurn(() => client.setNodeMaintenance(update), patience, surroundings);
-  const count = result.instances.filter(({ name }) => name !== agentService).length;
+  const count = result.instances.filter(({ name }) => !standsForNodes(name)).length;
   const state = result.draining ? 'is draining' : 'is in use';
   await print(result, `node ${result.node} ${state}, with ${count} ${count === 1 ? 'instance' : 'instances'}`);
 }

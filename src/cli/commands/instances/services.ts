@@ -4,7 +4,7 @@ import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { namesWith } from '../../../model/advice/advice-text.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { statedVersion } from '../../../model/nodes/instance-names.ts';
-import { agentService } from '../../../model/nodes/nodes.ts';
+import { standsForNodes } from '../../../model/nodes/nodes.ts';
 import { serviceFilters } from '../../../model/queries/query-parameters.ts';
 import type { InstanceFilter, ServiceSummary } from '../../../model/service.ts';
 import { servingOf } from '../../../model/verdict.ts';
@@ -36,9 +36,9 @@ const columns: readonly Column<ServiceSummary>[] = [
   { title: 'VERSIONS', value: ({ versions }) => versions.filter(statedVersion).join(',') || '-' },
 ];
 
-/** The instances of `agentService` stand for nodes, whose failures its verdict leaves to the reports on nodes. */
+/** The verdict on the service that stands for the nodes leaves their failures to the reports on nodes. */
 function failedNodesText({ name, instances_unhealthy: failed }: ServiceSummary): string | null {
-  return name === agentService && failed > 0 ? `${failed} ${failed === 1 ? 'node' : 'nodes'} down` : null;
+  return standsForNodes(name) && failed > 0 ? `${failed} ${failed === 1 ? 'node' : 'nodes'} down` : null;
 }
 
 const minimumColumn: Column<ServiceSummary> = {

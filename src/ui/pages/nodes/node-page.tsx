@@ -1,5 +1,5 @@
 import { nodeProblemAdvice, nodeProblemText } from '../../../model/nodes/node-problems.ts';
-import { agentService, isNodeInstance, nodeKey } from '../../../model/nodes/nodes.ts';
+import { isNodeInstance, nodeKey, standsForNodes } from '../../../model/nodes/nodes.ts';
 import { isServing } from '../../../model/traffic.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -76,7 +76,7 @@ function Node({ name }: { readonly name: string }) {
 function Unregistered({ name }: { readonly name: string }) {
   const { value: hits } = useView('search', [{ text: name, limit: 100 }]);
   const other = hits?.find(
-    ({ service, match }) => service === agentService && match !== name && match.toLowerCase() === name.toLowerCase(),
+    ({ service, match }) => standsForNodes(service) && match !== name && match.toLowerCase() === name.toLowerCase(),
   );
   return (
     <PageTitle headline={`No node has the name ${name}.`}>

@@ -1,5 +1,5 @@
 import { nodeProblemText } from '../../../model/nodes/node-problems.ts';
-import { agentService } from '../../../model/nodes/nodes.ts';
+import { allNodes } from '../../../model/nodes/nodes.ts';
 import { useView } from '../../live/use-view.ts';
 import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
@@ -20,7 +20,7 @@ const ranks: Readonly<Record<ShownNode['colour'], number>> = { bad: 0, warn: 1, 
 
 /** Lists the machines that run a host agent, the worst first. */
 const NodesPage: Page = () => {
-  const agents = { services: [agentService], limit: maxShown };
+  const agents = { ...allNodes, limit: maxShown };
   const { value: overview } = useView('overview', []);
   const { value: all, error } = useView('list', [agents]);
   const { value: unhealthy } = useView(

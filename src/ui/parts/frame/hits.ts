@@ -1,5 +1,5 @@
 import type { HistoryQuery, PastChange } from '../../../model/history.ts';
-import { agentService } from '../../../model/nodes/nodes.ts';
+import { standsForNodes } from '../../../model/nodes/nodes.ts';
 import type { SearchHit } from '../../../model/overview.ts';
 import { descriptionIn } from '../../../model/tasks/description.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
@@ -125,7 +125,7 @@ function useRemoved(text: string | null) {
 
 function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
   const { kind, service, instance, match } = hit;
-  if (service === agentService && instance && !hit.past) {
+  if (standsForNodes(service) && instance && !hit.past) {
     return {
       ...hit,
       isNode: true,

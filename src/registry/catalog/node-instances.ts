@@ -1,0 +1,24 @@
+/** Finds the instances that stand for nodes, so that other code need not know how the catalog stores a node. */
+
+import { keyOfNodeInstance } from '../../model/compat.ts';
+import type { Instance } from '../../model/machine.ts';
+import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
+import type { ReadonlyCatalog } from './catalog.ts';
+import type { ListedService } from './listed-service.ts';
+
+export function serviceOfNodes(catalog: ReadonlyCatalog): ListedService | undefined {
+  return catalog.service(agentService);
+}
+
+/** Yields the name of each node with its own instance, in no order. Heartbeats change those instances in place. */
+export function* nodesIn(catalog: ReadonlyCatalog): Iterable<{ readonly node: string; readonly instance: Instance }> {
+  for (const { instance } of serviceOfNodes(catalog)?.entries() ?? []) {
+    const node = nodeNameOf(instance.registration);
+    if (node !== undefined) yield { node, instance };
+  }
+}
+
+export function nodeNamed(catalog: ReadonlyCatalog, name: string): Instance | undefined {
+  const [leaseId] = catalog.checked.withConsulKey(keyOfNodeInstance(name));
+  return leaseId === undefined ? undefined : catalog.byLease(leaseId);
+}
