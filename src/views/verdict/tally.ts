@@ -73,10 +73,22 @@ export function emptyTally(): Tally {
 export function isPlainlyUp(service: ListedService): boolean {
   const { size, counts } = service;
   const largest = Math.max(service.sizeIn('production'), service.sizeIn('staging'), service.sizeIn('development'));
-  if (service.hasCandidates || service.declaresMinimum || service.draining > 0) return false;
+  if (service.hasCandidates || service.draining > 0) return false;
+  if (service.declaresMinimum && !isKnownToHaveSpare(service)) return false;
   if (counts.up < size || (largest > 0 && largest < size)) return false;
   for (const { instance } of service.entries()) return isReturnedEverywhere(instance, size);
   return false;
+}
+
+function isKnownToHaveSpare(service: ListedService): boolean {
+  const tallies = cachedTallies(service);
+  return !!tallies && [...tallies.values()].every(({ counting, minUp }) => counting > minUp);
+}
+
+function cachedTallies(service: ListedService): Tallies | undefined {
+  const { revision, size } = service;
+  const known = size >= leastCachedSize ? cache.get(service) : undefined;
+  return known?.revision === revision && known.size === size ? known.tallies : undefined;
 }
 
 /** Returns whether a listed instance has failed or was never checked, so that the verdict needs the history. */
@@ -91,8 +103,8 @@ export function* hasUnready(service: ListedService): Sliced<boolean> {
 
 export function* tallying(service: ListedService): Sliced<Tallies> {
   const { revision, size } = service;
-  const known = size >= leastCachedSize ? cache.get(service) : undefined;
-  if (known?.revision === revision && known.size === size) return known.tallies;
+  const known = cachedTallies(service);
+  if (known) return known;
   const tallies = new Map<Environment | undefined, Tally>();
   const plain = new Set<Tally>();
   for (const { instance } of service.entries()) {
