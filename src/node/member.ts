@@ -117,6 +117,7 @@ export class Member {
       environment.random,
       (opening) => this.#parts.proposals.openTerm(opening),
       (peer, reason) => this.#dropped(peer, reason),
+      () => this.#context.state.position.featureLevel,
     );
     const raft = new Raft({ ...config, generation: () => this.#parts.founding.generation }, opened.restored);
     this.#context = {
@@ -284,7 +285,7 @@ export class Member {
     if (this.#parts.founding.isServing)
       this.#parts.leases.tick(elapsedMs, this.#context.raft.status(), this.#context.state);
     this.#parts.replica.calls.tick();
-    this.#parts.watchDisks(elapsedMs);
+    this.#parts.slowLeader.tick(elapsedMs, this.#context.raft.status());
     if (!this.#hasCaughtUp && this.#parts.replica.caughtUpAtMs !== null) {
       this.#hasCaughtUp = true;
       this.#environment.caughtUp?.();

@@ -11,10 +11,8 @@ import type { Entry } from '../raft/types.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import { CheckKeeper } from './checks/check-keeper.ts';
 import type { MemberContext } from './context/member-context.ts';
-import { DiskBypass } from './leases/disk-bypass.ts';
 import { LeaseKeeper } from './leases/lease-keeper.ts';
 import { PauseDetector } from './leases/pause-detector.ts';
-import { RecentRenewals } from './leases/recent-renewals.ts';
 import { ServedTime } from './leases/served-time.ts';
 import { ClusterNotes } from './log/cluster-notes.ts';
 import { Proposals } from './log/proposals.ts';
@@ -50,9 +48,7 @@ export class Parts implements StateMachine {
   readonly proposals: Proposals;
   readonly served: ServedTime;
   readonly leases: LeaseKeeper;
-  readonly bypass: DiskBypass;
-  readonly renewals: RecentRenewals;
-  readonly #slowLeader: SlowLeader;
+  readonly slowLeader: SlowLeader;
   readonly checks: CheckKeeper;
   readonly snapshots: SnapshotKeeper;
   readonly founding: FoundingDriver;
@@ -108,9 +104,7 @@ export class Parts implements StateMachine {
     this.snapshots = new SnapshotKeeper(context);
     const { proposals, snapshots } = this;
     this.replica = new Replica(context, { machine: this, proposals, snapshots, founding, load });
-    this.bypass = new DiskBypass(context, this.replica, load);
-    this.renewals = new RecentRenewals(context);
-    this.#slowLeader = new SlowLeader(context, reports);
+    this.slowLeader = new SlowLeader(context, reports);
 
     const limits = { historyBytes: memoryBudget(settings.heapLimitBytes).history, ...settings.watchLimits };
     this.history = new History(context.state.position, context.scheduler, limits, archive, () =>
@@ -122,33 +116,15 @@ export class Parts implements StateMachine {
       this.local.update(update, { isMember: true }),
     );
     const { replica: log, watches, checks } = this;
-    const { slowGateways, bypass } = this;
-    this.local = new LocalRegistry(context, {
-      slowGateways,
-      log,
-      bypass,
-      founding,
-      pauses,
-      levels,
-      watches,
-      quotas,
-      checks,
-    });
+    const { slowGateways } = this;
+    this.local = new LocalRegistry(context, { slowGateways, log, founding, pauses, levels, watches, quotas, checks });
     this.keys = new LocalKeys(context, { log, founding, pauses, levels, quotas });
-    this.locks = new LocalLocks(context, { log, bypass, founding, pauses, levels, quotas });
+    this.locks = new LocalLocks(context, { log, founding, pauses, levels, quotas });
     this.sessions = new LocalSessions(context, { log, founding, pauses, levels, quotas });
     this.sources = new LocalSources(context, { log, founding, pauses, levels, quotas });
     this.waiters = [this.keys.waiters, this.locks.waiters, this.sessions.waiters];
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
     this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);
-  }
-
-  /** Runs the parts that keep one slow disk from delaying expiry. */
-  watchDisks(elapsedMs: number): void {
-    const raft = this.#context.raft.status();
-    this.#slowLeader.tick(elapsedMs, raft);
-    this.renewals.tick(raft);
-    this.bypass.tick();
   }
 
   get appliedIndex(): number {
@@ -183,8 +159,6 @@ export class Parts implements StateMachine {
     if (entry.index === 1) this.#resetHistory();
     if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster') this.watches.clusterChanged();
     if (decoded.command.type === 'transact-keys') this.keys.applied(decoded.command);
-    if (requestId !== null && result.type === 'heartbeats')
-      this.renewals.applied(requestId, entry.index, result.leases);
     return requestId === null ? null : { requestId, command: decoded.command, result };
   }
 
@@ -233,7 +207,6 @@ export class Parts implements StateMachine {
   /** Ends all watches and blocking reads with `error`, and rejects new ones with it. */
   closeReaders(error: RegistryError): void {
     this.watches.close(error);
-    this.bypass.close();
     for (const waiters of this.waiters) waiters.close(error);
   }
 

@@ -1,5 +1,5 @@
 import type { NodeId } from '../raft/types.ts';
-import type { PeerMessage } from '../transport/transport.ts';
+import { type PeerMessage, storedIndexOf } from '../transport/transport.ts';
 import type { MemberContext } from './context/member-context.ts';
 import { compareHistory, stopOnDifferentHistory } from './log/history-comparison.ts';
 import type { Parts } from './parts.ts';
@@ -45,7 +45,7 @@ export function receive(
       replica.lag.heard(message, context.nowMs());
       // The index of a data directory that replaces a lost one is not recorded. If the lost directory returned, it
       // would be told that it had acknowledged these entries.
-      if (!founding.isSuccessor(from, incarnation)) raft.reportApplied(from, message.appliedIndex);
+      if (!founding.isSuccessor(from, incarnation)) raft.reportApplied(from, storedIndexOf(message));
       const difference = compareHistory(raft.status(), state, message);
       if (difference) context.send(from, difference);
       break;
@@ -60,12 +60,6 @@ export function receive(
     case 'history-page':
       parts.historyCopier?.receive(from, message);
       return;
-    case 'renewals-request':
-      parts.renewals.respond(from, message);
-      return;
-    case 'renewals-response':
-      parts.bypass.receive(message);
-      break;
     case 'confirm-checks':
     case 'checks-confirmed':
       parts.checks.confirmations.receive(from, message);

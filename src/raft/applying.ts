@@ -8,7 +8,8 @@ type Restore = { readonly meta: SnapshotMeta; readonly phase: 'not-durable' | 'd
  * Tracks which committed entries and snapshots the state machine has received, so that it gets each once and in order.
  *
  * Invariants: `appliedIndex <= handedOutIndex <= commitIndex`; the state machine receives only entries that are
- * committed and durable on this member; it receives nothing new until it has applied the previous batch; it receives no
+ * committed, and that are durable on this member unless it runs ahead of its disk;
+ * it receives nothing new until it has applied the previous batch; it receives no
  * entry between the acceptance of a snapshot and the end of its restore (snapshot during apply).
  */
 export class ApplyCursor {
@@ -55,13 +56,22 @@ export class ApplyCursor {
     return meta;
   }
 
-  hasCommitted(log: RaftLog): boolean {
-    return this.#restore === null && this.#isIdle && Math.min(log.commitIndex, log.stableIndex) > this.#handedOutIndex;
+  hasCommitted(log: RaftLog, runsAhead: boolean): boolean {
+    return this.#restore === null && this.#isIdle && this.#next(log, 0, runsAhead).length > 0;
   }
 
-  takeCommitted(log: RaftLog, maxBytes: number): readonly Entry[] {
-    if (!this.hasCommitted(log)) return [];
-    const entries = log.batch(this.#handedOutIndex, Math.min(log.commitIndex, log.stableIndex), maxBytes);
+  #next(log: RaftLog, maxBytes: number, runsAhead: boolean): readonly Entry[] {
+    const through = runsAhead ? log.commitIndex : Math.min(log.commitIndex, log.stableIndex);
+    if (through <= this.#handedOutIndex) return [];
+    const entries = log.batch(this.#handedOutIndex, through, maxBytes);
+    // A membership always waits for the disk, because other members and operators act on the one that a member shows.
+    const waiting = entries.findIndex(({ index, kind }) => kind === 'membership' && index > log.stableIndex);
+    return waiting === -1 ? entries : entries.slice(0, waiting);
+  }
+
+  takeCommitted(log: RaftLog, maxBytes: number, runsAhead: boolean): readonly Entry[] {
+    if (!this.hasCommitted(log, runsAhead)) return [];
+    const entries = this.#next(log, maxBytes, runsAhead);
     this.#handedOutIndex += entries.length;
     return entries;
   }

@@ -1,6 +1,15 @@
 import type { RaftLog } from './log.ts';
 import { generationOf } from './membership.ts';
-import type { Acknowledged, HeartbeatRequest, Membership, NodeId, VoteRequest, VoteResponse } from './types.ts';
+import type {
+  Acknowledged,
+  HeartbeatRequest,
+  Membership,
+  NodeId,
+  RaftMessage,
+  SnapshotReceived,
+  VoteRequest,
+  VoteResponse,
+} from './types.ts';
 
 /**
  * This member's disk has less than the member acknowledged, for example because its data directory was replaced by an
@@ -55,6 +64,12 @@ export class PeerRecords {
     const record = this.of(peer);
     if (index > record.acknowledgedIndex) this.#records.set(peer, { ...record, acknowledgedIndex: index });
   }
+}
+
+/** Whether the sender has the message's term on its disk. A pre-vote names a future term that no member has stored. */
+export function hasStoredTerm(message: RaftMessage | SnapshotReceived): boolean {
+  if ('unsynced' in message && message.unsynced) return false;
+  return message.type !== 'pre-vote-request' && message.type !== 'pre-vote-response';
 }
 
 /**

@@ -1,6 +1,9 @@
 import { invariant } from './assert.ts';
 import type { Entry, LogStart, SnapshotMeta } from './types.ts';
 
+/** The estimated memory of an entry without its payload. */
+const bytesPerEntry = 256;
+
 /**
  * The Raft log in memory, from `start` on. It tracks the commit index and the last index that is durable on this
  * member.
@@ -22,6 +25,7 @@ export class RaftLog {
    * and is `null` while no write runs.
    */
   #writingThrough: number | null = null;
+  #unsyncedBytes = 0;
 
   constructor(start: LogStart, entries: readonly Entry[], commitIndex: number) {
     this.#start = start;
@@ -59,6 +63,16 @@ export class RaftLog {
 
   get stableIndex(): number {
     return this.#stableIndex;
+  }
+
+  /** The estimated memory of the entries that are not durable. Replaced entries count until a write ends. */
+  get unsyncedBytes(): number {
+    return this.#unsyncedBytes;
+  }
+
+  /** Whether the entry at `index` is neither durable nor part of the running write. */
+  awaitsNextWrite(index: number): boolean {
+    return index > (this.#writingThrough ?? this.#stableIndex);
   }
 
   /** Returns `null` if the entry was compacted away or does not exist yet. */
@@ -116,6 +130,7 @@ export class RaftLog {
       invariant(entry.index === this.lastIndex + 1, () => `entry ${entry.index} does not follow ${this.lastIndex}`);
       invariant(entry.term >= this.lastTerm, () => `entry ${entry.index} has an older term than the log's end`);
       this.#entries.push(entry);
+      this.#unsyncedBytes += entry.data.length + bytesPerEntry;
     }
   }
 
@@ -174,6 +189,10 @@ export class RaftLog {
   beginWrite(): readonly Entry[] {
     invariant(this.#writingThrough === null, 'a second log write was begun');
     this.#writingThrough = this.lastIndex;
+    return this.#unsynced();
+  }
+
+  #unsynced(): readonly Entry[] {
     return this.between(Math.max(this.#stableIndex, this.#start.index), this.lastIndex);
   }
 
@@ -182,6 +201,8 @@ export class RaftLog {
     invariant(this.#writingThrough !== null, 'a log write ended that was not begun');
     this.#stableIndex = Math.max(this.#stableIndex, this.#writingThrough);
     this.#writingThrough = null;
+    const left = this.#unsynced();
+    this.#unsyncedBytes = payloadBytes(left) + left.length * bytesPerEntry;
   }
 
   /**

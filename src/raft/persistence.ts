@@ -1,6 +1,6 @@
 import { invariant } from './assert.ts';
 import type { RaftLog } from './log.ts';
-import type { HardState, LogWrite, NodeId, RaftMessage, SnapshotMeta } from './types.ts';
+import type { HardState, LogWrite, NodeId, RaftConfig, RaftMessage, SnapshotMeta } from './types.ts';
 
 /** An outgoing message that must wait until the term, vote or entries that it depends on are durable. */
 interface WithheldMessage {
@@ -23,8 +23,8 @@ interface WriteUnderWay {
  * running disk write.
  *
  * Invariants: the term never decreases; a vote is given once per term and never taken back; at most one write runs at a
- * time; no message leaves before the term, vote and entries that it depends on are durable; a withheld message is
- * dropped once its term has ended.
+ * time; no message leaves before the term, vote and entries that it depends on are durable, unless it is marked as
+ * `unsynced`; a withheld message is dropped once its term has ended.
  */
 export class Persistence {
   readonly #log: RaftLog;
@@ -37,6 +37,7 @@ export class Persistence {
   #written: HardState;
   #underWay: WriteUnderWay | null = null;
   #nextWriteId = 1;
+  #lastWriteTicks = 0;
   #pendingSnapshot: SnapshotMeta | null = null;
   #sendable: RaftMessage[] = [];
   #withheld: WithheldMessage[] = [];
@@ -92,6 +93,33 @@ export class Persistence {
     this.#withheld.push(next);
   }
 
+  /**
+   * Whether a follower runs ahead of its disk, because this write or the last one is slow. It then keeps receiving and
+   * applying committed entries, which a majority has stored, so that its clients do not wait for this one disk.
+   */
+  runsAhead(nowTick: number, { heartbeatTicks, maxUnsyncedBytes }: RaftConfig): boolean {
+    const isSlow = Math.max(this.writeAgeTicks(nowTick), this.#lastWriteTicks) >= heartbeatTicks;
+    return isSlow && this.#log.unsyncedBytes < (maxUnsyncedBytes?.() ?? 0);
+  }
+
+  /**
+   * Works like `send` for a follower that runs ahead. The messages that keep entries and reads flowing leave at once, and
+   * are marked as `unsynced`. Votes, and the acknowledgements that count towards a commit, still wait for the disk.
+   */
+  sendAhead(message: RaftMessage, logIndex: number): void {
+    const { type } = message;
+    const keepsFlow = type === 'append-response' || type === 'heartbeat-response' || type === 'read-index-request';
+    if (keepsFlow && (!this.isStateDurable || logIndex > this.#log.stableIndex)) {
+      this.#sendable.push({ ...message, unsynced: true });
+      if (logIndex === 0) return;
+      // One acknowledgement is enough for all entries of the next write.
+      this.#withheld = this.#withheld.filter(
+        (old) => old.logIndex > logIndex || !this.#log.awaitsNextWrite(old.logIndex),
+      );
+    }
+    this.send(message, logIndex);
+  }
+
   get hasMessages(): boolean {
     return this.#sendable.length > 0;
   }
@@ -136,9 +164,10 @@ export class Persistence {
   }
 
   /** Releases the messages that waited for this write. Returns the snapshot that the write stored, if any. */
-  endWrite(id: number): SnapshotMeta | null {
+  endWrite(id: number, nowTick: number): SnapshotMeta | null {
     const write = this.#underWay;
     invariant(write !== null && write.id === id, () => `write ${id} completed, but write ${write?.id} is under way`);
+    this.#lastWriteTicks = this.writeAgeTicks(nowTick);
     this.#underWay = null;
     this.#durableStateVersion = write.stateVersion;
     if (write.snapshot === null) this.#log.endWrite();

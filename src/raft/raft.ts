@@ -111,7 +111,7 @@ export class Raft implements RaftCore {
       this.#persistence.canBeginWrite ||
       this.#roles.reads.hasReadStates ||
       this.#cursor.hasRestore ||
-      this.#cursor.hasCommitted(this.#log) ||
+      this.#cursor.hasCommitted(this.#log, this.#roles.runsAhead) ||
       (leader !== null && (leader.hasSendDue || leader.hasSnapshotsWanted))
     );
   }
@@ -123,14 +123,14 @@ export class Raft implements RaftCore {
       messages: this.#persistence.takeMessages(),
       write: this.#persistence.beginWrite(this.#roles.nowTick),
       restoreSnapshot: this.#cursor.takeRestore(),
-      committedEntries: this.#cursor.takeCommitted(this.#log, this.#config.maxBytesPerApply),
+      committedEntries: this.#cursor.takeCommitted(this.#log, this.#config.maxBytesPerApply, this.#roles.runsAhead),
       readStates: this.#roles.reads.takeReadStates(),
       snapshotsWanted: leader?.takeSnapshotsWanted() ?? [],
     };
   }
 
   writeCompleted(id: number): void {
-    const snapshot = this.#persistence.endWrite(id);
+    const snapshot = this.#persistence.endWrite(id, this.#roles.nowTick);
     if (snapshot !== null) this.#cursor.snapshotDurable(snapshot);
     this.#roles.writeCompleted();
   }
@@ -169,7 +169,7 @@ export class Raft implements RaftCore {
 
   evict(throughIndex: number): void {
     const matched = this.#roles.status().progress.map(({ matchIndex }) => matchIndex);
-    this.#log.compact(Math.min(throughIndex, this.#cursor.appliedIndex, ...matched));
+    this.#log.compact(Math.min(throughIndex, this.#cursor.appliedIndex, this.#log.stableIndex, ...matched));
   }
 
   snapshotFinished(peer: NodeId, outcome: 'completed' | 'failed', snapshotIndex: number): void {

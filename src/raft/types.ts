@@ -123,7 +123,7 @@ export interface RestoredState {
 export interface Acknowledged {
   /** The highest term in the member's messages. A member stores a term before it sends a message of that term. */
   readonly acknowledgedTerm: number;
-  /** The highest index that the member reported as applied. A member stores an entry before it applies the entry. */
+  /** The highest index that the member reported as both applied and stored. */
   readonly acknowledgedIndex: number;
   /** The generation of the data directory that acknowledged these values (`JoinedMember.generation`); 0 if absent. */
   readonly generation?: number | undefined;
@@ -134,6 +134,12 @@ interface Addressed {
   readonly to: NodeId;
   /** The sender's term; for a pre-vote request, the term it would campaign in. */
   readonly term: number;
+}
+
+/** A follower's message to its leader that need not wait for a slow disk. See `Persistence.runsAhead`. */
+interface MayBeUnsynced {
+  /** True if the message describes only the sender's memory. A crash may take back its term and its entries. */
+  readonly unsynced?: boolean | undefined;
 }
 
 export interface VoteRequest extends Addressed, Acknowledged {
@@ -175,7 +181,7 @@ export interface AppendRequest extends Addressed {
   readonly commitOnly?: boolean;
 }
 
-export interface AppendResponse extends Addressed {
+export interface AppendResponse extends Addressed, MayBeUnsynced {
   readonly type: 'append-response';
   /** Whether the entry at `prevLogIndex` matched. */
   readonly accepted: boolean;
@@ -204,7 +210,7 @@ export interface HeartbeatRequest extends Addressed, Acknowledged {
   readonly readRound: number;
 }
 
-export interface HeartbeatResponse extends Addressed {
+export interface HeartbeatResponse extends Addressed, MayBeUnsynced {
   readonly type: 'heartbeat-response';
   readonly readRound: number;
   /**
@@ -219,7 +225,7 @@ export interface TimeoutNow extends Addressed {
 }
 
 /** A follower asks its leader for a read index. `context` is never used twice by one process (read context reuse). */
-export interface ReadIndexRequest extends Addressed {
+export interface ReadIndexRequest extends Addressed, MayBeUnsynced {
   readonly type: 'read-index-request';
   readonly context: number;
 }
@@ -286,6 +292,11 @@ export interface RaftConfig {
   readonly maxBytesPerApply: number;
   /** A leader whose write has been under way for this long steps down (leader disk stall). */
   readonly writeStallTicks: number;
+  /**
+   * Returns how much memory a follower may fill with entries while it runs ahead of its slow disk. It must return 0, which
+   * is the default, while any member may not understand `unsynced` messages.
+   */
+  readonly maxUnsyncedBytes?: (() => number) | undefined;
   /** How long `RaftStatus.vouches` stays true after the member last saw a working leader. */
   readonly vouchTicks: number;
   /** Called for each message that was dropped because no correct member sends it. Must not call back into the core. */
@@ -340,8 +351,8 @@ export interface Ready {
   readonly messages: readonly RaftMessage[];
   readonly write: LogWrite | null;
   /**
-   * Entries to apply, in order. Each is committed, durable on this member, and returned exactly once. The next batch
-   * follows when `applied` has confirmed this batch.
+   * Entries to apply, in order. Each is committed and returned exactly once, but a follower with a slow disk may not
+   * have stored it yet. The next batch follows when `applied` has confirmed this batch.
    */
   readonly committedEntries: readonly Entry[];
   /** A snapshot that is now durable and has to be restored into the state machine before anything is applied. */
@@ -464,7 +475,7 @@ export interface RaftCore {
   reportUnreachable(peer: NodeId): void;
   /** The process of `peer` has ended. Followers of such a leader campaign without waiting for an election timeout. */
   reportExited(peer: NodeId): void;
-  /** A peer reported that it has applied the log up to `index`. */
+  /** A peer reported that it has applied and stored the log up to `index`. */
   reportApplied(peer: NodeId, index: number): void;
   standing(): RaftStanding;
   status(): RaftStatus;

@@ -83,6 +83,9 @@ export const attemptsLevel = 11;
 /** From this level on, an instance with a critical check is presumed to be unhealthy after a cold start. */
 export const failedChecksLevel = 11;
 
+/** From this level on, a follower runs ahead of its slow disk. Earlier releases would take its `unsynced` messages as stored. */
+export const unsyncedLevel = 11;
+
 /** Returns the lowest feature level at which every member can apply the command. */
 export function levelOf(command: Command): number {
   const { level, levelOfContent } = rowOf(command.type);

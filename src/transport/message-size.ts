@@ -27,17 +27,6 @@ export function messageBytes(message: PeerMessage): number {
       return fixedBytes * (1 + message.checks.length);
     case 'checks-confirmed':
       return message.results.reduce((sum, { output }) => sum + output.length + fixedBytes, fixedBytes);
-    case 'renewals-request':
-      return message.lookups.reduce(
-        (sum, { name, id, limit }) =>
-          sum + name.length + id.length + fixedBytes * (1 + (limit?.environments.length ?? 0)),
-        fixedBytes * (1 + message.requestIds.length),
-      );
-    case 'renewals-response':
-      return message.results.reduce(
-        (sum, { outcomes, outcomeNumbers }) => sum + fixedBytes * (1 + outcomes.length) + 4 * outcomeNumbers.length,
-        fixedBytes * (1 + message.found.length),
-      );
     default:
       return fixedBytes;
   }

@@ -56,8 +56,6 @@ const fieldOf: Readonly<Record<PeerMessage['type'], string>> = {
   'history-page': 'historyPage',
   'confirm-checks': 'confirmChecks',
   'checks-confirmed': 'checksConfirmed',
-  'renewals-request': 'renewalsRequest',
-  'renewals-response': 'renewalsResponse',
 };
 const typeOf = new Map(Object.entries(fieldOf).map(([type, field]) => [field, type as PeerMessage['type']]));
 
@@ -185,8 +183,6 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
     case 'history-page':
     case 'confirm-checks':
     case 'checks-confirmed':
-    case 'renewals-request':
-    case 'renewals-response':
       return message({});
     default:
       return message({ from, to });

@@ -9,7 +9,6 @@ import type {
   SnapshotMeta,
 } from '../raft/types.ts';
 import type { Lane } from './lanes.ts';
-import type { RenewalsRequest, RenewalsResponse } from './renewal-messages.ts';
 
 /**
  * One client write on its way to the leader. `command` is an encoded registry command without the leader's timestamp.
@@ -91,6 +90,11 @@ export interface SnapshotAck {
   readonly rejected: boolean;
 }
 
+/** Returns the index up to which the sender of a report has both applied and stored the log. */
+export function storedIndexOf({ appliedIndex, unsyncedEntries }: MemberReport): number {
+  return appliedIndex - (unsyncedEntries ?? 0);
+}
+
 /**
  * The status that each member sends to all others about once a second, so that every member can serve `GET
  * /v1/cluster`.
@@ -102,6 +106,8 @@ export interface MemberReport {
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
+  /** How many of the applied entries the member has not stored yet, because its disk is slow. */
+  readonly unsyncedEntries?: number | undefined;
   /**
    * A hash of all entries up to `appliedIndex` (`RegistryState.fingerprintAt`). It reveals members with different
    * histories.
@@ -125,8 +131,8 @@ export interface MemberReport {
   readonly snapshotBytes: number;
   readonly snapshotWallMs: number;
   /**
-   * Whether the leader has confirmed none of the sender's reads for a while. The sender then cannot reach the leader,
-   * and does not help it form a majority.
+   * Whether the leader has confirmed none of the sender's reads for a while, or the sender's disk has stalled. The
+   * sender then does not help the leader form a majority.
    */
   readonly cutOff: boolean;
   /** Members that the sender cannot send to. They may have stopped. */
@@ -281,8 +287,6 @@ export type PeerMessage =
   | RaftMessage
   | ForwardCommands
   | ForwardRejected
-  | RenewalsRequest
-  | RenewalsResponse
   | SnapshotChunk
   | SnapshotAck
   | MemberReport

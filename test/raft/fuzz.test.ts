@@ -17,6 +17,7 @@ class FuzzRun {
   readonly #random: RandomInteger;
   readonly #ids: readonly NodeId[];
   readonly #changesMembership: boolean;
+  readonly #slowId: NodeId | undefined;
   #nextCommand = 1;
   #nextRead = 1;
 
@@ -24,13 +25,20 @@ class FuzzRun {
   constructor(ids: readonly NodeId[], voters: readonly NodeId[], seed: number) {
     this.#random = seededRandom(seed);
     this.#ids = ids;
+    this.#slowId = seed % 3 === 2 ? ids[1] : undefined;
     this.#changesMembership = voters.length < ids.length;
     this.cluster = new Cluster({
       ids,
       membership: initialMembership(voters),
       observer: this.checker,
       randomInteger: seededRandom(seed + 1_000_003),
-      config: { writeStallTicks: 25, maxBytesPerAppend: 40, maxInflightAppends: 3, maxInflightBytes: 120 },
+      config: {
+        writeStallTicks: 25,
+        maxBytesPerAppend: 40,
+        maxInflightAppends: 3,
+        maxInflightBytes: 120,
+        maxUnsyncedBytes: () => (seed % 3) * 2_000,
+      },
     });
     for (const member of this.cluster.members.values()) member.writesAtOnce = false;
   }
@@ -66,8 +74,9 @@ class FuzzRun {
   /** Members tell each other how far they have applied the log. */
   #report(): void {
     for (const member of this.cluster.up) {
-      const { id, appliedIndex } = member.core.status();
-      for (const other of this.cluster.up) if (other !== member) other.core.reportApplied(id, appliedIndex);
+      const { id, appliedIndex, stableIndex } = member.core.status();
+      for (const other of this.cluster.up)
+        if (other !== member) other.core.reportApplied(id, Math.min(appliedIndex, stableIndex));
     }
   }
 
@@ -99,7 +108,8 @@ class FuzzRun {
 
   #finishWrites(): void {
     for (const member of this.cluster.up) {
-      if (member.disk.underWay !== null && this.#random(2) === 0) member.completeWrite();
+      if (member.disk.underWay !== null && this.#random(member.id === this.#slowId ? 12 : 2) === 0)
+        member.completeWrite();
     }
   }
 

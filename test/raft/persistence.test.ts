@@ -35,7 +35,7 @@ describe('a vote', () => {
     const write = kept.beginWrite(0);
     expect(write).toMatchObject({ hardState: { term: 3, votedFor: 'b' }, entries: [], snapshot: null });
     expect(said(kept)).toEqual([]);
-    kept.endWrite(write?.id ?? 0);
+    kept.endWrite(write?.id ?? 0, 0);
     expect(said(kept)).toEqual(['vote-response']);
   });
 
@@ -45,10 +45,10 @@ describe('a vote', () => {
     const first = kept.beginWrite(0);
     kept.voteFor('b');
     kept.send(granted(3));
-    kept.endWrite(first?.id ?? 0);
+    kept.endWrite(first?.id ?? 0, 0);
     expect([said(kept), kept.isStateDurable]).toEqual([[], false]);
     const second = kept.beginWrite(0);
-    kept.endWrite(second?.id ?? 0);
+    kept.endWrite(second?.id ?? 0, 0);
     expect([said(kept), kept.isStateDurable]).toEqual([['vote-response'], true]);
   });
 
@@ -77,7 +77,7 @@ describe('an acknowledgement', () => {
     expect(said(kept)).toEqual(['append-response']);
     const write = kept.beginWrite(0);
     expect(write?.entries.map(({ index }) => index)).toEqual([2, 3]);
-    kept.endWrite(write?.id ?? 0);
+    kept.endWrite(write?.id ?? 0, 0);
     expect(said(kept)).toEqual(['append-response']);
   });
 
@@ -87,9 +87,9 @@ describe('an acknowledgement', () => {
     kept.send(acknowledged(2), 2);
     const write = kept.beginWrite(0);
     kept.enterTerm(2);
-    kept.endWrite(write?.id ?? 0);
+    kept.endWrite(write?.id ?? 0, 0);
     const next = kept.beginWrite(0);
-    kept.endWrite(next?.id ?? 0);
+    kept.endWrite(next?.id ?? 0, 0);
     expect(said(kept)).toEqual([]);
   });
 });
@@ -106,7 +106,7 @@ describe('while a disk hangs', () => {
       kept.send(acknowledged(3, 2), 3);
       kept.send(alive(round, 2));
     }
-    kept.endWrite(1);
+    kept.endWrite(1, 0);
     const messages = kept.takeMessages();
     expect(messages).toEqual([acknowledged(3, 2), alive(50, 2)]);
   });
@@ -127,7 +127,7 @@ describe('while a disk hangs', () => {
     const answers = [alive(2, 2), alive(1, 2), granted(2, 'b'), granted(2, 'c')];
     for (const message of answers) kept.send(message);
     const write = kept.beginWrite(0);
-    kept.endWrite(write?.id ?? 0);
+    kept.endWrite(write?.id ?? 0, 0);
     expect([stale, kept.takeMessages()]).toEqual([0, answers]);
   });
 });
@@ -144,9 +144,9 @@ describe('writing', () => {
     const first = kept.beginWrite(5);
     log.append(entriesOf([1, 1]));
     expect([kept.beginWrite(6), kept.writeAgeTicks(9)]).toEqual([null, 4]);
-    expect(() => kept.endWrite(99)).toThrow('write 99 completed, but write 1 is under way');
-    kept.endWrite(first?.id ?? 0);
-    expect(() => kept.endWrite(1)).toThrow('write 1 completed, but write undefined is under way');
+    expect(() => kept.endWrite(99, 0)).toThrow('write 99 completed, but write 1 is under way');
+    kept.endWrite(first?.id ?? 0, 0);
+    expect(() => kept.endWrite(1, 0)).toThrow('write 1 completed, but write undefined is under way');
     expect(kept.writeAgeTicks(9)).toBe(0);
     expect(kept.beginWrite(9)).toMatchObject({ id: 2, hardState: null, entries: [{ index: 1 }, { index: 2 }] });
   });
@@ -170,11 +170,11 @@ describe('writing', () => {
     kept.send(acknowledged(10, 2), 10);
     const first = kept.beginWrite(0);
     expect(first).toMatchObject({ hardState: { term: 2, commitIndex: 9 }, entries: [], snapshot: { index: 9 } });
-    expect(kept.endWrite(first?.id ?? 0)).toBe(snapshot);
+    expect(kept.endWrite(first?.id ?? 0, 0)).toBe(snapshot);
     expect(said(kept)).toEqual([]);
     const second = kept.beginWrite(0);
     expect(second).toMatchObject({ hardState: { term: 2, commitIndex: 10 }, entries: [{ index: 10 }], snapshot: null });
-    expect(kept.endWrite(second?.id ?? 0)).toBeNull();
+    expect(kept.endWrite(second?.id ?? 0, 0)).toBeNull();
     expect(said(kept)).toEqual(['append-response']);
   });
 });

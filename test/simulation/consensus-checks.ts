@@ -223,6 +223,8 @@ export class ConsensusChecks {
   sent(id: string, message: PeerMessage): void {
     const view = this.#view(id);
     if (!('term' in message) || !('from' in message) || view.outcast) return;
+    // This message promises nothing. The check `quorum` fails if a leader commits by it.
+    if ('unsynced' in message && message.unsynced) return;
     const { hardState, lastIndex } = view.log;
     // A pre-vote names a term that somebody would campaign in, and promises nothing.
     const isPreVote = message.type === 'pre-vote-request' || message.type === 'pre-vote-response';
@@ -312,12 +314,16 @@ export class ConsensusChecks {
 
   #applied(id: string, view: MemberView, from: number, status: RaftStatus): void {
     for (let index = from + 1; index <= status.appliedIndex; index++) {
-      const entry = view.log.entries.get(index);
+      const isAhead = status.role !== 'leader' && index > status.stableIndex;
+      const entry = isAhead ? this.#entryOfMajority(index) : view.log.entries.get(index);
       const committed = this.#committed[index - 1];
       if (!entry) {
         // A snapshot stands for it, and whoever took that had applied it.
         if (index <= view.log.snapshotIndex || index <= view.log.compactedThrough) continue;
-        this.#world.violate('durable-first', `${id} applied entry ${index}, which is not durable there`);
+        this.#world.violate(
+          'durable-first',
+          `${id} applied entry ${index}, which is not durable ${isAhead ? 'on a majority' : 'there'}`,
+        );
         return;
       }
       if (!committed) {
@@ -330,6 +336,14 @@ export class ConsensusChecks {
         return;
       }
     }
+  }
+
+  /** A follower that runs ahead of its disk may apply only this entry. The comparison of the states shows that it did. */
+  #entryOfMajority(index: number): Entry | undefined {
+    const stored = [...this.#members.values()].flatMap(({ log }) => log.entries.get(index) ?? []);
+    const isOfMajority = ({ term }: Entry): boolean =>
+      stored.filter((each) => each.term === term).length > this.#members.size / 2;
+    return this.committedEntry(index) ?? stored.find(isOfMajority);
   }
 
   #commits(id: string, entry: Entry, term: number): void {

@@ -130,6 +130,8 @@ export class DrainsRun {
     this.#calm();
     slow.disk.condition.maxLatencyMs = 600;
     const others = this.#hosts.filter((host) => host !== slow);
+    for (const { id } of others)
+      Object.assign(this.#operated.network.link(id, slow.id), { minDelayMs: 300, maxDelayMs: 600 });
     for (const afterMs of [300, 600, 900]) {
       const target = this.#random.pick(others);
       this.#world.after(afterMs, () =>

@@ -348,8 +348,6 @@ export function describe(message: PeerMessage): string {
     case 'history-page':
     case 'confirm-checks':
     case 'checks-confirmed':
-    case 'renewals-request':
-    case 'renewals-response':
       return message.type;
     case 'introduction':
       return `introduction ${message.founded ? 'founded' : 'not founded'} ${message.founders.map(({ id, incarnation }) => `${id}=${incarnation.slice(0, 4)}`).join(' ')}`;

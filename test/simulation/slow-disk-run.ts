@@ -6,6 +6,7 @@ import { type Scenario, withLongTicks } from './scenario.ts';
 import type { SimulatedWorld } from './world.ts';
 
 const ttl = { heartbeat_interval: 1, unhealthy_after: 6, remove_after: 600 };
+const hangingMs = 600_000;
 const name = 'fleet';
 
 interface Instance {
@@ -63,9 +64,12 @@ export class SlowDiskRun {
     const healthy = this.#random.pick(this.#hosts.filter((host) => host !== slow));
     const leads = slow === this.#leader;
     const expectedTerm = this.#term + (leads ? 1 : 0);
-    this.#setLatency([slow], this.#random.pick([700, 2_000, 3_000, leads ? 3_500 : 10_000]));
+    const latencyMs = this.#random.pick([700, 2_000, 3_000, leads ? 3_500 : 10_000, hangingMs]);
+    this.#setLatency([slow], latencyMs);
+    // A leader whose disk hangs stops the lease clock for `writeStallTicks`. It then follows in a term that it cannot store.
+    if (latencyMs === hangingMs) await this.#operated.pass(10, () => this.#leader !== slow);
     await this.#expectExpiry(healthy, `after the disk of ${slow.id} became slow`);
-    // The slow member learns of these two leases long after their first heartbeats.
+    // The slow member stores these two leases long after their first heartbeats.
     await this.#add('new', slow, healthy);
     const replaced = this.#fleet.find(({ host, isAlive }) => host === slow && isAlive);
     if (replaced) await this.#register(replaced, healthy, '2.0.0');

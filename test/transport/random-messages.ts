@@ -121,6 +121,7 @@ const generators: Generators = {
     };
   },
   'append-response': (random) => ({
+    unsynced: random.boolean(),
     from,
     to,
     term: random.count(),
@@ -140,6 +141,7 @@ const generators: Generators = {
     acknowledgedIndex: random.count(),
   }),
   'heartbeat-response': (random) => ({
+    unsynced: random.boolean(),
     from,
     to,
     term: random.count(),
@@ -150,7 +152,13 @@ const generators: Generators = {
     ]),
   }),
   'timeout-now': (random) => ({ from, to, term: random.count() }),
-  'read-index-request': (random) => ({ from, to, term: random.count(), context: random.count() }),
+  'read-index-request': (random) => ({
+    unsynced: random.boolean(),
+    from,
+    to,
+    term: random.count(),
+    context: random.count(),
+  }),
   'read-index-response': (random) => ({
     from,
     to,
@@ -201,6 +209,7 @@ const generators: Generators = {
     grpcAddress: random.text(),
     heapLimitBytes: random.count(),
     wallMs: random.integer(100_000) / 8,
+    unsyncedEntries: random.integer(1_000),
     fingerprint: random.integer(2 ** 32),
     leadsSinceMs: random.integer(100_000) / 8,
     load: random.list(() => random.integer(100_000) / 8),
@@ -248,32 +257,6 @@ const generators: Generators = {
   }),
   'checks-confirmed': (random) => ({
     results: random.list(() => ({ id: random.count(), status: random.text(), output: random.text() })),
-  }),
-  'renewals-request': (random) => ({
-    requestIds: random.list(() => random.text()),
-    lookups: random.list(() => ({
-      lookupId: random.text(),
-      name: random.text(),
-      id: random.text(),
-      ...random.oneOf([{}, { leaseId: random.count() }]),
-      limit: random.oneOf([null, { environments: [] }, { environments: [random.text()] }]),
-    })),
-  }),
-  'renewals-response': (random) => ({
-    results: random.list(() => ({
-      requestId: random.text(),
-      index: random.count(),
-      outcomes: random.list(() => ({
-        status: random.text(),
-        lastHeartbeatMs: random.count(),
-        heartbeatInterval: random.uint32() / 8,
-        unhealthyAfter: random.uint32() / 8,
-        removeAfter: random.uint32() / 8,
-        ...random.oneOf([{}, { leaderToken: random.count() }]),
-      })),
-      outcomeNumbers: random.list(() => random.uint32()),
-    })),
-    found: random.list(() => ({ lookupId: random.text(), leaseId: random.count() })),
   }),
   'different-history': (random) => ({ term: random.count(), appliedIndex: random.count() }),
   introduction: (random) => ({

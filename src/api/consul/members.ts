@@ -49,12 +49,13 @@ function nodesView(datacenter: string): ListingView<string> {
 
 /** As in Consul, this read needs no leader, and `?wan` lists only the servers. */
 export async function listMembers(request: RestRequest, { datacenter }: CompatOptions): Promise<Buffer> {
-  const { members } = await request.call.run(operations.status, undefined);
+  const { members, findings } = await request.call.run(operations.status, undefined);
   const texts = members.map(({ id, rest_address, reachable }) => {
     const { host = '', port = 0 } = endpointOf(rest_address ?? '') ?? {};
     return toJson({ Name: id, Addr: host, Port: port, isAlive: reachable }, 'consul', datacenter);
   });
-  if (!flagOf(request, 'wan')) {
+  // A member that is far behind still knows the servers from their reports, but its list of the nodes is out of date.
+  if (!flagOf(request, 'wan') && !findings?.some(({ code }) => code === 'far-behind')) {
     const read = { scope: { of: 'service', name: agentService }, view: nodesView(datacenter) } as const;
     const { value } = await request.call.run(operations.listing, read, { consistency: 'stale' });
     if (value) texts.push(value as string);

@@ -7,7 +7,7 @@ export const farBehindMs = 10_000;
 /**
  * Decides whether this member is *far behind*: the cluster works, and this member has not applied an entry that another
  * member had applied `farBehindMs` ago. Such a member serves no stale reads, because its clients can get current data
- * elsewhere.
+ * elsewhere. It stays far behind until it has what the others had `upToDateMs` ago, so that the state does not flap.
  *
  * The evidence comes from the members' reports and not from Raft, because reports arrive even if this member's disk
  * hangs, or if it reaches only a follower. Without such reports, this member's copy may be the best that a client can get.
@@ -17,6 +17,7 @@ export class LagDetector {
   readonly #recent: { readonly appliedIndex: number; readonly atMs: number }[] = [];
   /** The highest index in the reports before those. */
   #dueIndex = 0;
+  #isBehind = false;
 
   heard({ leaderId, cutOff, appliedIndex }: MemberReport, nowMs: number): void {
     if (leaderId === null || cutOff) return;
@@ -28,6 +29,8 @@ export class LagDetector {
   isFarBehind(appliedIndex: number, nowMs: number): boolean {
     const latest = this.#recent.at(-1);
     const isClusterWorking = latest !== undefined && nowMs - latest.atMs <= upToDateMs;
-    return isClusterWorking && appliedIndex < this.#dueIndex;
+    this.#isBehind &&= this.#recent.some((old) => nowMs - old.atMs >= upToDateMs && appliedIndex < old.appliedIndex);
+    this.#isBehind ||= appliedIndex < this.#dueIndex;
+    return isClusterWorking && this.#isBehind;
   }
 }

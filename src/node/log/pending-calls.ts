@@ -101,10 +101,6 @@ export class PendingCalls {
     return this.#writes.take();
   }
 
-  sentHeartbeats(): Pick<AppliedWrite, 'requestId' | 'command'>[] {
-    return this.#writes.sentHeartbeats();
-  }
-
   takeRead(isBusy = false): number | null {
     return this.#reads.take(isBusy);
   }

@@ -111,12 +111,6 @@ export class PendingWrites {
     return this.#rows.size === 0 || this.#usedBytes + memoryBytes <= maxPendingBytes * memoryShare;
   }
 
-  /** Returns the commands with heartbeats that the leader has received, as far as this member knows. */
-  sentHeartbeats(): Pick<AppliedWrite, 'requestId' | 'command'>[] {
-    const rows = [...this.#rows.values()].filter(({ isSent, command }) => isSent && command.type === 'heartbeats');
-    return rows.map(({ id, command }) => ({ requestId: id, command }));
-  }
-
   /** Lets the next turn send the outgoing rows, even if they could gather for a larger message. */
   hurry(): void {
     this.#isUrgent = true;

@@ -2,6 +2,7 @@ import type { Random } from '../../base/clock.ts';
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import { sealBlock } from '../../codec/block.ts';
 import type { RaftConfig } from '../../raft/types.ts';
+import { unsyncedLevel } from '../../registry/levels.ts';
 import { flowControlWindowBytes } from '../../transport/limits.ts';
 import { type MemberSettings, ticksOf, vouchMs } from '../context/settings.ts';
 
@@ -16,6 +17,7 @@ export function raftConfig(
   random: Random,
   openTerm: RaftConfig['openTerm'],
   dropped: RaftConfig['dropped'],
+  featureLevel: () => number,
 ): RaftConfig {
   const ticks = (durationMs: number) => ticksOf(durationMs, settings);
   const electionTicks = ticks(settings.electionTimeoutMs);
@@ -33,6 +35,7 @@ export function raftConfig(
     // A leader whose disk stalls for this long steps down. That tolerates a short stall, and still gives clients a
     // working leader soon.
     writeStallTicks: 8 * electionTicks,
+    maxUnsyncedBytes: () => (featureLevel() >= unsyncedLevel ? uncommitted : 0),
     vouchTicks: ticks(vouchMs),
     randomInteger: (bound) => random.integer(bound),
     openTerm,

@@ -10,7 +10,7 @@ import type { Position } from './call-types.ts';
 import { LagDetector } from './lag-detector.ts';
 import { PendingCalls } from './pending-calls.ts';
 import type { Proposals } from './proposals.ts';
-import type { AppliedWrite, ReplicatedLog, StateMachine } from './replicated-log.ts';
+import { type AppliedWrite, type ReplicatedLog, type StateMachine, upToDateMs } from './replicated-log.ts';
 import type { SnapshotKeeper } from './snapshot-keeper.ts';
 import { type FoundingState, StoredState } from './stored-state.ts';
 
@@ -45,6 +45,7 @@ export class Replica implements ReplicatedLog, Position {
   /** Only one write to the disk runs at a time. Meanwhile the Raft core collects the entries for the next write. */
   #diskWrite: Promise<void> | null = null;
   #diskWriteBeganMs = 0;
+  #lastWriteMs = 0;
   /** Applies the latest committed entries step by step. It is `null` when all of them are applied. */
   #applying: Sliced<void> | null = null;
   /** The writes that were applied in this turn. Their callers get the results at its end. */
@@ -150,6 +151,7 @@ export class Replica implements ReplicatedLog, Position {
     this.#diskWrite = this.#whenDone(environment.storage.write(write), () => {
       const durationMs = this.writeAgeMs;
       this.#diskWrite = null;
+      this.#lastWriteMs = durationMs;
       this.#parts.load.synced(durationMs);
       environment.metrics.writeCompleted(durationMs, entries.length, payloadBytes(entries));
       this.#raft.writeCompleted(id);
@@ -230,6 +232,13 @@ export class Replica implements ReplicatedLog, Position {
 
   get isFarBehind(): boolean {
     return this.lag.isFarBehind(this.appliedIndex, this.#context.nowMs());
+  }
+
+  /** Whether entries wait for a disk that is too slow to help a majority commit them in time. */
+  get isDiskStalled(): boolean {
+    if (Math.max(this.writeAgeMs, this.#lastWriteMs) <= upToDateMs) return false;
+    const { stableIndex, lastIndex } = this.#raft.status();
+    return stableIndex < lastIndex;
   }
 
   /** How long the current write to the disk has taken so far, or 0 if no write is in progress. */

@@ -167,6 +167,11 @@ export class SnapshotKeeper {
     // The history is synced first, because the events before the snapshot can no longer be rebuilt from the log.
     await environment.archive?.store({ sync: true });
     const index = capture.header.appliedIndex;
+    // A follower can apply entries before it has stored them, but a snapshot must end within the log on disk.
+    while (raft.status().stableIndex < index) {
+      if (this.#closed) return;
+      await new Promise<void>((resolve) => clock.after(settings.tickMs, resolve));
+    }
     const term = raft.termAt(index);
     if (term === null || index <= raft.status().snapshotIndex) return;
     const meta: SnapshotMeta = { index, term, membership: raft.membershipAt(index) };

@@ -10,9 +10,7 @@ import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { parseHeartbeatTarget, parseHeartbeatTargets } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import type { DiskBypass } from '../leases/disk-bypass.ts';
 import { extensionOf, isRenewed } from '../leases/lease-extension.ts';
-import { renewableLease } from '../leases/renewable-lease.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
 import type { Readiness } from './readiness.ts';
 
@@ -31,24 +29,16 @@ export class Heartbeats {
   readonly #log: ReplicatedLog;
   readonly #readiness: Readiness;
   readonly #scheduler: Scheduler;
-  readonly #bypass: DiskBypass | undefined;
   /**
    * The leases that are being renewed although their request exceeded a limit. Each lease has at most one such renewal.
    */
   readonly #overLimit = new Set<number>();
 
-  constructor(
-    state: () => RegistryState,
-    log: ReplicatedLog,
-    readiness: Readiness,
-    scheduler: Scheduler,
-    bypass?: DiskBypass,
-  ) {
+  constructor(state: () => RegistryState, log: ReplicatedLog, readiness: Readiness, scheduler: Scheduler) {
     this.#state = state;
     this.#log = log;
     this.#readiness = readiness;
     this.#scheduler = scheduler;
-    this.#bypass = bypass;
   }
 
   async renew(input: unknown, options: ServedOptions = {}): Promise<HeartbeatResult> {
@@ -192,16 +182,11 @@ export class Heartbeats {
       if (leaseId !== null) {
         const [renewed] = await this.#renewInLog([leaseId], options);
         if (renewed) return renewed;
-        // If this member has applied the failed renewal, its state is recent enough to show why the lease is gone.
-        if (!this.#bypass?.isAheadOfState) continue;
-      } else if (isUpToDate) break;
-      const leadersLeaseId = this.#bypass?.isOpen ? await this.#bypass.find(target, options.environments) : null;
-      if (leadersLeaseId !== null) {
-        const [renewed] = await this.#renewInLog([leadersLeaseId], options);
-        if (renewed) return renewed;
+        // This member has applied the failed renewal, so its state is recent enough to show why the lease is gone.
+        continue;
       }
-      // The catch-up that a batch shares may have begun before a renewal failed.
-      await (leaseId === null && leadersLeaseId === null ? level() : this.#readiness.catchUp(options));
+      if (isUpToDate) break;
+      await level();
       isUpToDate = true;
     }
     const instance = this.#state().catalog.find(target.name, target.id);
@@ -232,8 +217,22 @@ export class Heartbeats {
     return this.#readiness.untilServing(options).then(() => this.#log.renew(leaseIds, client));
   }
 
-  #leaseOf(target: HeartbeatTarget, { environments }: ServedOptions): number | null {
-    return renewableLease(this.#state(), target, environments);
+  /**
+   * The lease that a heartbeat for `target` renews; `null` if this member knows none that the caller may renew. Every
+   * kind of renewal finds its lease here, so this is where heartbeats meet the boundary of environments.
+   */
+  #leaseOf({ name, id, lease_id }: HeartbeatTarget, { environments }: ServedOptions): number | null {
+    const { catalog } = this.#state();
+    if (environments) {
+      const registration = catalog.registrationOf(name, id);
+      if (!registration || !isWithin(environments, registration)) return null;
+    }
+    const leaseId = catalog.leaseIdOf(name, id);
+    const listed = leaseId === null ? undefined : catalog.entryOfLease(leaseId)?.instance.registration;
+    if (listed?.source) return null;
+    if (lease_id !== undefined) return lease_id === leaseId ? leaseId : null;
+    // Without a lease id, a replaced process would get the leader token of the process that has its id now.
+    return listed?.confirms_handover ? null : leaseId;
   }
 
   notRenewable(

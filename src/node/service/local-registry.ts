@@ -43,7 +43,6 @@ import { causesLevel, withChecksOfLevel } from '../../registry/levels.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
-import type { DiskBypass } from '../leases/disk-bypass.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { RecentClients } from '../status/recent-clients.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
@@ -65,7 +64,6 @@ const maxIdDraws = 8;
 const reportedDelayMs = 1_000;
 
 interface RegistryParts extends WriteParts {
-  readonly bypass?: DiskBypass;
   readonly slowGateways: Pick<RecentClients, 'add'>;
   readonly watches: WatchHub;
   readonly quotas: Quotas;
@@ -118,7 +116,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     this.#readiness = readiness;
     this.tokens = new LocalTokens(context, writes);
     this.audit = new LocalAudit(context, readiness, parts.log);
-    this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.scheduler, parts.bypass);
+    this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.scheduler);
     this.#drains = new GuardedDrains(context, writes);
     this.#updates = new Updates(context, this.#heartbeats, (...update) => this.#submitUpdate(...update));
   }

@@ -74,7 +74,7 @@ export interface ObservedParts extends Stores {
     FoundingDriver,
     'isServing' | 'findings' | 'clusterIdentity' | 'founders' | 'isRestored' | 'isWaiting'
   >;
-  readonly replica: Pick<Replica, 'caughtUpAtMs' | 'isFarBehind' | 'writeAgeMs' | 'stored'>;
+  readonly replica: Pick<Replica, 'caughtUpAtMs' | 'isFarBehind' | 'isDiskStalled' | 'writeAgeMs' | 'stored'>;
   readonly snapshots: Pick<SnapshotKeeper, 'current'>;
   readonly leases: Pick<LeaseKeeper, 'report'>;
   readonly watches: {
@@ -217,6 +217,7 @@ export class LocalCluster implements ClusterService, Reports {
       term: raft.term,
       commitIndex: raft.commitIndex,
       appliedIndex: raft.appliedIndex,
+      unsyncedEntries: Math.max(0, raft.appliedIndex - raft.stableIndex),
       fingerprint: state.fingerprintAt(raft.appliedIndex) ?? 0,
       version: settings.version,
       uptimeSeconds: Math.floor((this.#context.nowMs() - this.#startedMs) / 1_000),
@@ -229,7 +230,7 @@ export class LocalCluster implements ClusterService, Reports {
       snapshotIndex: snapshot?.index ?? 0,
       snapshotBytes: snapshot?.sizeBytes ?? 0,
       snapshotWallMs: snapshot?.wallMs ?? 0,
-      cutOff: !isUpToDate(replica.caughtUpAtMs ?? this.#startedMs, this.#context.nowMs()),
+      cutOff: replica.isDiskStalled || !isUpToDate(replica.caughtUpAtMs ?? this.#startedMs, this.#context.nowMs()),
       unconnected: memberIds(raft.membership).filter((id) => environment.transport.problemWith(id) !== null),
       diskAlmostFull: (environment.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < neededBytes,
       featureLevel: settings.featureLevel ?? latestLevel,

@@ -3,7 +3,7 @@ import type { Load, MemberFigures } from '../../model/figures.ts';
 import type { MemberStatus } from '../../model/service.ts';
 import type { Membership, NodeId } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import type { MemberReport } from '../../transport/transport.ts';
+import { type MemberReport, storedIndexOf } from '../../transport/transport.ts';
 import type { Situation } from './diagnosis.ts';
 import type { HeardReport } from './member-reports.ts';
 
@@ -54,7 +54,7 @@ export function memberStatus(
     term: report?.term ?? 0,
     commit_index: report?.commitIndex ?? 0,
     applied_index: report?.appliedIndex ?? 0,
-    lag: report && leaderCommit !== null ? Math.max(0, leaderCommit - report.appliedIndex) : null,
+    lag: report && leaderCommit !== null ? Math.max(0, leaderCommit - storedIndexOf(report)) : null,
     version: report?.version ?? '',
     uptime_seconds: report?.uptimeSeconds ?? 0,
     rest_address: report?.restAddress ?? '',

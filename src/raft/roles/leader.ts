@@ -200,6 +200,10 @@ export class Leader {
       peer.refused(response.index, this.#log.lastIndexWithTermAtMost(response.hintIndex, response.hintTerm));
       return;
     }
+    if (response.unsynced) {
+      peer.received(response.index);
+      return;
+    }
     peer.accepted(response.index, this.#log.start.index);
     this.advanceCommit();
     this.#urgeSuccessor(peer);

@@ -61,6 +61,8 @@ export class Progress {
   learner: boolean;
   #mode: PeerProgress['mode'] = 'probe';
   #matchIndex = 0;
+  /** How far a peer with a slow disk has the log in memory. A crash can lower it, so only flow control uses it. */
+  #receivedIndex = 0;
   #nextIndex: number;
   readonly #inflight: InflightWindow;
   /** Whether a probe is outstanding. In `probe` mode, no further entries are sent until the peer responds. */
@@ -146,7 +148,19 @@ export class Progress {
     this.#inflight.freeThrough(index);
     const caughtUpWithLog = this.#mode === 'snapshot' && this.#matchIndex >= logStartIndex;
     const probeAnswered = this.#mode === 'probe' && index === this.#matchIndex;
-    if (caughtUpWithLog || probeAnswered) this.#enter('replicate', this.#matchIndex + 1);
+    if (caughtUpWithLog || probeAnswered) this.#enter('replicate', this.#firstMissingIndex);
+  }
+
+  /** Records that the peer has the leader's log up to `index` in memory, and has room for more. */
+  received(index: number): void {
+    this.#receivedIndex = Math.max(this.#receivedIndex, index);
+    this.#nextIndex = Math.max(this.#nextIndex, index + 1);
+    this.#inflight.freeThrough(index);
+    if (this.#mode === 'probe') this.#enter('replicate', this.#firstMissingIndex);
+  }
+
+  get #firstMissingIndex(): number {
+    return Math.max(this.#matchIndex, this.#receivedIndex) + 1;
   }
 
   /**
@@ -155,12 +169,13 @@ export class Progress {
    * that rejects everything is not flooded with appends. Returns false if the rejection is out of date.
    */
   refused(refusedIndex: number, agreeIndex: number): boolean {
+    this.#receivedIndex = Math.min(this.#receivedIndex, agreeIndex);
     switch (this.#mode) {
       case 'snapshot':
         return false;
       case 'replicate':
         if (refusedIndex <= this.#matchIndex) return false;
-        this.#enter('probe', this.#matchIndex + 1);
+        this.#enter('probe', this.#firstMissingIndex);
         this.#probeSent = this.#refusedAtMatchIndex === this.#matchIndex;
         this.#refusedAtMatchIndex = this.#matchIndex;
         return true;
@@ -188,7 +203,7 @@ export class Progress {
 
   /** Falls back to probing, because the transport lost appends to this peer. */
   unreachable(): void {
-    if (this.#mode === 'replicate') this.#enter('probe', this.#matchIndex + 1);
+    if (this.#mode === 'replicate') this.#enter('probe', this.#firstMissingIndex);
   }
 
   snapshotNeeded(): void {

@@ -1,5 +1,5 @@
 import { invariant } from '../assert.ts';
-import { lossShownBy, PeerRecords } from '../data-loss.ts';
+import { hasStoredTerm, lossShownBy, PeerRecords } from '../data-loss.ts';
 import type { RaftLog } from '../log.ts';
 import { generationOf, isVoter, memberIds } from '../membership.ts';
 import { type MessageBody, problemWith } from '../messages.ts';
@@ -81,6 +81,10 @@ export class Roles {
   /** The leader's state; `null` in any other role. */
   get leader(): Leader | null {
     return this.#state.role === 'leader' ? this.#state.leader : null;
+  }
+
+  get runsAhead(): boolean {
+    return this.#state.role === 'follower' && this.#persistence.runsAhead(this.#nowTick, this.#config);
   }
 
   // Time
@@ -271,7 +275,9 @@ export class Roles {
 
   #send(to: NodeId, body: MessageBody, logIndex = 0): void {
     // The body is spread last: with bodies of many shapes, V8 is seven times slower if the spread comes first.
-    this.#persistence.send({ from: this.#id, to, term: this.#term, ...body }, logIndex);
+    const message = { from: this.#id, to, term: this.#term, ...body };
+    if (to === this.#leaderId && this.runsAhead) this.#persistence.sendAhead(message, logIndex);
+    else this.#persistence.send(message, logIndex);
   }
 
   step(message: Step): void {
@@ -290,10 +296,7 @@ export class Roles {
       this.#fromLeader.lost(from, loss);
       return;
     }
-    // Pre-vote messages are not recorded, because they name a future term that no member has stored.
-    if (message.type !== 'pre-vote-request' && message.type !== 'pre-vote-response') {
-      this.#records.sentInTerm(from, message.term);
-    }
+    if (hasStoredTerm(message)) this.#records.sentInTerm(from, message.term);
     // If this log has the voter's last committed entry, both logs are equal up to that entry (paper, section 5.3).
     if ((message.type === 'pre-vote-response' || message.type === 'vote-response') && this.#state.role !== 'leader') {
       if (this.#log.termAt(message.commitIndex) === message.commitTerm) this.#log.commitTo(message.commitIndex);
@@ -303,7 +306,7 @@ export class Roles {
     else this.#dispatch(message);
   }
 
-  /** A peer reported how far it has applied the log. */
+  /** A peer reported how far it has applied and stored the log. */
   peerApplied(peer: NodeId, index: number): void {
     this.#records.applied(peer, index);
   }

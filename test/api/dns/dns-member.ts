@@ -22,7 +22,7 @@ const logger = pino({ level: 'silent' });
 const baseFlags = { 'tick-ms': '100' };
 const options = readOptions({ flags: baseFlags, environment: {} });
 
-function apisOf(member: Member) {
+export function apisOf(member: Member) {
   const { registry, cluster } = member;
   return { registry, cluster, compat: compatOf(member, options), authToken: null, passTokenOn: false, logger };
 }

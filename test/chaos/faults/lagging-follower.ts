@@ -6,7 +6,7 @@ import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../faul
 import { insist } from './insist.ts';
 
 /** This is long enough for a change of leader, and short enough for a write to get its result in time. */
-const writeDelayMs = 1_000;
+const delayMs = 1_000;
 
 const service = 'beside-lagging-follower';
 const path = `/v1/services/${service}`;
@@ -24,19 +24,20 @@ async function laggingFollower({ cluster, traffic, random }: Scene): Promise<Act
   const guarded = { permanent: true, metadata: { min_up: 1 } };
   for (const id of ['a', 'b']) await insist(healthy, 'POST', '/v1/services', registration(service, id, guarded));
   await insist(lagging, 'PATCH', `${path}/b/maintenance`, { draining: true });
-  cluster.controls(member).set({ writeDelayMs });
-  await cluster.controls(member).inForce();
+  // The follower still reaches the leader, but gets the refusal only from the successor.
+  const link = cluster.network.link(leader, member);
+  link.set({ kind: 'slow', delayMs, jitterMs: 0, bytesPerSecond: null });
 
   const draining = call(lagging, 'PATCH', `${path}/a/maintenance`, { draining: true }).catch(() => null);
   // No member shows that the leader has refused a drain. If this pause is too short, the drain simply succeeds.
-  await sleep(writeDelayMs / 4);
+  await sleep(delayMs / 4);
   await insist(healthy, 'PATCH', `${path}/b/maintenance`, { draining: false });
   await insist(healthy, 'PUT', `/v1/cluster/leader/${nameOf(successor)}`, undefined, asAdmin);
   const status = (await draining)?.status;
   return {
     what: `${nameOf(member)}, while ${nameOf(successor)} took the lead; its drain got ${status ?? 'no response'}`,
     heal: async () => {
-      cluster.controls(member).set({ writeDelayMs: 0 });
+      link.set({ kind: 'open' });
       const { body } = await insist(lagging, 'GET', `${path}/a`);
       if (status === 409 && body.draining) traffic.violation(`A drain got 409 at ${nameOf(member)}, and took effect`);
       for (const id of ['a', 'b']) await insist(healthy, 'DELETE', `${path}/${id}`);
@@ -44,4 +45,4 @@ async function laggingFollower({ cluster, traffic, random }: Scene): Promise<Act
   };
 }
 
-export const laggingFollowerFault: Fault = fault('lagging-follower', 'disk', laggingFollower, { comesAlone: true });
+export const laggingFollowerFault: Fault = fault('lagging-follower', 'network', laggingFollower, { comesAlone: true });

@@ -138,7 +138,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/node/log/replicated-log.ts',
     search: '  if (log.isFarBehind) return false;\n',
     replacement: '',
-    caughtBy: [{ test: 'test/node/log/lag-detector.test.ts', named: 'a member whose disk hangs' }],
+    caughtBy: [{ test: 'test/node/log/lag-detector.test.ts', named: 'a member that gets no entries' }],
   },
   {
     problem: 30,

@@ -2,7 +2,7 @@ import type { Mutation } from '../mutation.ts';
 
 const simulator = { simulatorSeeds: 20, world: 'overload' } as const;
 const slowDisks = { simulatorSeeds: 20, world: 'slow-disk' } as const;
-const bypass = { test: 'test/node/leases/disk-bypass.test.ts' };
+const slowFollower = { test: 'test/node/leases/slow-follower.test.ts' };
 const backlog = { test: 'test/base/runtime/backlog.test.ts' };
 
 /** Heartbeats that wait before the log. */
@@ -50,10 +50,10 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'One follower with a slow disk stops expiry',
-    file: 'src/node/leases/disk-bypass.ts',
-    search: 'if (!result) continue;',
-    replacement: 'if (!result || result.index > this.#log.appliedIndex) continue;',
-    caughtBy: [slowDisks],
+    file: 'src/node/log/raft-config.ts',
+    search: '? uncommitted : 0',
+    replacement: '? 0 : 0',
+    caughtBy: [slowDisks, slowFollower],
   },
   {
     problem: null,
@@ -73,34 +73,34 @@ export const overloadMutations: readonly Mutation[] = [
   },
   {
     problem: null,
-    title: 'A new instance expires, because the member with a slow disk does not know it yet',
-    file: 'src/node/service/heartbeats.ts',
-    search: 'this.#bypass?.isOpen ?',
-    replacement: 'false ?',
-    caughtBy: [slowDisks],
+    title: 'A leader commits by unsynced entries',
+    file: 'src/raft/roles/leader.ts',
+    search: 'if (response.unsynced) {',
+    replacement: 'if (false) {',
+    caughtBy: [slowFollower],
   },
   {
     problem: null,
-    title: 'A member with a slow disk explains a failed heartbeat by its old state',
-    file: 'src/node/service/heartbeats.ts',
-    search: 'if (!this.#bypass?.isAheadOfState) continue;',
-    replacement: 'continue;',
-    caughtBy: [bypass],
-  },
-  {
-    problem: null,
-    title: 'A member with a slow disk renews the instances of other environments',
-    file: 'src/node/leases/recent-renewals.ts',
-    search: 'limit?.environments',
-    replacement: 'undefined',
-    caughtBy: [bypass],
-  },
-  {
-    problem: null,
-    title: 'A member with a slow disk returns the old state of a renewed claim',
-    file: 'src/node/service/locks/lease-calls.ts',
-    search: 'this.#parts.bypass?.isAheadOfState',
+    title: 'A crash that loses an unsynced term counts as a loss of data',
+    file: 'src/raft/data-loss.ts',
+    search: "'unsynced' in message && message.unsynced",
     replacement: 'false',
-    caughtBy: [bypass],
+    caughtBy: [slowFollower],
+  },
+  {
+    problem: null,
+    title: 'A crash that loses unsynced entries counts as a loss of data',
+    file: 'src/node/peer-inbox.ts',
+    search: 'storedIndexOf(message)',
+    replacement: 'message.appliedIndex',
+    caughtBy: [slowFollower],
+  },
+  {
+    problem: null,
+    title: 'A snapshot ends at an unsynced entry',
+    file: 'src/node/log/snapshot-keeper.ts',
+    search: 'raft.status().stableIndex < index',
+    replacement: 'false',
+    caughtBy: [slowFollower],
   },
 ];

@@ -340,8 +340,8 @@ export const raftMutations: readonly Mutation[] = [
     problem: 19,
     title: 'Entries are handed out while a snapshot is being installed',
     file: 'src/raft/applying.ts',
-    search: 'return this.#restore === null && this.#isIdle && Math.min(',
-    replacement: 'return Math.min(',
+    search: 'return this.#restore === null && this.#isIdle && this.#next(',
+    replacement: 'return this.#next(',
     caughtBy: [{ test: 'test/raft/problems/snapshots.test.ts', named: 'snapshot during apply:' }],
   },
   {

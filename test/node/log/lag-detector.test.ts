@@ -1,17 +1,22 @@
+import type { AddressInfo } from 'node:net';
 import { status } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
-import { serveDns } from '../../api/dns/dns-member.ts';
+import { createRestServer } from '../../../src/api/rest/server.ts';
+import { apisOf, serveDns } from '../../api/dns/dns-member.ts';
 import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, type MemoryDisk } from '../memory-cluster.ts';
+import { withholdLog } from '../withhold-log.ts';
 
+/** At this level, a follower applies only the entries that it has stored. */
+const waitingForDisk = { featureLevel: 10 };
 const stale = { consistency: 'stale' } as const;
 const refusal = { code: 'service_unavailable', message: expect.stringContaining('is far behind') };
 
 /** A cluster in which `web` has one instance. The tests disturb the follower `member`. */
-async function runningCluster() {
+async function runningCluster(settings: { featureLevel?: number } = {}) {
   const clock = new HandClock();
-  const cluster = new MemoryCluster({}, clock);
+  const cluster = new MemoryCluster(settings, clock);
   const during = <T>(work: Promise<T>) => clock.during(work, 'a call', 3_600_000);
   const pass = (durationMs: number) => clock.pass(durationMs, 10);
   await cluster.start();
@@ -31,8 +36,8 @@ async function runningCluster() {
   return {
     ...{ clock, cluster, member, disk, leader, third, during, pass, register },
     count: () => during((async () => (await member.registry.getInstances('web', {}, stale)).value.length)()),
-    hangDisk() {
-      repair = disk.gate().open;
+    stopLog() {
+      repair = withholdLog(cluster, id);
       return repair;
     },
     cutFrom(other: string) {
@@ -42,11 +47,11 @@ async function runningCluster() {
   };
 }
 
-test('a member whose disk hangs refuses stale reads and DNS until it has caught up', async () => {
-  const { member, during, pass, register, count, hangDisk } = await runningCluster();
+test('a member that gets no entries refuses stale reads and DNS until it has caught up', async () => {
+  const { member, during, pass, register, count, stopLog } = await runningCluster();
   const dns = await serveDns(member);
   onTestFinished(() => dns.close());
-  const repair = hangDisk();
+  const repair = stopLog();
   await register(2);
   await pass(9_000);
   expect(await count()).toBe(1);
@@ -61,15 +66,28 @@ test('a member whose disk hangs refuses stale reads and DNS until it has caught 
 });
 
 test('a member that is far behind ends its open xDS streams', async () => {
-  const { member, during, pass, register, hangDisk } = await runningCluster();
+  const { member, during, pass, register, stopLog } = await runningCluster();
   const xds = await serveXds(member);
   onTestFinished(() => xds.close());
   const stream = xds.open().ask('assignment', ['web']);
   await during(stream.next());
-  hangDisk();
+  stopLog();
   await register(2);
   await pass(13_500);
   expect(await stream.end()).toMatchObject({ code: status.UNAVAILABLE });
+});
+
+test("a member that is far behind still lists the servers in Consul's API", async () => {
+  const { member, during, pass, register, stopLog } = await runningCluster();
+  const rest = createRestServer(apisOf(member));
+  await rest.listen({ host: '127.0.0.1', port: 0 });
+  onTestFinished(() => rest.close());
+  stopLog();
+  await register(2);
+  await pass(12_500);
+  const { port } = rest.server.address() as AddressInfo;
+  const response = await during(fetch(`http://127.0.0.1:${port}/v1/agent/members`));
+  expect(await response.json()).toMatchObject(ids.map((Name) => ({ Name })));
 });
 
 test('a member that reaches only a follower learns from it that it is far behind', async () => {
@@ -81,21 +99,21 @@ test('a member that reaches only a follower learns from it that it is far behind
 });
 
 test('a member that is cut off keeps answering, also while it catches up afterwards', async () => {
-  const { cluster, leader, third, pass, register, count, cutFrom, hangDisk } = await runningCluster();
+  const { cluster, leader, third, pass, register, count, cutFrom, stopLog } = await runningCluster();
   cutFrom(leader);
   cutFrom(third);
   await register(2);
   await pass(15_000);
   expect(await count()).toBe(1);
-  hangDisk();
+  stopLog();
   cluster.network.heal();
   await pass(5_000);
   expect(await count()).toBe(1);
 });
 
 test('a member that is far behind answers again when the cluster stops working', async () => {
-  const { cluster, leader, during, pass, register, count, hangDisk } = await runningCluster();
-  hangDisk();
+  const { cluster, leader, disk, during, pass, register, count } = await runningCluster(waitingForDisk);
+  onTestFinished(disk.gate().open);
   await register(2);
   await pass(12_500);
   await expect(count()).rejects.toMatchObject(refusal);
@@ -105,11 +123,26 @@ test('a member that is far behind answers again when the cluster stops working',
 });
 
 test('a member that is always a few seconds behind keeps answering', async () => {
-  const { clock, disk, pass, register, count } = await runningCluster();
+  const { clock, disk, pass, register, count } = await runningCluster(waitingForDisk);
   disk.beforeWrite = () => new Promise((resolve) => clock.after(3_000, resolve));
   for (let registered = 2; registered < 20; registered++) {
     await register(registered);
     await pass(1_000);
     expect(await count()).toBeLessThan(registered);
   }
+});
+
+test('a member stays far behind while its lag swings around the limit', async () => {
+  const { clock, disk, pass, register, count } = await runningCluster(waitingForDisk);
+  disk.beforeWrite = () => new Promise((resolve) => clock.after(7_000, resolve));
+  let outcomes = '';
+  for (let port = 2; port < 26; port++) {
+    await register(port);
+    await pass(1_000);
+    outcomes += await count().then(
+      () => 'served ',
+      () => 'refused ',
+    );
+  }
+  expect(outcomes).toMatch(/^(served )+(refused )+$/);
 });

@@ -4,6 +4,7 @@ import { RegistryError } from '../../../src/model/errors.ts';
 import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
+import { withholdLog } from '../withhold-log.ts';
 
 const tooFew = { code: 'too_few_instances' };
 
@@ -291,7 +292,7 @@ test.each([
   await register('other', { min_up: 1 });
   await drain('other');
   await drained('c');
-  const disk = cluster.disks.get('c')?.gate();
+  const release = withholdLog(cluster, 'c');
   const sent =
     what === 'a node'
       ? at('c').setNodeMaintenance({ node: 'h1', draining: true })
@@ -301,7 +302,7 @@ test.each([
   await drain('other', { draining: false });
   await done(cluster.member('a').transferLeader('b'));
   await clock.pass(200);
-  disk?.open();
+  release();
   expect(await done(response)).toMatchObject({ code });
   expect(await drained()).toHaveLength(left);
 });
@@ -312,7 +313,7 @@ test('a drain that its caller has repeated at another member has one outcome', a
   for (const id of ['x', 'y']) await register(id, { min_up: 1 });
   await drain('y');
   await drained('c');
-  const disk = cluster.disks.get('c')?.gate();
+  const release = withholdLog(cluster, 'c');
   cluster.network.cut('c', 'a');
   const options = { idempotencyKey: 'once' };
   const abandoned = at('c')
@@ -322,7 +323,7 @@ test('a drain that its caller has repeated at another member has one outcome', a
   await drain('y', { draining: false });
   await done(cluster.member('a').transferLeader('b'));
   await clock.pass(200);
-  disk?.open();
+  release();
   await done(abandoned);
   expect(await drained()).toEqual([]);
   expect(await drain('x', {}, options)).toMatchObject({ draining: true });

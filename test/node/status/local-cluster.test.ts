@@ -325,7 +325,7 @@ describe('the status of the cluster', () => {
 
   test('does not count a voter that is far behind the leader or does not follow it', async () => {
     const tolerated = async () => (await cluster.status()).failures_tolerated;
-    raft = raftOf({ appliedIndex: 50_000 });
+    raft = raftOf({ appliedIndex: 50_000, stableIndex: 50_000 });
     cluster.heard('a', reportOf({ commitIndex: 50_000, appliedIndex: 50_000 }));
     cluster.heard('c', reportOf({ role: 'follower', appliedIndex: 45_000 }));
     expect(await tolerated()).toBe(1);
@@ -730,7 +730,7 @@ test('what a member tells the others is where it stands and where it is reached'
   const position = { role: 'follower', commitIndex: 90, appliedIndex: 88, leaseClock: null } as const;
   const settings = { version: '2.0.0', restAddress: 'http://b', grpcAddress: 'b:1', heapLimitBytes: 2e9 };
   const own = { ...position, ...settings, optionDigests: [1], uptimeSeconds: 2, unconnected: ['c'] };
-  expect(cluster.ownReport()).toEqual(reportOf(own));
+  expect(cluster.ownReport()).toEqual(reportOf({ ...own, unsyncedEntries: 0 }));
 });
 
 test('the smallest heap is that of this member until one with less reports', () => {

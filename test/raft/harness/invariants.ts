@@ -32,6 +32,10 @@ export class InvariantChecker implements ClusterObserver {
   // Observed as it happens
 
   sent(packet: Packet): void {
+    // This packet promises nothing. `#checkDurable` fails if a leader commits by it.
+    if ('unsynced' in packet && packet.unsynced) return;
+    // The harness sends this packet, and only repeats the leader's term in it.
+    if (packet.type === 'snapshot-delivered') return;
     const isPreVote = packet.type === 'pre-vote-request' || packet.type === 'pre-vote-response';
     if (!isPreVote) this.#terms.set(packet.from, Math.max(this.#terms.get(packet.from) ?? 0, packet.term));
     if (packet.type === 'vote-request') this.#voted(packet.from, packet.from, packet.term);

@@ -122,7 +122,8 @@ export class SimulatedMember {
   takeSnapshot(keepAfterIndex = this.machineIndex): SnapshotMeta | null {
     const index = this.machineIndex;
     const term = this.core.termAt(index);
-    if (term === null || index <= this.core.status().snapshotIndex) return null;
+    const { snapshotIndex, stableIndex } = this.core.status();
+    if (term === null || index <= snapshotIndex || index > stableIndex) return null;
     const meta = { index, term, membership: this.core.membershipAt(index) };
     const keep = Math.max(keepAfterIndex, this.core.status().logStart.index);
     this.disk.commitSnapshot(meta, keep);

@@ -2,14 +2,11 @@ import { harmlessDelayMs } from '../../../model/leases/heartbeat-delays.ts';
 import type { ServedOptions } from '../../../model/service.ts';
 import type { BareLease } from '../../../registry/locks/bare-leases.ts';
 import type { MemberContext } from '../../context/member-context.ts';
-import type { DiskBypass } from '../../leases/disk-bypass.ts';
 import type { Quotas } from '../../log/quotas.ts';
 import type { Readiness } from '../readiness.ts';
 import { type WriteParts, Writes } from '../writes/writes.ts';
 
 export interface LeaseParts extends WriteParts {
-  /** With this part, `renew` resolves only when this member has applied the renewal, even if its disk is slow. */
-  readonly bypass?: Pick<DiskBypass, 'isAheadOfState'>;
   readonly quotas: Pick<Quotas, 'leaseBytes'>;
 }
 
@@ -52,7 +49,7 @@ export class LeaseCalls {
   }
 
   /**
-   * Renews a lease among the heartbeats of the instances.
+   * Renews a lease among the heartbeats of the instances. When the promise resolves, this member has applied the renewal.
    * A request that exceeds a limit of the API still renews its lease, unless another such request is doing that.
    * @param name the text that `changed` gets for this lease
    * @returns false if the lease has ended or cannot be renewed
@@ -70,7 +67,6 @@ export class LeaseCalls {
       const life = (lifeMs ?? Number.MAX_SAFE_INTEGER) / 1_000;
       const harmlessMs = harmlessDelayMs({ heartbeat_interval: life / 3, unhealthy_after: life, remove_after: life });
       const [renewed] = await this.#parts.log.renew([leaseId], client, harmlessMs);
-      if (this.#parts.bypass?.isAheadOfState) await this.readiness.catchUp(options);
       return Boolean(renewed);
     } finally {
       if (overLimit) this.#overLimit.delete(leaseId);
