@@ -38,6 +38,7 @@ export const searches: readonly string[] = [
   'registry/determinism',
   'server/security/matrix',
   'simulation/client-hours',
+  'simulation/fleet/seeds',
   'storage/crash',
   'storage/every-byte',
   'storage/leveldb-tables',

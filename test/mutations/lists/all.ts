@@ -2,6 +2,7 @@ import type { Mutation } from '../mutation.ts';
 import { agentMutations } from './agents.ts';
 import { apiMutations } from './apis.ts';
 import { checkMutations } from './checks.ts';
+import { fleetMutations } from './fleet.ts';
 import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
 import { lockMutations } from './locks.ts';
@@ -37,6 +38,7 @@ const layers = [
   registryMutations,
   presumptionMutations,
   verdictMutations,
+  fleetMutations,
   apiMutations,
   storageMutations,
   typescriptClientMutations,

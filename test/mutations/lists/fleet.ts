@@ -1,0 +1,37 @@
+import type { Mutation } from '../mutation.ts';
+
+/** Reports that disagree with what really runs. Random days of the simulated fleet must find each of them. */
+export const fleetMutations: readonly Mutation[] = [
+  {
+    problem: null,
+    title: 'A fleet reads as up while a bad release has taken most instances of a service',
+    file: 'src/views/verdict/states.ts',
+    search: 'tally.serving * 2 < capacity.before',
+    replacement: 'capacity.before < 0',
+    caughtBy: [{ simulatorSeeds: 100, from: 28, world: 'fleet' }],
+  },
+  {
+    problem: null,
+    title: 'A fleet gets no alert for a total outage while one instance is in maintenance',
+    file: 'src/views/verdict/states.ts',
+    search: 'if (capacity.unhealthy.length + capacity.removed.length > 0)',
+    replacement: 'if (tally.draining === 0 && capacity.unhealthy.length + capacity.removed.length > 0)',
+    caughtBy: [{ simulatorSeeds: 200, from: 124, world: 'fleet' }],
+  },
+  {
+    problem: null,
+    title: 'A fleet reads as partly down during a healthy scale-out',
+    file: 'src/views/verdict/capacity.ts',
+    search: 'past.restarting.get(id) ?? first',
+    replacement: 'past.restarting.get(id)',
+    caughtBy: [{ simulatorSeeds: 100, from: 27, world: 'fleet' }],
+  },
+  {
+    problem: null,
+    title: 'A fleet is partly down, and the explanation ignores the failures that the verdict counts',
+    file: 'src/views/why/outages.ts',
+    search: '  if (open) return open;\n',
+    replacement: '',
+    caughtBy: [{ simulatorSeeds: 100, from: 28, world: 'fleet' }],
+  },
+];

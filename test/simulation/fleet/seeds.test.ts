@@ -1,0 +1,36 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { SimulatedRandom } from '../random.ts';
+import { describeViolation, replayCommand } from '../replay.ts';
+import { simulate } from '../run.ts';
+import { live } from './live.ts';
+import { randomDay } from './random-day.ts';
+
+const world = 'fleet';
+const limitMs = 120_000;
+
+/** Each of these seeds has found a fault of the reports. */
+const seeds = [10, 27, 28, 29, 31, 33, 54, 124];
+
+test.each(seeds)(
+  'a fleet keeps its promises under seed %i',
+  async (seed) => {
+    const result = await simulate(seed, { world });
+    expect(
+      result.violation,
+      `${describeViolation(result)}\nreplay it with: ${replayCommand(seed, { world })}`,
+    ).toBeNull();
+    expect(result.counts['4-wrong-count'], 'the looks at which the reports were judged').toBeGreaterThan(0);
+  },
+  limitMs,
+);
+
+test('a day tells the same story every time', { timeout: limitMs }, async () => {
+  const day = randomDay(new SimulatedRandom('fleet 33'));
+  const tell = async () => (await live(day, [1, 2, 3, 4, 5], false)).text;
+  expect(await tell()).toBe(await tell());
+});
+
+test.each(['truth.ts', 'bounds.ts', 'capacity.ts', 'day.ts'])('%s takes no rule from the product', (file) => {
+  expect(readFileSync(new URL(file, import.meta.url), 'utf8')).not.toContain('/src/');
+});
