@@ -11,7 +11,7 @@ export async function accepting(address: Address, signal: AbortSignal): Promise<
   signal.throwIfAborted();
 }
 
-function accepts({ host, port }: Address): Promise<boolean> {
+export function accepts({ host, port }: Address): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: connectTimeoutMs });
     const end = (isAccepted: boolean) => {

@@ -6,6 +6,7 @@ import type { ManifestClient } from '../../../client/index.ts';
 import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
+import { endpointsOf } from '../../../model/endpoints.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { RegistrationBody } from '../../../model/records.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
@@ -22,7 +23,7 @@ import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../term
 import { renderData } from '../../terminal/output.ts';
 import { within } from '../../terminal/stop-signals.ts';
 import { terminalUse } from '../locks/terminal-use.ts';
-import { accepting } from './accepting.ts';
+import { accepting, accepts } from './accepting.ts';
 import { ChildCommand, obstacleTo } from './child-command.ts';
 
 /** A registry that does not respond delays the start of the service, and the exit of this process, by at most this time. */
@@ -58,7 +59,7 @@ const mistakes: ReadonlySet<string> = new Set([
   'forbidden',
 ]);
 
-/** If the service accepts no connections after this time, a notice is printed, because `--ready-at` may be wrong. */
+/** If the service accepts no connections after this time, a notice is printed, because its address may be wrong. */
 const readyNoticeMs = 10_000;
 
 const separatorHint = 'write -- before the command to run, such as: --keep-alive -- node server.js';
@@ -269,6 +270,7 @@ async function runRegistered(
     }
     const ready = conditions.length > 0 ? Promise.all(conditions) : null;
     const registering = await startRegistration(client, registration, ready, stopping.signal, report);
+    if (!readyAt) warnUnlessListening(registration, stopping.signal, report);
     let ending: Promise<void> | undefined;
     const deregister = (exitCode?: number) => {
       ending ??= endRegistration(registering, registration, child.reasonForEnd(exitCode), report);
@@ -315,6 +317,26 @@ async function whenReady(address: Address, stopping: AbortSignal, report: (text:
   } finally {
     clearTimeout(notice);
   }
+}
+
+/** Tries the main address once, after `readyNoticeMs`. If the members probe the instance, their checks judge it instead. */
+function warnUnlessListening(
+  { interfaces, metadata, checks = [] }: RegistrationBody,
+  stopping: AbortSignal,
+  report: (text: string) => void,
+): void {
+  const main = endpointsOf(interfaces, metadata).find(
+    ({ type }) => !/^udp$/i.test(type) && !/^udp:/i.test(interfaces[type] ?? ''),
+  );
+  if (!main || checks.some(({ type }) => type !== 'ttl')) return;
+  const address = formatAddress(main);
+  const warning =
+    `warning: your service accepts no connections at ${address} after ${readyNoticeMs / 1_000} s, but its heartbeats tell clients that it is up. ` +
+    `Check that address, or add --ready-at ${address} to register the service only when it listens`;
+  const timer = setTimeout(async () => {
+    if (!(await accepts(main)) && !stopping.aborted) report(warning);
+  }, readyNoticeMs).unref();
+  stopping.addEventListener('abort', () => clearTimeout(timer));
 }
 
 /**

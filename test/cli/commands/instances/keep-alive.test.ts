@@ -1,9 +1,10 @@
 import { EventEmitter } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ChildCommand } from '../../../../src/cli/commands/instances/child-command.ts';
 import { freePorts } from '../../../process/cluster.ts';
 import { waitFor } from '../../../process/wait-for.ts';
@@ -184,6 +185,29 @@ describe('register --keep-alive', () => {
     expect((await ended).code).toBe(77);
     expect(wasStopping).toBe(false);
     expect(writes(registry).filter((write) => write === deregister)).toHaveLength(1);
+  });
+
+  it.each([false, true])('warns after 10 s unless the service listens (listens: %s)', async (listens) => {
+    const [port] = await freePorts(1);
+    const { url } = await member();
+    const signals = new EventEmitter();
+    const stop = vi.fn().mockImplementationOnce(() => signals.emit('SIGTERM'));
+    const service = createServer((socket) => socket.resume().on('close', stop));
+    if (listens) service.listen(port, '127.0.0.1');
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true });
+    onTestFinished(() => {
+      vi.useRealTimers();
+      service.close();
+    });
+    const skipWait = vi.fn().mockImplementationOnce(() => setImmediate(() => vi.advanceTimersByTime(10_000)));
+    const onError = (text: string) => {
+      if (text.includes('registered a/a-1')) skipWait();
+      if (text.includes('warning')) stop();
+    };
+    const line = [...flags, '--interface', `REST=http://127.0.0.1:${port}`, '--url', url, '--', 'sleep', '20'];
+    const { code, err } = await run(line, { signals, onError });
+    expect(code).toBe(143);
+    expect(err.includes(`add --ready-at 127.0.0.1:${port}`)).toBe(!listens);
   });
 
   describe('with --ready-at', () => {
