@@ -77,7 +77,13 @@ export interface Problem {
   readonly dependents: readonly string[];
   readonly dependents_total: number;
   /** The last instance that the service had, if it has none now; otherwise, or if that instance is unknown, `null`. */
-  readonly last_seen: { readonly id: string; readonly version: string; readonly at: string } | null;
+  readonly last_seen: {
+    readonly id: string;
+    /** A name for people, such as "web on h1". Only the instance of a host agent has one. */
+    readonly label?: string | undefined;
+    readonly version: string;
+    readonly at: string;
+  } | null;
   /**
    * The number of instances that served over the last 30 minutes: the first value, and the latest 60 changes. If the
    * service is down only in production, only instances in production count.

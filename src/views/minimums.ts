@@ -5,6 +5,7 @@ import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { environmentOf, whyNotCounted } from '../model/drains/guard.ts';
 import type { Instance, RegistryEvent, Tombstone } from '../model/machine.ts';
+import { instanceLabel } from '../model/nodes/instance-names.ts';
 import type { MinimumNote, Overview } from '../model/overview.ts';
 import { assumedEnvironment } from '../model/records.ts';
 import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
@@ -25,7 +26,10 @@ interface Noted {
 }
 
 /** The removal of a draining instance. */
-type Absence = Pick<Tombstone, 'id' | 'atWallMs'>;
+interface Absence {
+  readonly label: string;
+  readonly atWallMs: number;
+}
 
 /** Collects the overview's notes on minimums. Only the notes that the overview shows are put into words. */
 export class MinimumNotes {
@@ -104,11 +108,11 @@ function sentencesOnBlock(size: number, absent: readonly Absence[]): readonly st
     return [
       `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}. Add an instance or lower min_up.`,
     ];
-  const ids = listOf(absent.map(({ id }) => id));
+  const labels = listOf(absent.map(({ label }) => label));
   return [
     absent.length === 1
-      ? `Instance ${ids} left at ${timeOf(last.atWallMs)} while it was drained, and has not returned.`
-      : `Instances ${ids} left while they were drained, the last at ${timeOf(last.atWallMs)}, and have not returned.`,
+      ? `Instance ${labels} left at ${timeOf(last.atWallMs)} while it was drained, and has not returned.`
+      : `Instances ${labels} left while they were drained, the last at ${timeOf(last.atWallMs)}, and have not returned.`,
     'Further drains wait until an instance returns or is added.',
   ];
 }
@@ -153,7 +157,12 @@ function* findingAbsent(
   latestFirst: readonly RegistryEvent[],
   tombstones: readonly Tombstone[],
 ): Sliced<readonly Absence[]> {
-  const absent = new Map<string, Absence>(tombstones.map((each) => [each.id, each]));
+  const absent = new Map<string, Absence>(
+    tombstones.map(({ name, id, drain, atWallMs }) => [
+      id,
+      { label: instanceLabel({ name, id, metadata: drain?.metadata ?? {} }), atWallMs },
+    ]),
+  );
   for (const { instance } of latestFirst) absent.delete(instance.registration.id);
   const known = new Set<string>();
   for (const event of latestFirst.toReversed()) {
@@ -161,7 +170,8 @@ function* findingAbsent(
     const { id } = event.instance.registration;
     const [oldest = id] = absent.keys();
     if (event.previous === null) absent.delete(known.has(id) ? id : oldest);
-    else if (isRemoval(event) && event.previous.maintenance?.draining) absent.set(id, { id, atWallMs: event.atMs });
+    else if (isRemoval(event) && event.previous.maintenance?.draining)
+      absent.set(id, { label: instanceLabel(event.instance.registration), atWallMs: event.atMs });
     known.add(id);
   }
   return [...absent.values()];

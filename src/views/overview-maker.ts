@@ -2,6 +2,7 @@ import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
+import { instanceLabel } from '../model/nodes/instance-names.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
 import { standingOf } from '../model/traffic.ts';
 import { type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
@@ -448,6 +449,7 @@ function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDepen
   const service = catalog.service(name);
   const [last] = service ? [] : history.ofService(name);
   const { id = '', version = '' } = last?.instance.registration ?? {};
+  const label = last && instanceLabel(last.instance.registration);
   const { expired, flapping } = failures;
   /**
    * The ids of the affected instances by kind of problem. For the other kinds, the unhealthy instances are affected.
@@ -469,7 +471,7 @@ function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDepen
     gone: lostOf(catalog, name, lost),
     problem: {
       ...summary,
-      last_seen: last ? { id, version, at: formatTimestamp(last.atMs) } : null,
+      last_seen: last ? { id, ...(label !== id && { label }), version, at: formatTimestamp(last.atMs) } : null,
     },
   };
 }

@@ -144,11 +144,16 @@ class ServiceSummary(Judged):
     changed_at: Optional[str]
 
 
-class LastInstance(TypedDict):
+class _LastInstanceBase(TypedDict):
     id: str
     version: str
     #: When it was removed.
     at: str
+
+
+class LastInstance(_LastInstanceBase, total=False):
+    #: For the instance of a host agent, a name such as "web on h1".
+    label: str
 
 
 class UpCount(TypedDict):

@@ -331,7 +331,7 @@ function Outlook({ problem }: { readonly problem: Problem }) {
   if (lastSeen) {
     return (
       <>
-        Last seen: {labelOf(lastSeen.id)}
+        Last seen: {lastSeen.label ?? lastSeen.id}
         {statedVersion(lastSeen.version) && `, version ${lastSeen.version}`}.
       </>
     );

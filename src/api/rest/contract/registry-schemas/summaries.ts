@@ -95,7 +95,12 @@ const problem = fieldsOf<Problem>()({
     ),
   dependents_total: count,
   last_seen: z
-    .object({ id, version, at: timestamp })
+    .object({
+      id,
+      label: z.string().optional().describe('For the instance of a host agent, a name such as "web on h1".'),
+      version,
+      at: timestamp,
+    })
     .nullable()
     .describe('For a service without instances, the instance that was removed last. null if unknown.'),
   up_history: z
