@@ -84,6 +84,29 @@ describe('a node in the reports', () => {
     expect(summary).toContain('shop-3 on web-3 was drained');
   });
 
+  it('needs attention while its agent runs and all of its several services fail', () => {
+    const hosts = new Hosts();
+    for (const instance of ['shop/shop-1', 'shop/shop-4', 'db/db-4']) hosts.set(instance, 'own', 'critical', 'refused');
+    expect(hosts.overview.node_problems).toBeUndefined();
+    hosts.wait(5);
+    hosts.set('mail/mail-4', 'own', 'critical', 'refused');
+    expect(hosts.overview.node_problems).toEqual([
+      { node: 'web-4', address: '10.0.0.4', kind: 'services', services: 3, since: hosts.now },
+    ]);
+    expect(renderOverview(hosts.overview, false)).toContain('its agent runs, but all its services fail');
+    hosts.set('db/db-4', 'own', 'passing');
+    expect(hosts.overview.node_problems).toBeUndefined();
+  });
+
+  it('does not count as serving while it is drained, and needs no attention', async () => {
+    const hosts = new Hosts();
+    for (const at of [1, 2, 3, 4]) {
+      hosts.drain(`${agentService}/web-${at}`);
+      expect((await hosts.why(agentService)).verdict).toMatchObject({ serving: 4 - at, needs_attention: false });
+      expect(hosts.overview.problems).toEqual([]);
+    }
+  });
+
   it('is the one cause of all that a dead host takes with it', async () => {
     const hosts = new Hosts();
     hosts.killWeb4();
