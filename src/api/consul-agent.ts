@@ -18,7 +18,7 @@ import { ownedBySource } from '../model/sources/source-errors.ts';
 import { isInMaintenance } from '../model/traffic.ts';
 import { renewOne } from './heartbeats.ts';
 import { beginMaintenance } from './nodes/hosted-maintenance.ts';
-import { findNode, refuseTakenName, requireDeadNode } from './nodes/node-names.ts';
+import { findNode, leaseToReplace, refuseTakenName, requireDeadNode } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
 /** How often a write is tried while other writes change the same instance. */
@@ -60,16 +60,21 @@ export class ConsulAgent {
     if (refusal) throw refusal;
     // A repeated request must compare again, and not get the results of the first request's writes.
     const options = { ...this.#optionsFor(name), idempotencyKey: undefined };
-    const [before, holder] = await Promise.all([
-      this.#find('service', serviceId, this.#options, agent),
-      findNode(this.#compat, hosted.node.name, this.#options),
-    ]);
+    const findHolder = () => findNode(this.#compat, hosted.node.name, this.#options);
+    const finding = this.#find('service', serviceId, this.#options, agent);
+    const [before, holder] = await Promise.all([finding, hosted.service ? findHolder() : finding]);
     refuseTakenName(hosted, holder, this.#services.registry);
     let instance = before;
     if (!before || !isRegisteredAs(before, wanted)) {
       const isRenamed = before !== undefined && before.registration.name !== name;
-      const body = before && !isRenamed ? { ...wanted.body, lease_id: before.leaseId } : wanted.body;
-      await this.#compat.registerHosted({ ...wanted, body }, options);
+      const body = before && !isRenamed ? { ...wanted.body, ...leaseToReplace(hosted, before) } : wanted.body;
+      try {
+        await this.#compat.registerHosted({ ...wanted, body }, options);
+      } catch (error) {
+        // If another agent has won the name since the read, the refusal must name that agent.
+        if (hasCode(error, 'lease_mismatch')) refuseTakenName(hosted, await findHolder(), this.#services.registry);
+        throw error;
+      }
       if (isRenamed) await this.#remove(before);
       // This member has applied its own write, so it need not ask the leader.
       instance = await this.#compat.find(consulKey(agent, 'service', serviceId), { ...options, consistency: 'stale' });
@@ -96,17 +101,17 @@ export class ConsulAgent {
           this.#compat.setCheck({ name, id, check, status, output }, options),
         ),
       );
+    // Failures come first, so that the instance never looks healthier than before or after the request. An instance that
+    // has failed can also always be drained, and one that has recovered must get no traffic before its drain.
+    await write(changed.filter(({ status }) => status === 'critical'));
     let refusal: string | undefined;
     if (typeof maintenance === 'string' && !isInMaintenance(instance)) {
-      // An instance that has failed can always be drained, and one that has recovered must get no traffic before its drain.
-      await write(changed.filter(({ status }) => status === 'critical'));
       const parts = { registry: this.#services.registry, compat: this.#compat, caller: this.#caller };
       refusal = await beginMaintenance(parts, instance, maintenance, { ...this.#options, idempotencyKey: undefined });
-      await write(changed.filter(({ status }) => status !== 'critical'));
-    } else {
-      await write(changed);
-      if (maintenance === null && isInMaintenance(instance)) await this.#compat.drain({ name, id }, null, options);
     }
+    await write(changed.filter(({ status }) => status !== 'critical' && status !== 'passing'));
+    await write(changed.filter(({ status }) => status === 'passing'));
+    if (maintenance === null && isInMaintenance(instance)) await this.#compat.drain({ name, id }, null, options);
     // The request shows that the agent is alive. This comes last, so that the instance gets no traffic with old results.
     if (ofAgent?.status !== 'passing')
       await this.#compat.setCheck({ name, id, check: agentCheckId, status: 'passing', output: '' }, options);

@@ -27,6 +27,7 @@ import {
   levelOf,
   locksLevel,
   mergedElectionsLevel,
+  nodeNamesLevel,
   presumptionLevel,
   serviceOrderLevel,
   sourcesLevel,
@@ -38,6 +39,7 @@ import type { Tombstones } from './memories.ts';
 import { presumptionOf } from './presumptions.ts';
 import { Copies } from './sources/copies.ts';
 import { SourceTable } from './sources/source-table.ts';
+import { refusalOfTakenName } from './taken-node-names.ts';
 import { TokenTable } from './token-table.ts';
 
 /** A read-only view of the counters and clocks of the state machine. */
@@ -131,7 +133,10 @@ export class CommandExecutor {
     if (refusal) return refusal;
     switch (command.type) {
       case 'register':
-        return this.#instances.register(command);
+        return (
+          (this.featureLevel >= nodeNamesLevel && refusalOfTakenName(command, this.#catalog)) ||
+          this.#instances.register(command)
+        );
       case 'heartbeats':
         return yield* this.#instances.heartbeats(command);
       case 'deregister':

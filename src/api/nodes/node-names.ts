@@ -2,6 +2,8 @@ import { type CompatService, keyOfNodeInstance } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { HostedInstance } from '../../model/nodes/hosted.ts';
+import { claimOf, isHolderOf } from '../../model/nodes/name-claims.ts';
+import { silentSince } from '../../model/nodes/nodes.ts';
 import type { ServedOptions, ServedRegistry } from '../../model/service.ts';
 
 /** Returns the instance that stands for the node with this name, if a host agent has registered one. */
@@ -9,17 +11,22 @@ export function findNode(compat: CompatService, name: string, options: ServedOpt
   return compat.find(keyOfNodeInstance(name), options);
 }
 
-function claimOf({ registration }: Instance): string | undefined {
-  return registration.compat?.consul.hosted?.claim;
+function isSilent(holder: Instance): boolean {
+  return silentSince(holder) !== undefined;
 }
 
-function isSilent({ checks }: Instance): boolean {
-  return checks?.[0]?.status === 'critical';
+/**
+ * Returns the lease that a registration may replace. An agent that takes over the name of a silent node gets none, so the
+ * state machine refuses it if that node has reported meanwhile.
+ */
+export function leaseToReplace({ node, claim, service }: HostedInstance, before: Instance): { lease_id?: number } {
+  const takesOver = !service && claim && !isHolderOf(before.registration, claim, node.address);
+  return takesOver ? {} : { lease_id: before.leaseId };
 }
 
 /** A session that is bound to another machine would outlive its holder. @throws RegistryError `validation_error` */
 export function refuseSessionOfRival(name: string, holder: Instance, claim: string | undefined): void {
-  if (claim === undefined || (claimOf(holder) ?? claim) === claim) return;
+  if (claim === undefined || (claimOf(holder.registration) ?? claim) === claim) return;
   const held = holder.registration.compat?.consul.address;
   throw new RegistryError(
     'validation_error',
@@ -48,9 +55,7 @@ export function refuseTakenName(
   registry: ServedRegistry,
 ): void {
   const held = holder?.registration.compat?.consul.address;
-  const heldClaim = holder && claimOf(holder);
-  const isHolder = heldClaim && claim ? [claim.id, claim.previous].includes(heldClaim) : held === address;
-  if (!holder || held === undefined || isHolder || isSilent(holder)) return;
+  if (!holder || held === undefined || isHolderOf(holder.registration, claim, address) || isSilent(holder)) return;
   const { name: service, id } = holder.registration;
   registry.noteRefusedHeartbeat?.({ address, name: service, id, lacksRight: false, isRival: true });
   throw new RegistryError(

@@ -31,8 +31,8 @@ export function toHostedRegistration(hosted: HostedInstance): HostedRegistration
     remove_after: check.of_node ? undefined : check.remove_after,
   }));
   const ofAgent = { id: agentCheckId, type: 'ttl', remove_after: nodeRemovalSeconds } as const;
-  // The drain is a second write, and a new instance must get no traffic before it.
-  const status = typeof maintenance === 'string' ? 'critical' : 'passing';
+  // The drain is a second write, and a new instance of a service must get no traffic before it.
+  const status = hosted.service && typeof maintenance === 'string' ? 'critical' : 'passing';
   const details: ConsulCheck[] = [
     { name: 'Serf Health Status', notes: '', status, ofNode: true },
     ...checks.map(({ name, notes, status, kind, of_node }) => ({ name, notes, status, kind, ofNode: of_node })),
@@ -83,10 +83,16 @@ function invalidService(problem: string): RegistryError {
 /** Whether the listed instance has this registration. The first statuses of the checks do not count. */
 export function isRegisteredAs({ registration }: Instance, { body, own }: HostedRegistration): boolean {
   const textOf = (
-    { version, interfaces }: Pick<HostedRegistration['body'], 'version' | 'interfaces'>,
+    { version, interfaces, metadata }: Pick<HostedRegistration['body'], 'version' | 'interfaces' | 'metadata'>,
     { checks, compat }: Pick<Registration, 'checks' | 'compat'>,
   ) =>
-    sortedJson([version, interfaces, checks, { ...compat?.consul, checks: compat?.consul.checks.map(withoutStatus) }]);
+    sortedJson([
+      version,
+      interfaces,
+      metadata,
+      checks,
+      { ...compat?.consul, checks: compat?.consul.checks.map(withoutStatus) },
+    ]);
   return textOf(registration, registration) === textOf(body, own);
 }
 

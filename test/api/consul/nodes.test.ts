@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../../src/model/nodes/hosted.ts';
 import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { lockReadsFailSeconds, nodeHeartbeatSeconds } from '../../../src/model/nodes/node-times.ts';
@@ -133,6 +133,74 @@ test('a silent node loses its traffic, its default sessions and its name, but no
   await host(clone);
   expect(await read('catalog/nodes')).toMatchObject([{ Address: '10.0.0.8' }]);
   expect((await registry.heartbeats(instances.slice(0, 1))).failed).toMatchObject([{ error: 'lease_mismatch' }]);
+});
+
+test.each([
+  ['free', null],
+  ['free', 'repair'],
+  ['silent', null],
+])('only one of two simultaneous claims gets a %s name (maintenance: %s)', async (state, maintenance) => {
+  const { host, put, read, registry, clock } = await started();
+  if (state === 'silent') {
+    await host({ claim: { id: 'gone' } });
+    await clock.advance(60_000);
+  }
+  // Both requests have read the holder of the name before either of them writes.
+  const { registerHosted } = registry.compat;
+  const writes = vi.spyOn(registry.compat, 'registerHosted').mockImplementation(async (...write) => {
+    await vi.waitUntil(() => writes.mock.calls.length >= 2, 10_000);
+    return registerHosted(...write);
+  });
+  const rivals = [8, 9].map((at) => ({
+    node: { ...node, address: `10.0.0.${at}` },
+    claim: { id: `boot${at}` },
+    maintenance,
+  }));
+  const responses = await Promise.all(rivals.map(put));
+  expect(responses.map(({ status }) => status).sort()).toEqual([200, 409]);
+  const winner = rivals[responses.findIndex(({ status }) => status === 200)];
+  expect(responses.find(({ status }) => status === 409)?.text).toContain(
+    `belongs to the agent at ${winner?.node.address}`,
+  );
+  expect(await read('catalog/nodes')).toMatchObject([{ Address: winner?.node.address }]);
+  await host({ claim: { id: 'nextBoot', previous: winner?.claim.id } });
+});
+
+test('an instance is never up while one check recovers and another fails in one request', async () => {
+  const { host, read } = await started();
+  await host({ ...pg, checks: [checkOf('a', { status: 'critical' }), checkOf('b')] });
+  await host({ ...pg, checks: [checkOf('a'), checkOf('b', { status: 'critical' })] });
+  const history = JSON.stringify(await read('history?service=pg'));
+  expect(history).toContain('"unhealthy"');
+  expect(history).not.toContain('"up"');
+});
+
+test('an update of what an agent owns is refused, and the agent repairs stored metadata that differs', async () => {
+  const { host, record, registry } = await started();
+  const Meta = { min_up: '1', environment: 'staging', dependencies: 'b,a,b', owner: ' x ' };
+  const guarded = { ...own, service: { ...pg.service, Tags: ['B', 'a=1', 'B'], Meta } };
+  const stored = toHostedRegistration(guarded);
+  await registry.compat.registerHosted({ ...stored, body: { ...stored.body, metadata: {} } }, {});
+  const repaired = await host(guarded);
+  for (const { name, id } of [await host(), repaired])
+    await expect(registry.update({ name, id, metadata: { min_up: null } })).rejects.toThrow('host agent');
+  expect(Number((await record('pg'))?.metadata.min_up)).toBe(1);
+  expect(await host(guarded)).toEqual(repaired);
+});
+
+test('the overview names a removed instance by its node', async () => {
+  const { host, read, registry, register } = await started();
+  await register('shop', 'shop-1', '127.0.0.1:80', { metadata: { dependencies: ['pg'] } });
+  const service = { ...pg.service, Meta: { min_up: '1' } };
+  const { name, id } = await host({ service });
+  const last = await host({ service, node: { ...node, name: 'db-2' } });
+  await registry.setMaintenance({ name, id, draining: true });
+  await registry.deregister({ name, id });
+  expect((await read('overview')).minimum_notes[0].text).toContain('Instance pg on Db-1 left');
+  await registry.deregister({ name, id: last.id });
+  await expect
+    .poll(async () => (await read('overview')).problems, { timeout: 10_000 })
+    .toMatchObject([{ last_seen: { id: last.id, label: 'pg on db-2' } }]);
 });
 
 test('a session ends with a check of the node or of a service that it names', async () => {

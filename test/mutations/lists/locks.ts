@@ -73,6 +73,14 @@ export const lockMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'Two simultaneous claims both get the name of a node',
+    file: 'src/registry/taken-node-names.ts',
+    search: 'leaseId === holder.leaseId ||',
+    replacement: 'leaseId === undefined || leaseId === holder.leaseId ||',
+    caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'only one of two simultaneous claims' }],
+  },
+  {
+    problem: null,
     title: 'A session outlives the failure of its health check',
     file: 'src/registry/locks/session-table.ts',
     search: 'if (this.#byInstance.has(text)) this.#changed.add(text);',
