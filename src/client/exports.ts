@@ -23,6 +23,7 @@ export { related } from '../model/dependencies.ts';
 export type { Shortfall, UncountedInstance } from '../model/drains/guard.ts';
 export type { NodeMaintenanceResult, NodeMaintenanceUpdate } from '../model/drains/node-drains.ts';
 export { shortfallIn } from '../model/drains/refusal.ts';
+export type { RestartRun } from '../model/drains/runs.ts';
 export { type ErrorFacts, RegistryError } from '../model/errors.ts';
 export type { FigureHistory, LoadFigure } from '../model/figures.ts';
 export type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';

@@ -171,7 +171,8 @@ export class ManifestClient {
 
   /**
    * Drains an instance (`draining: true`) or changes its `weight`. This call is meant for operators and deployment
-   * tools. The values stay when the instance registers again, and end when it is deregistered or removed.
+   * tools. The values stay when the instance registers again, and end when it is deregistered. After an expiry, only the
+   * same process gets them back.
    * @throws RegistryError `too_few_instances` if the drain would leave fewer instances than the service or `min_up`
    * requires, unless `force` is true. The client does not repeat such a drain
    */

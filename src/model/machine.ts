@@ -379,5 +379,18 @@ export interface Tombstone {
   readonly atWallMs: number;
   readonly atLeaseMs: number;
   /** The drain of a restart, which the next registration of the id gets. The environment decides who may end it. */
-  readonly drain?: { readonly settings: StoredMaintenance; readonly metadata: Pick<Metadata, 'environment'> };
+  readonly drain?: {
+    readonly settings: StoredMaintenance;
+    readonly metadata: Pick<Metadata, 'environment'>;
+    /** Where a successor with another id would register (`placeOf`). */
+    readonly place?: string;
+  };
+  /** The drain and the weight that operators had set for an expired instance. Only the same process gets them back. */
+  readonly kept?: {
+    readonly settings?: StoredMaintenance;
+    readonly weight?: number;
+    readonly metadata: Pick<Metadata, 'environment'>;
+    /** The claim with which a node's agent had registered it. Another claim shows a new boot. */
+    readonly claim?: string;
+  };
 }

@@ -1,6 +1,7 @@
+import type { StoredRun } from './drains/runs.ts';
 import type { InstanceRecord, Status } from './records.ts';
 
-/** What an operator has set for an instance. It lasts until the instance is deregistered or removed. */
+/** What an operator has set for an instance. It lasts until the instance deregisters, or expires and its process never returns. */
 export interface Maintenance {
   /** True if clients should prefer other instances of the service. */
   readonly draining: boolean;
@@ -12,10 +13,10 @@ export interface Maintenance {
 }
 
 /**
- * Who can hold a drain: an operator or a restart of the instance, an operator or a restart of its node, and Consul's
- * maintenance mode. `registry/drains/holders.ts` has their rules.
+ * Who can hold a drain: an operator or a restart of the instance, an operator or a restart of its node, Consul's
+ * maintenance mode, and a successor with another id. `registry/drains/holders.ts` has their rules.
  */
-export const drainHolders = ['operator', 'restart', 'node', 'node-restart', 'maintenance'] as const;
+export const drainHolders = ['operator', 'restart', 'node', 'node-restart', 'maintenance', 'successor'] as const;
 
 export type DrainHolder = (typeof drainHolders)[number];
 
@@ -31,6 +32,9 @@ export interface StoredMaintenance extends Maintenance {
    * and if an operator or the maintenance holds the drain alone. Read it with `holdersOf`.
    */
   readonly holders?: readonly DrainHolder[] | undefined;
+  /** The runs of the holders `restart` and `node-restart`. A caller need not name its run, and cannot before feature level 11. */
+  readonly run?: StoredRun | undefined;
+  readonly nodeRun?: StoredRun | undefined;
 }
 
 export const defaultWeight = 100;
@@ -46,7 +50,7 @@ export function orDefault(maintenance: StoredMaintenance): StoredMaintenance | u
 
 /** Returns the settings as an instance stores them: in a fixed order, and without the fields that are not set. */
 export function storedMaintenance(settings: StoredMaintenance): StoredMaintenance | undefined {
-  const { draining, weight, reason, note, drainedAtMs, holders = [] } = settings;
+  const { draining, weight, reason, note, drainedAtMs, holders = [], run, nodeRun } = settings;
   const isImplied = holders.every((each) => each === 'operator' && !reason);
   return orDefault({
     draining,
@@ -55,6 +59,8 @@ export function storedMaintenance(settings: StoredMaintenance): StoredMaintenanc
     ...(note && { note }),
     ...(drainedAtMs !== undefined && { drainedAtMs }),
     ...(!isImplied && { holders }),
+    ...(run && holders.includes('restart') && { run }),
+    ...(nodeRun && holders.includes('node-restart') && { nodeRun }),
   });
 }
 

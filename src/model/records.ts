@@ -3,6 +3,7 @@
 import type { ClusterEvent } from './causes/cluster-events.ts';
 import type { Check, CheckBody, CheckOrigin, CheckRecord } from './checks/checks.ts';
 import type { Compat, ConsulService } from './compat.ts';
+import type { RestartRun } from './drains/runs.ts';
 import type { Maintenance } from './maintenance.ts';
 
 export type Status = 'up' | 'unhealthy' | 'unknown';
@@ -243,9 +244,12 @@ export interface DrainGuard {
   readonly force?: boolean | undefined;
   /**
    * If true, the request begins or ends only the drain of a restart. For an instance, that drain outlasts a deregistration
-   * or an expiry. For a node, it also ends with the next boot. An older cluster refuses the request, unless it has `force`.
+   * or an expiry. For a node, it also ends when the instances have stayed up after the next boot.
+   * An older cluster refuses the request, unless it has `force`.
    */
   readonly restart?: boolean | undefined;
+  /** The run that holds the drain of the restart. While it lives, other restarts of the instance or node are refused. */
+  readonly run?: RestartRun | undefined;
 }
 
 /** The settings that an operator can change for an instance. An absent field keeps its current value. */

@@ -93,9 +93,9 @@ export class CommandExecutor {
     this.#catalog = catalog;
     this.locks = new Locks(this, this.keys, catalog);
     this.#instances = new LocalInstances(this, catalog, tombstones, this.#announce.bind(this));
-    this.#drains = new Drains(this, catalog, (command, reason, isOfNode) => {
+    this.#drains = new Drains(this, catalog, this.#instances.drains, (command, reason, isOfNode) => {
       this.#reason = reason;
-      return this.#instances.setMaintenance(command, isOfNode);
+      return this.#instances.drains.set(command, isOfNode);
     });
     this.#supportedLevel = supportedLevel;
     const { copies } = this;

@@ -1,6 +1,7 @@
 /** The types of the rows in `command-table.ts`, and of the protobuf messages that the rows convert. */
 
 import type { CheckUpdate } from '../model/compat.ts';
+import type { RestartRun } from '../model/drains/runs.ts';
 import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands.ts';
 import type {
   CheckReport,
@@ -25,7 +26,10 @@ type LeaderCommand = Extract<
 /** The commands that any member may send to the leader. */
 export type ClientCommand = Exclude<Command, LeaderCommand>;
 
+export type WireRun = Omit<RestartRun, 'due_in'> & { readonly dueIn?: number | undefined };
+
 type WireDrain = Pick<SetMaintenanceCommand, 'reason' | 'note' | 'force' | 'restart' | 'arrivedAtIndex'> & {
+  readonly run?: WireRun | undefined;
   readonly minUp?: number | undefined;
 };
 

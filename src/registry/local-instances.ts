@@ -1,5 +1,4 @@
 import type { Sliced } from '../base/slices.ts';
-import { crossingOf } from '../model/access/environments.ts';
 import {
   type CheckResult,
   type CheckState,
@@ -17,10 +16,8 @@ import type {
   RegisterCommand,
   RenewedLease,
   SetCheckCommand,
-  SetMaintenanceCommand,
   Tombstone,
 } from '../model/machine.ts';
-import { storedMaintenance } from '../model/maintenance.ts';
 import type { ChangeType, Registration } from '../model/records.ts';
 import { registrationToJson } from '../model/stored/logged-registration.ts';
 import type { Catalog } from './catalog/catalog.ts';
@@ -38,12 +35,12 @@ import {
   withResult,
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
-import { drainAfterRemoval, withDrain } from './drains/holders.ts';
-import { isOfOtherBoot, maintenanceAfterRegistration } from './drains/hosted-drains.ts';
+import { isOfOtherBoot } from './drains/hosted-drains.ts';
+import { InstanceDrains } from './drains/instance-drains.ts';
+import { remainsOf } from './drains/removed-drains.ts';
 import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts';
-import { copiedDependenciesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
+import { copiedDependenciesLevel, extendedChecksLevel } from './levels.ts';
 import type { Locks } from './locks/locks.ts';
-import { maintenanceAfter } from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
 import { presumptionWith, withPresumption } from './presumptions.ts';
 import type { Copies } from './sources/copies.ts';
@@ -74,6 +71,7 @@ type Announce = (type: ChangeType, instance: Instance, previous: Instance | null
 
 /** Applies the commands that change the instances of the local catalog. This class has no state of its own. */
 export class LocalInstances {
+  readonly drains: InstanceDrains;
   readonly #host: InstanceHost;
   readonly #catalog: Catalog;
   readonly #tombstones: Tombstones;
@@ -84,6 +82,7 @@ export class LocalInstances {
     this.#catalog = catalog;
     this.#tombstones = tombstones;
     this.#announce = announce;
+    this.drains = new InstanceDrains(host, catalog, tombstones, this.#replace.bind(this));
   }
 
   register({ registration, validateDependencies, updatesRevision, leaseId }: RegisterCommand): CommandResult {
@@ -103,16 +102,13 @@ export class LocalInstances {
     if (before && updatesRevision !== undefined) return this.#update(before, registration);
     // A permanent instance has no process that could have restarted, so an identical registration keeps its lease.
     if (before && registration.permanent && isSame(registration, before)) return this.#registerUnchanged(before);
+    const maintenance = this.drains.takeFor(registration, before, leaseId);
     if (before) this.#catalog.remove(before);
     else this.#host.sources.displaceCopy(name, id);
     if (leaseId !== undefined) this.#continueAfter(leaseId);
     // Results from before a reboot say nothing about the programs that run now.
     const checked = before && isOfOtherBoot(before, registration) ? undefined : before;
     const checks = registration.checks && firstStates(registration, checked, this.#nextMoment());
-    // An instance that restarts under the same id is still the one that an operator drains.
-    const maintenance = registration.compat
-      ? maintenanceAfterRegistration(registration, before, this.#catalog)
-      : before?.maintenance;
     const fresh: Instance = {
       registration,
       leaseId: this.#host.nextLeaseId++,
@@ -123,7 +119,7 @@ export class LocalInstances {
       leaseRenewedAtMs: this.#host.leaseMs,
       lastHeartbeatIndex: this.#host.entryIndex,
       revision: ++this.#host.revision,
-      maintenance: before ? maintenance : withDrain(maintenance, this.#tombstones.find(name, id)?.drain?.settings),
+      maintenance,
       checks,
     };
     const instance = withPresumption(fresh, checks && presumptionWith(checked, checks));
@@ -176,6 +172,7 @@ export class LocalInstances {
       const position = checks ? positionOfTtl(registration) : -1;
       if (position >= 0 && checks?.[position]?.status !== 'passing')
         this.#setResult(handOut(entry), position, heartbeatArrived);
+      if (entry.instance.maintenance?.holders) this.drains.afterHeartbeat(leaseId);
       const { ttl } = registration;
       const { status, leaderToken } = entry.instance;
       if (leaderToken !== undefined) return { status, lastHeartbeatMs: this.#host.wallMs, ttl, leaderToken };
@@ -198,37 +195,6 @@ export class LocalInstances {
     if (leaseId !== null && leaseId !== instance.leaseId && !isNewer) return leaseMismatch(instance);
     this.#remove(instance, 'deregistered');
     return { type: 'deregistered', deregisteredAtMs: this.#host.wallMs };
-  }
-
-  /** The caller has asked the guard. @param isOfNode true if the command is part of the drain of a node */
-  setMaintenance(command: SetMaintenanceCommand, isOfNode = false): CommandResult {
-    const previous = this.#catalog.find(command.name, command.id);
-    if (!previous) return this.#setMaintenanceOfRemoved(command);
-    const scope = isOfNode ? 'node' : previous.registration.compat?.consul.hosted ? 'hosted' : 'instance';
-    const { featureLevel } = this.#host;
-    const { maintenance, stored, isChanged } = maintenanceAfter(command, previous.maintenance, featureLevel, scope);
-    if (!isChanged) return { type: 'maintenance', revision: previous.revision, ...maintenance };
-    const begins = stored?.draining && !previous.maintenance?.draining && this.#host.featureLevel >= guardLevel;
-    const dated = begins ? storedMaintenance({ ...stored, drainedAtMs: this.#host.wallMs }) : stored;
-    const instance = { ...previous, revision: ++this.#host.revision, maintenance: dated };
-    this.#replace(previous, instance);
-    return { type: 'maintenance', revision: instance.revision, ...maintenance };
-  }
-
-  /** Ends or confirms the drain that a restart holds for a removed instance. No read shows it, so it takes no revision. */
-  #setMaintenanceOfRemoved(command: SetMaintenanceCommand): CommandResult {
-    const { name, id, draining, restart, weight, within } = command;
-    const tombstone = this.#tombstones.find(name, id);
-    const isMeant = weight === undefined && (draining === false || restart);
-    if (!tombstone?.drain || !isMeant) return notListed;
-    const { drain, ...plain } = tombstone;
-    const crossing = within && crossingOf(within, drain);
-    if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
-    const { featureLevel, leaseMs, revision } = this.#host;
-    const { maintenance, stored } = maintenanceAfter(command, drain.settings, featureLevel);
-    // Without its restart, a drain ends with the removal. Tombstones age in order, so this one counts as new.
-    if (!drainAfterRemoval(stored)) this.#tombstones.add({ ...plain, atLeaseMs: leaseMs });
-    return { type: 'maintenance', revision, ...maintenance, draining: draining === true };
   }
 
   setCheck({ name, id, check, status, output }: SetCheckCommand): CommandResult {
@@ -316,9 +282,7 @@ export class LocalInstances {
   }
 
   #remove(instance: Instance, cause: Tombstone['cause']): void {
-    const { name, id, metadata } = instance.registration;
-    const { environment } = metadata;
-    const settings = drainAfterRemoval(instance.maintenance);
+    const { name, id } = instance.registration;
     this.#catalog.remove(instance);
     this.#tombstones.add({
       name,
@@ -327,7 +291,7 @@ export class LocalInstances {
       cause,
       atWallMs: this.#host.wallMs,
       atLeaseMs: this.#host.leaseMs,
-      ...(settings && { drain: { settings, metadata: environment ? { environment } : {} } }),
+      ...remainsOf(instance, cause, this.#host.featureLevel),
     });
     this.#host.revision++;
     this.#announce(cause, instance, instance);

@@ -1,22 +1,12 @@
 /** Computes whether an instance is draining, and its weight, after a command. */
 
 import type { Instance, SetMaintenanceCommand } from '../model/machine.ts';
-import {
-  defaultWeight,
-  holdersOf,
-  inService,
-  type Maintenance,
-  maxWeight,
-  orDefault,
-  storedMaintenance,
-} from '../model/maintenance.ts';
+import { defaultWeight, holdersOf, inService, maxWeight, orDefault, storedMaintenance } from '../model/maintenance.ts';
 import type { Registration } from '../model/records.ts';
 import { type DrainScope, holderOf, holdersAfter } from './drains/holders.ts';
 import { causesLevel, extendedChecksLevel, guardLevel } from './levels.ts';
 
 interface MaintenanceChange {
-  /** The settings that the caller is told. */
-  readonly maintenance: Maintenance;
   /** The settings as the instance stores them, with the reason and the note of a drain. */
   readonly stored: Instance['maintenance'];
   readonly isChanged: boolean;
@@ -46,6 +36,8 @@ export function maintenanceAfter(
     note: keepsNote ? (bringsNote && command.note) || previous?.note : undefined,
     drainedAtMs: maintenance.draining ? previous?.drainedAtMs : undefined,
     holders: featureLevel >= guardLevel ? others : undefined,
+    run: previous?.run,
+    nodeRun: previous?.nodeRun,
   });
   const isSame =
     maintenance.draining === before.draining &&
@@ -53,7 +45,7 @@ export function maintenanceAfter(
     stored?.reason === previous?.reason &&
     stored?.note === previous?.note &&
     stored?.holders?.join() === previous?.holders?.join();
-  return { maintenance, stored, isChanged: !isSame };
+  return { stored, isChanged: !isSame };
 }
 
 /** A restart, or the drain of a node, does not overwrite why somebody else has drained the instance. */

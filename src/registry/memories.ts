@@ -1,4 +1,5 @@
 import type { CommandResult, Tombstone } from '../model/machine.ts';
+import { nodeInstanceKey } from '../model/nodes/hosted-registration.ts';
 import { stepsOf } from './keys/key-encoding.ts';
 import { memoryOfLeaseResult } from './locks/lease-encoding.ts';
 
@@ -26,6 +27,9 @@ export const defaultRegistryLimits: RegistryLimits = {
  * this many of the largest such tombstones must fit into that memory, or the member would refuse new instances for ever.
  */
 export const maxDrainedTombstones = 10_000;
+
+/** From `runsLevel` on, such tombstones can be larger, so their estimated memory has a limit too. */
+export const maxDrainedBytes = 16_000_000;
 
 export interface RememberedRequest {
   readonly requestId: string;
@@ -96,12 +100,16 @@ class AgingMap<T extends Aging> {
     return [...this.#entries.values()];
   }
 
-  forget(leaseMs: number): void {
+  forget(leaseMs: number, maxBytes = Number.POSITIVE_INFINITY, onForgotten?: (entry: T) => void): void {
     for (;;) {
       const oldest = this.#queue[this.#oldest];
       if (!oldest) return;
-      if (this.#entries.size <= this.#maxCount && leaseMs - oldest.entry.atLeaseMs <= this.#maxAgeMs) return;
-      if (this.#isListed(oldest)) this.delete(oldest.key);
+      const fits = this.#entries.size <= this.#maxCount && this.#bytes <= maxBytes;
+      if (fits && leaseMs - oldest.entry.atLeaseMs <= this.#maxAgeMs) return;
+      if (this.#isListed(oldest)) {
+        this.delete(oldest.key);
+        onForgotten?.(oldest.entry);
+      }
       // Clearing the slot frees the memory of the entry now, and not only at the next sweep.
       this.#queue[this.#oldest++] = null;
     }
@@ -125,8 +133,11 @@ const bytesPerName = 32;
 const bytesPerKeyStep = 140;
 
 /** The name and the id count twice, because the key of the map also contains them. */
-const memoryOfTombstone = ({ name, id, drain }: Tombstone) =>
-  bytesPerTombstone + 2 * (name.length + id.length) + (drain ? 2 * JSON.stringify(drain).length : 0);
+const memoryOfTombstone = ({ name, id, drain, kept }: Tombstone) =>
+  bytesPerTombstone +
+  2 * (name.length + id.length) +
+  (drain ? 2 * JSON.stringify(drain).length : 0) +
+  (kept ? 2 * JSON.stringify(kept).length : 0);
 
 function memoryOfRequest({ result }: RememberedRequest): number {
   if (result.type === 'refused' && result.code === 'dependency_not_found') {
@@ -152,6 +163,8 @@ export class Tombstones {
   readonly #tombstones: AgingMap<Tombstone>;
   /** A tombstone with a drain does not age, because only the end of the drain may put the instance back into use. */
   readonly #drained: AgingMap<Tombstone>;
+  /** The tombstones with the drain of a restart, by service and id. */
+  readonly #restarts = new Map<string, Map<string, Tombstone>>();
 
   constructor(limits: RegistryLimits) {
     this.#tombstones = new AgingMap(limits.tombstoneMs, limits.tombstoneMax, memoryOfTombstone);
@@ -169,14 +182,17 @@ export class Tombstones {
   }
 
   add(tombstone: Tombstone): void {
-    const { name, id, drain } = tombstone;
+    const { name, id, drain, kept } = tombstone;
     this.clear(name, id);
-    (drain ? this.#drained : this.#tombstones).add(keyOf(name, id), tombstone);
+    (drain || kept ? this.#drained : this.#tombstones).add(keyOf(name, id), tombstone);
+    if (drain) this.#restarts.set(name, (this.#restarts.get(name) ?? new Map<string, Tombstone>()).set(id, tombstone));
   }
 
   clear(name: string, id: string): void {
     if (this.#tombstones.bytes > 0) this.#tombstones.delete(keyOf(name, id));
     if (this.#drained.bytes > 0) this.#drained.delete(keyOf(name, id));
+    const restarts = this.#restarts.get(name);
+    if (restarts?.delete(id) && restarts.size === 0) this.#restarts.delete(name);
   }
 
   all(): Tombstone[] {
@@ -184,12 +200,22 @@ export class Tombstones {
   }
 
   drainedOf(service: string): Tombstone[] {
-    return this.#drained.values().filter(({ name }) => name === service);
+    return [...(this.#restarts.get(service)?.values() ?? [])];
   }
 
-  forget(leaseMs: number): void {
+  ofNode(node: string): Tombstone | undefined {
+    if (this.#drained.bytes === 0) return undefined;
+    const { name, id } = nodeInstanceKey(node);
+    return this.find(name, id);
+  }
+
+  /** @param onDropped is called for each drain that is lost, because too many tombstones have one */
+  forget(leaseMs: number, maxBytes?: number, onDropped?: (tombstone: Tombstone) => void): void {
     this.#tombstones.forget(leaseMs);
-    this.#drained.forget(leaseMs);
+    this.#drained.forget(leaseMs, maxBytes, (tombstone) => {
+      this.clear(tombstone.name, tombstone.id);
+      if (tombstone.drain || tombstone.kept?.settings) onDropped?.(tombstone);
+    });
   }
 }
 

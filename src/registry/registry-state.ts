@@ -21,12 +21,12 @@ import { toClusterEvents } from './journal/cluster-event-texts.ts';
 import { withoutFound } from './keys/key-encoding.ts';
 import type { ReadonlyKeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
-import { attemptsLevel, latestLevel } from './levels.ts';
+import { attemptsLevel, latestLevel, runsLevel } from './levels.ts';
 import type { BareLeases, LockChange } from './locks/bare-leases.ts';
 import type { ReadonlyClaimTable } from './locks/claim-table.ts';
 import type { ReadonlySessionTable } from './locks/session-table.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
-import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
+import { defaultRegistryLimits, maxDrainedBytes, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import type { RegistryCapture, Sections } from './snapshot.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
 import type { ReadonlySourceTable } from './sources/source-table.ts';
@@ -314,7 +314,11 @@ export class RegistryState {
     // The wall clock may go backwards, so that displayed times recover after a leader with a wrong clock.
     this.#executor.wallMs = stamp.wallMs;
     this.#executor.leaseMs = Math.max(this.#executor.leaseMs, stamp.leaseMs);
-    this.#tombstones.forget(this.#executor.leaseMs);
+    if (this.#executor.featureLevel < runsLevel) this.#tombstones.forget(this.#executor.leaseMs);
+    else
+      this.#tombstones.forget(this.#executor.leaseMs, maxDrainedBytes, (tombstone) =>
+        this.#executor.cluster.drainDropped(tombstone, this.#executor),
+      );
     this.#requests.forget(this.#executor.leaseMs);
     this.#executor.cluster.events.forget(this.#executor.leaseMs);
     this.#executor.audit.forget(this.#executor.leaseMs);

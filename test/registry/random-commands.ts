@@ -1,13 +1,14 @@
 import { auditResults } from '../../src/model/access/audit.ts';
 import { completeChecks } from '../../src/model/checks/check-schemas.ts';
 import { type CheckBody, checkStatuses, isProbed } from '../../src/model/checks/checks.ts';
+import { runSteps } from '../../src/model/drains/runs.ts';
 import type { KeyOperation } from '../../src/model/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../src/model/machine.ts';
 import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
 import type { Metadata, Registration } from '../../src/model/records.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
 import { withoutBoundary } from '../../src/registry/environment-boundary.ts';
-import { latestLevel } from '../../src/registry/levels.ts';
+import { latestLevel, runsLevel } from '../../src/registry/levels.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { sample } from '../fields/samples.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
@@ -32,6 +33,13 @@ const checkChoices: readonly CheckBody[] = [
   { type: 'tcp', target: 'h:1', remove_after: 1 },
   { type: 'http', target: 'http://h:1/health', failures_before_critical: 2 },
 ];
+
+/** Returns the fields of one of two runs, or none. */
+function runAt({ appliedIndex, position }: RegistryState): object {
+  if (position.featureLevel < runsLevel || appliedIndex % 3 === 0) return {};
+  const [id, step] = [`run-${appliedIndex % 3}`, runSteps[appliedIndex % 7]];
+  return step ? { draining: step !== 'cancel', run: { id, step } } : { run: { id, due_in: 30, hold: 5 } };
+}
 
 function hostedRegistration(): Registration {
   const node = { name: 'db-1', address: '10.0.0.7', meta: {}, version: '1.0.0' };
@@ -163,13 +171,13 @@ export class RandomLog {
     ],
     'set-maintenance': [
       6,
-      () => ({
+      (state) => ({
         ...this.#key(),
         ...this.random.oneOf<object>([
           { draining: this.random.boolean() },
           { draining: true, reason: this.random.oneOf(['repair', 'a\tnew "disk"']) },
           { draining: this.random.boolean(), note: this.random.oneOf(['kernel', 'a\tnew "rack"']) },
-          { draining: this.random.boolean(), restart: true },
+          { draining: this.random.boolean(), restart: true, ...runAt(state) },
           { weight: this.random.oneOf([1, 100, 65_535]) },
         ]),
       }),
@@ -177,11 +185,16 @@ export class RandomLog {
     // Only `#command` chooses this type, after it has registered the node.
     'set-node-maintenance': [
       0,
-      () => ({
+      (state) => ({
         node: 'db-1',
         draining: this.random.boolean(),
         services: names.map((name) => ({ name })),
-        ...this.random.oneOf<object>([{}, { min_up: 1 }, { restart: true }, { reason: 'repair', force: true }]),
+        ...this.random.oneOf<object>([
+          {},
+          { min_up: 1 },
+          { restart: true, ...runAt(state) },
+          { reason: 'repair', force: true },
+        ]),
       }),
     ],
     resign: [

@@ -28,6 +28,8 @@ const skipped = new Set([
   // These fields are other names for the executor and the catalog.
   'LocalInstances.#host',
   'LocalInstances.#catalog',
+  'InstanceDrains.#host',
+  'InstanceDrains.#catalog',
   'Drains.#position',
   'Drains.#catalog',
   'SourceTable.#host',
@@ -42,6 +44,7 @@ const skipped = new Set([
   'RegistryState.#catalog',
   'RegistryState.#tombstones',
   'LocalInstances.#tombstones',
+  'InstanceDrains.#tombstones',
   'RegistryState.#requests',
   'RegistryState.#fingerprint',
   'CommandExecutor.#catalog',
@@ -128,8 +131,12 @@ test('the lines of a snapshot keep the order of their keys, on which the state h
   const orders = new Set(
     lines.filter((line) => line.startsWith('{')).map((line) => Object.keys(JSON.parse(line)).join(' ')),
   );
-  // Tokens with the rights of feature level 9 have further keys.
-  expect([...orders].filter((keys) => !/admin (environments|backup|read_keys)/.test(keys)).slice(0, 5)).toEqual([
+  // Tokens with the rights of feature level 9 have further keys, and so have tombstones with a drain.
+  expect(
+    [...orders]
+      .filter((keys) => !/admin (environments|backup|read_keys)|atLeaseMs (drain|kept)/.test(keys))
+      .slice(0, 5),
+  ).toEqual([
     expect.stringMatching(
       /^format appliedIndex term revision foundingRevision nextLeaseId wallMs leaseMs fingerprint changes (\w+ )*instances tombstones requests tokens tokenChanges/,
     ),

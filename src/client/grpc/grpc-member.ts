@@ -66,7 +66,7 @@ export function grpcMember(channel: Channel): Member {
     },
     async setMaintenance(input, options) {
       const { min_up, restart, ...update } = checkMaintenance(input);
-      if (min_up === undefined && !restart) return call('SetMaintenance', update, options);
+      if (min_up === undefined && !restart && !update.run) return call('SetMaintenance', update, options);
       // The check of later fields is not enough for a guard. A proxy can hide reflection, or pick another member.
       try {
         return await call('SetGuardedMaintenance', { ...update, min_up, restart }, options);

@@ -1,4 +1,5 @@
 import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
+import type { RestartRun } from '../../model/drains/runs.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type {
   InstanceRecord,
@@ -117,7 +118,7 @@ export function checkUpdate(update: unknown): UpdateRequest {
   return toUpdateRequest(update as InstanceUpdate);
 }
 
-type FieldTypes<Request> = Readonly<Record<keyof Request, 'string' | 'boolean' | 'number'>>;
+type FieldTypes<Request> = Readonly<Record<keyof Request, 'string' | 'boolean' | 'number' | 'object'>>;
 
 const typeOfDrain = {
   draining: 'boolean',
@@ -125,7 +126,10 @@ const typeOfDrain = {
   min_up: 'number',
   force: 'boolean',
   restart: 'boolean',
+  run: 'object',
 } as const;
+
+const typeOfRun: FieldTypes<RestartRun> = { id: 'string', step: 'string', due_in: 'number', hold: 'number' };
 
 const typeOfMaintenance: FieldTypes<MaintenanceUpdate> = {
   ...typeOfDrain,
@@ -156,7 +160,9 @@ function checkFields<Request>(types: FieldTypes<Request>, input: unknown, advice
   for (const [field, value] of Object.entries(input as object)) {
     const type = Object.hasOwn(types, field) && types[field as keyof Request];
     if (!type) throw wrong(field, `${field} is not a known field. ${advice}`);
-    if (value !== undefined && typeof value !== type) throw wrong(field, `${field} must be a ${type}.`);
+    if (value !== undefined && typeof value !== type)
+      throw wrong(field, `${field} must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
+    if (field === 'run' && value) checkFields(typeOfRun, value, 'Omit it.');
   }
   return input as Request;
 }

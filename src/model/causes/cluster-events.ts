@@ -7,6 +7,7 @@
  * - `restored`: the cluster was founded from a backup, which has no changes after `since`.
  * - `member_added`, `member_removed`, `member_changed`: the members or their roles changed.
  * - `lease_clock_slow`: leases aged slowly from `since` to `at`, so dead instances were found late.
+ * - `drain_dropped`: too many removed instances had a drain, so the registry forgot the oldest of these drains.
  */
 export const clusterEventTypes = [
   'leader_changed',
@@ -17,6 +18,7 @@ export const clusterEventTypes = [
   'member_removed',
   'member_changed',
   'lease_clock_slow',
+  'drain_dropped',
 ] as const;
 
 export type ClusterEventType = (typeof clusterEventTypes)[number];

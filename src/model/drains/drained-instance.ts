@@ -4,9 +4,7 @@ import type { Instance } from '../machine.ts';
 import { holdersOf, type StoredMaintenance } from '../maintenance.ts';
 import { instanceLabel } from '../nodes/instance-names.ts';
 import type { DrainedInstance } from '../verdict.ts';
-
-/** A safe restart should have ended its drain after this time. */
-const restartMs = 600_000;
+import { defaultDueMs } from './runs.ts';
 
 /** A report lists at most this many drained instances. */
 export const maxDrained = 10;
@@ -18,7 +16,11 @@ function isRestart(drain: StoredMaintenance | undefined): boolean {
 }
 
 export function isRestartOverdue(drain: StoredMaintenance | undefined, nowMs: number): boolean {
-  return isRestart(drain) && (drain?.drainedAtMs ?? nowMs) + restartMs <= nowMs;
+  return holdersOf(drain).some((holder) => {
+    if (holder !== 'restart' && holder !== 'node-restart') return false;
+    const run = holder === 'restart' ? drain?.run : drain?.nodeRun;
+    return (run?.dueAtMs ?? (drain?.drainedAtMs ?? nowMs) + defaultDueMs) <= nowMs;
+  });
 }
 
 /** Restarts come first, and then the oldest drain, so that a short list never omits all overdue restarts. */

@@ -4,6 +4,8 @@
  */
 
 import type { Instance } from '../machine.ts';
+import { instanceLabel } from '../nodes/instance-names.ts';
+import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { conditionOfAny, standingOf } from '../traffic.ts';
 import { minUpOf } from './min-up.ts';
@@ -14,6 +16,9 @@ export { maxMinUp, minUpOf } from './min-up.ts';
 
 /** Each list of a `Shortfall` names at most this many instances. */
 export const maxNamedInstances = 10;
+
+/** A longer label is omitted, because the details of an error must fit into the trailers of gRPC. */
+const maxLabelCharacters = 80;
 
 export type WhyNotCounted = 'draining' | 'warning' | 'unhealthy' | 'unknown';
 
@@ -39,6 +44,14 @@ export interface Shortfall {
   readonly not_counting_total: number;
   /** True if the drain would be refused even if all other instances were up. */
   readonly impossible: boolean;
+  /** Names such as "web on h1" for the ids of host agents' instances. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** If this is present, the cause is not the minimum: another run has been restarting this instance since that time. */
+  readonly running?: { readonly id: string; readonly since: string };
+  /** The instance to restart, if it has failed too recently for its restart to pass as a repair. */
+  readonly failing?: { readonly id: string; readonly since: string };
+  /** After so many seconds, the drain may succeed although no instance has changed. */
+  readonly retry_in?: number;
 }
 
 /** Returns the environment for which an instance counts in minimums and verdicts. */
@@ -95,29 +108,47 @@ export function shortfallOf(
   const drained = new Set(ids);
   const isLeaving = (instance: AnyInstance): boolean => drained.has(registrationOf(instance).id);
   const guarded = instances.filter((each) => isLeaving(each) && isLocal(each) && isGuarded(each));
-  const [first] = guarded;
-  if (!first) return null;
   for (const environment of [...new Set(guarded.map(environmentOf))].sort()) {
+    const first = guarded.find((each) => environmentOf(each) === environment);
     const minimum = Math.max(requested, minimumOf(instances, environment));
-    if (minimum === 0) continue;
-    const all = instances.filter((each) => isLocalIn(each, environment));
-    const others = all.filter((each) => !isLeaving(each));
-    const counting = others.filter((each) => whyNotCounted(each) === null);
-    if (counting.length >= minimum) continue;
-    const uncounted = others.filter((each) => whyNotCounted(each) !== null);
-    return {
-      service: registrationOf(first).name,
-      environment,
-      min_up: minimum,
-      instances: all.length,
-      counting: firstById(counting).map((each) => registrationOf(each).id),
-      counting_total: counting.length,
-      not_counting: firstById(uncounted).map(asUncounted),
-      not_counting_total: uncounted.length,
-      impossible: others.length < minimum,
-    };
+    if (!first || minimum === 0) continue;
+    const counts = (each: AnyInstance): boolean =>
+      isLocalIn(each, environment) && !isLeaving(each) && whyNotCounted(each) === null;
+    if (instances.filter(counts).length < minimum) return countOf(registrationOf(first), instances, ids, requested);
   }
   return null;
+}
+
+/** Describes what a drain would leave in the environment of `subject`. The other parameters are those of `shortfallOf`. */
+export function countOf(
+  subject: Pick<InstanceRecord, 'name' | 'id' | 'metadata'>,
+  instances: readonly AnyInstance[],
+  ids: readonly string[],
+  requested = 0,
+): Shortfall {
+  const environment = subject.metadata.environment ?? assumedEnvironment;
+  const minimum = Math.max(requested, minimumOf(instances, environment));
+  const drained = new Set(ids);
+  const all = instances.filter((each) => isLocalIn(each, environment));
+  const others = all.filter((each) => !drained.has(registrationOf(each).id));
+  const counting = others.filter((each) => whyNotCounted(each) === null);
+  const uncounted = others.filter((each) => whyNotCounted(each) !== null);
+  const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
+  const labels = [subject, ...[...firstCounting, ...firstUncounted].map(registrationOf)]
+    .map((each) => [each.id, isNodeInstance(each) ? `node ${nodeNameOf(each)}` : instanceLabel(each)] as const)
+    .filter(([id, label]) => id !== label && label.length <= maxLabelCharacters);
+  return {
+    service: subject.name,
+    environment,
+    min_up: minimum,
+    instances: all.length,
+    counting: firstCounting.map((each) => registrationOf(each).id),
+    counting_total: counting.length,
+    not_counting: firstUncounted.map(asUncounted),
+    not_counting_total: uncounted.length,
+    impossible: others.length < minimum,
+    ...(labels.length > 0 && { labels: Object.fromEntries(labels) }),
+  };
 }
 
 function registrationOf(instance: AnyInstance): Pick<InstanceRecord, 'name' | 'id' | 'metadata' | 'datacenter'> {

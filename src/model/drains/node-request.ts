@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { nodeNames } from '../nodes/nodes.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { drainGuardFields, reason } from '../validation/registration-schemas.ts';
-import { parseWith } from '../validation/validation.ts';
+import { checkRun, parseWith } from '../validation/validation.ts';
 import type { NodeMaintenanceUpdate } from './node-drains.ts';
 
 export const nodeMaintenanceBody = z.strictObject(
@@ -24,5 +24,6 @@ export const nodeMaintenanceBody = z.strictObject(
 export function parseNodeMaintenance(input: unknown): NodeMaintenanceUpdate {
   checkJson(input);
   const { reason: why, ...update } = parseWith(nodeMaintenanceBody, input, 'validation_error');
+  checkRun(update);
   return why ? { ...update, reason: why } : update;
 }

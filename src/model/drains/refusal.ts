@@ -8,24 +8,32 @@ const maxInSentence = 3;
 
 /** Returns the cause of a refusal, such as "billing needs 2 instances that are up, and only billing-3 would remain." */
 export function shortfallText(shortfall: Shortfall): string {
-  const { service, environment, min_up, not_counting, not_counting_total } = shortfall;
+  const { service, environment, min_up, not_counting, not_counting_total, running, failing } = shortfall;
+  if (running) return `Another run has been restarting ${labelOf(running.id, shortfall)}${sinceText(running.since)}.`;
   const needed = min_up === 1 ? '1 instance that is up' : `${min_up} instances that are up`;
   const place = environment === 'production' ? '' : ` in ${environment}`;
   const named = not_counting.slice(0, maxInSentence);
   const more = not_counting_total - named.length;
   return [
     `${service} needs ${needed}${place}, and ${remaining(shortfall)} would remain.`,
-    ...named.map(uncountedText),
+    ...named.map((each) => uncountedText(each, shortfall)),
     ...(more > 0 ? [`${more} more ${more === 1 ? 'instance does' : 'instances do'} not count.`] : []),
+    ...(failing
+      ? [`${labelOf(failing.id, shortfall)} has been down for less than a minute, so it may still recover.`]
+      : []),
   ].join(' ');
 }
 
 export function tooFewInstances(shortfall: Shortfall): RegistryError {
-  const { service, instances, impossible } = shortfall;
-  const fix = impossible
-    ? `${service} has only ${instances} ${instances === 1 ? 'instance' : 'instances'}, so this drain cannot succeed until another one registers. If an instance is restarting, wait for it or repair it. Otherwise add an instance or lower min_up.`
-    : 'Try again when more instances are up.';
-  return new RegistryError('too_few_instances', `${shortfallText(shortfall)} ${fix}`, { details: { ...shortfall } });
+  const message = `${shortfallText(shortfall)} ${fixOf(shortfall)}`;
+  return new RegistryError('too_few_instances', message, { details: { ...shortfall } });
+}
+
+function fixOf({ service, instances, impossible, running, failing, retry_in }: Shortfall): string {
+  if (running) return `Try again when that run has ended. If it has died, a new run can take over in ${retry_in} s.`;
+  if (failing) return `If it stays down, it can be restarted in ${retry_in} s.`;
+  if (!impossible) return 'Try again when more instances are up.';
+  return `${service} has only ${instances} ${instances === 1 ? 'instance' : 'instances'}, so this drain cannot succeed until another one registers. If an instance is restarting, wait for it or repair it. Otherwise add an instance or lower min_up.`;
 }
 
 /** Returns the details of the error `too_few_instances`, or `null` for any other error. */
@@ -34,13 +42,23 @@ export function shortfallIn(error: unknown): Shortfall | null {
   return isRefusal && error.details ? (error.details as unknown as Shortfall) : null;
 }
 
-function remaining({ counting, counting_total }: Shortfall): string {
+function remaining(shortfall: Shortfall): string {
+  const { counting_total } = shortfall;
+  const counting = shortfall.counting.map((id) => labelOf(id, shortfall));
   if (counting_total === 0) return 'none';
   if (counting_total > maxInSentence) return `only ${counting_total}`;
   const first = counting.slice(0, -1).join(', ');
   return `only ${first && `${first} and `}${counting.at(-1)}`;
 }
 
-function uncountedText({ id, why, since }: UncountedInstance): string {
-  return `${id} ${why === 'warning' ? 'has a warning' : `is ${why}`}${since ? ` since ${since.replace(/\.\d+Z$/, 'Z')}` : ''}.`;
+function uncountedText({ id, why, since }: UncountedInstance, shortfall: Shortfall): string {
+  return `${labelOf(id, shortfall)} ${why === 'warning' ? 'has a warning' : `is ${why}`}${sinceText(since)}.`;
+}
+
+function sinceText(since: string | undefined): string {
+  return since ? ` since ${since.replace(/\.\d+Z$/, 'Z')}` : '';
+}
+
+function labelOf(id: string, { labels = {} }: Shortfall): string {
+  return (Object.hasOwn(labels, id) && labels[id]) || id;
 }

@@ -71,9 +71,15 @@ function ofNode(node: HostNode): Parts {
   const service = { agent, id: '', name: agentService, address: node.address, port: 0, tags: [], meta: {}, weights };
   const { body, compat } = toRegistration({ ...service, others: {}, checks: [] });
   const environment = environments.find((each) => each === node.meta.environment);
-  const id = `${agent.replace(/[^a-z0-9-]/g, '-').slice(0, 100)}-${hashOf(agent)}`;
+  const { id } = nodeInstanceKey(agent);
   const metadata = { ...metadataOfNode(node), ...(environment && { environment }) };
   return { body: { ...body, id, version: node.version, metadata }, compat };
+}
+
+/** Returns the name and the id of the instance that stands for a node. */
+export function nodeInstanceKey(node: string): Pick<Registration, 'name' | 'id'> {
+  const agent = node.toLowerCase();
+  return { name: agentService, id: `${agent.replace(/[^a-z0-9-]/g, '-').slice(0, 100)}-${hashOf(agent)}` };
 }
 
 function invalidService(problem: string): RegistryError {

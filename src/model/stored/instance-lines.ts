@@ -46,6 +46,8 @@ export function extrasOf({ checks, maintenance, leaderToken, presumed }: Instanc
     presumed,
     drainedAtMs: maintenance?.drainedAtMs,
     holders: maintenance?.holders,
+    run: maintenance?.run,
+    nodeRun: maintenance?.nodeRun,
   };
   for (const field in extras) if (extras[field as keyof Extras] !== undefined) return extras;
   return undefined;
@@ -95,6 +97,9 @@ export function storedInstance(
   const [checks, reason, note] = [extras?.checks, extras?.reason, extras?.note];
   const [drainedAtMs, holders] = [extras?.drainedAtMs, extras?.holders];
   if (drainedAtMs !== undefined) checkCounts(drainedAtMs);
+  const [run, nodeRun] = [extras?.run, extras?.nodeRun];
+  checkRun(run);
+  checkRun(nodeRun);
   if (holders?.some((each) => !drainHolders.includes(each)))
     throw new Error('The snapshot is damaged: a drain has an unknown holder.');
   if (checks?.length !== registration.checks?.length || checks?.some((state) => !checkStatuses.includes(state?.status)))
@@ -112,15 +117,28 @@ export function storedInstance(
     revision: counts.revision,
     maintenance:
       extras || draining || weight !== defaultWeight
-        ? storedMaintenance({ draining: draining === 1, weight, reason, note, drainedAtMs, holders })
+        ? storedMaintenance({ draining: draining === 1, weight, reason, note, drainedAtMs, holders, run, nodeRun })
         : undefined,
     checks,
   };
   if (!extras) return instance;
-  const { checks: _checks, reason: _reason, note: _note, drainedAtMs: _at, holders: _holders, ...others } = extras;
+  const {
+    checks: _checks,
+    reason: _reason,
+    note: _note,
+    drainedAtMs: _at,
+    holders: _holders,
+    run: _run,
+    nodeRun: _nodeRun,
+    ...others
+  } = extras;
   const { leaderToken, presumed } = others;
   if (leaderToken !== undefined) checkCounts(leaderToken);
   if (presumed !== undefined && !(status === 'unknown' && presumptions.includes(presumed)))
     throw new Error(`The snapshot is damaged: an instance with the status '${status}' is presumed '${presumed}'.`);
   return Object.assign(instance, others);
+}
+
+function checkRun(run: Extras['run']): void {
+  if (run) checkCounts(run.startedAtMs, run.dueAtMs, run.aliveUntilMs, run.holdMs);
 }

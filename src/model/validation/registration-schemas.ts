@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { isShortReason, maxReasonCharacters } from '../causes/reasons.ts';
 import { checkBodies } from '../checks/check-schemas.ts';
 import { maxMinUp } from '../drains/guard.ts';
+import { maxRunSeconds, runSteps } from '../drains/runs.ts';
 import type { ErrorCode } from '../errors.ts';
 import { maxWeight } from '../maintenance.ts';
 import type { InstanceUpdate, RegistrationBody } from '../records.ts';
@@ -236,6 +237,30 @@ export const updateBody = z.strictObject(
   { error: objectError('must be a JSON object') },
 );
 
+const runSeconds = z
+  .int({ error: 'must be a whole number of seconds' })
+  .min(0, 'must not be negative')
+  .max(maxRunSeconds, `must be at most ${maxRunSeconds}`)
+  .optional();
+
+const restartRun = z.strictObject(
+  {
+    id: z
+      .string({ error: 'must be a string' })
+      .regex(/^[\w.-]{1,64}$/, 'must have 1 to 64 letters, digits, "_", "." or "-"')
+      .describe('A random id of the run.'),
+    step: z
+      .enum(runSteps, { error: 'must be "begin", "renew", "abandon" or "cancel"' })
+      .optional()
+      .describe(
+        'begin, the default, takes the drain. renew keeps the run alive for 30 s. abandon leaves the drain to the next run. cancel, with draining false, ends the drain only if the run began it.',
+      ),
+    due_in: runSeconds.describe('Seconds until the restart is overdue. A run begins with 600 by default.'),
+    hold: runSeconds.describe('Seconds for which the instances of a node must at least stay up after its boot.'),
+  },
+  { error: objectError('must be a JSON object such as {"id": "f3a9c1"}') },
+);
+
 export const drainGuardFields = {
   min_up: z
     .int({ error: 'must be a whole number' })
@@ -253,7 +278,12 @@ export const drainGuardFields = {
     .boolean({ error: 'must be true or false' })
     .optional()
     .describe(
-      'Begins or ends only the drain of a restart. For an instance, it outlasts a deregistration. For a node, it also ends with the next boot.',
+      'Begins or ends only the drain of a restart. For an instance, it outlasts a deregistration. For a node, it also ends when the instances have stayed up after the next boot.',
+    ),
+  run: restartRun
+    .optional()
+    .describe(
+      'The run that holds the drain of the restart. While it lives, other restarts of the instance or node are refused.',
     ),
 };
 

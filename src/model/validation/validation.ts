@@ -3,6 +3,7 @@ import { mergePatch } from '../../base/merge-patch.ts';
 import { asSparse, objectOf } from '../../base/sparse-objects.ts';
 import { completeChecks, hostedChecks, storedParts } from '../checks/check-schemas.ts';
 import { isProbed } from '../checks/checks.ts';
+import { isLaterStep } from '../drains/runs.ts';
 import { type ErrorCode, RegistryError } from '../errors.ts';
 import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
 import type {
@@ -66,6 +67,7 @@ export const maxIndexedValues = 256;
 export function parseMaintenance(input: unknown): MaintenanceUpdate {
   checkJson(input);
   const update = parseWith(maintenanceBody, input, 'validation_error');
+  checkRun(update);
   if (update.draining !== undefined || update.weight !== undefined) return withoutEmptyReason(update);
   throw new RegistryError('validation_error', 'Set draining, weight or both, such as {"draining": true}.', {
     field: 'draining',
@@ -462,4 +464,14 @@ function withoutRepeats(given: Metadata): Metadata {
   if (given.tags) metadata.tags = [...new Set(given.tags)];
   if (given.dependencies) metadata.dependencies = [...new Set(given.dependencies)];
   return metadata as Metadata;
+}
+
+/** @throws RegistryError `validation_error` if a run does not fit the other fields of its request */
+export function checkRun({ run, restart, draining, weight }: Omit<MaintenanceUpdate, 'name' | 'id'>): void {
+  if (!run) return;
+  const wrong = (message: string): RegistryError => new RegistryError('validation_error', message, { field: 'run' });
+  if (!restart) throw wrong('A run belongs to a restart. Add "restart": true, or omit run.');
+  if (weight !== undefined) throw wrong('A run cannot change the weight. Set the weight in another request.');
+  if (run.step === 'cancel' && draining) throw wrong('The step "cancel" ends the drain. Set "draining": false.');
+  if (isLaterStep(run) && !draining) throw wrong(`The step "${run.step}" keeps the drain. Set "draining": true.`);
 }

@@ -292,6 +292,8 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async #setMaintenance(command: SetMaintenanceCommand, options: WriteOptions): Promise<MaintenanceResult> {
+    const skipped = command.run && (await this.#drains.resultWithoutRun(command, options));
+    if (skipped) return skipped;
     // The idempotency key covers neither the note nor the guard, because the feature level can rise between two attempts.
     const { note: _note, min_up: _minUp, force: _force, ...write } = command;
     const result = await this.#submit(await this.#drains.fitted(command, options), ['maintenance'], options, write);

@@ -21,6 +21,7 @@ import { type Entry, handOut, ListedService } from './listed-service.ts';
 import { Page, type Selection } from './page.ts';
 import { Postings } from './postings.ts';
 import type { Renewal } from './renewal.ts';
+import { RestartingInstances } from './restarting-instances.ts';
 import { type TakenService, takenFrom } from './taken-services.ts';
 import { ValueIndexes } from './value-indexes.ts';
 
@@ -61,6 +62,7 @@ export class Catalog {
   readonly #incomplete = new Set<object>();
   readonly dependents = new Dependents((name) => this.has(name), this.#incomplete);
   readonly checked = new CheckedInstances();
+  readonly restarting = new RestartingInstances();
   readonly #unhealthy = new Set<ListedService>();
   /** Services whose lists may have to be sorted before they are read. */
   readonly #untidy = new Set<ListedService>();
@@ -253,6 +255,7 @@ export class Catalog {
     this.#byStatus[instance.status].add(instance.leaseId);
     this.#byValue.add(instance.registration, instance.leaseId);
     this.checked.add(instance);
+    this.restarting.add(instance);
     this.#registrationBytes += memoryOf(instance.registration);
   }
 
@@ -269,6 +272,8 @@ export class Catalog {
     this.#byLease.beforeChange(after.leaseId);
     entry.service.replace(entry, after);
     this.checked.replace(before, after);
+    this.restarting.remove(before);
+    this.restarting.add(after);
     if (before.registration !== after.registration) {
       this.#untidy.add(entry.service);
       this.#byValue.remove(before.registration, after.leaseId);
@@ -293,6 +298,7 @@ export class Catalog {
     const { service } = entry;
     service.remove(entry);
     this.checked.remove(entry.instance);
+    this.restarting.remove(entry.instance);
     this.#untidy.add(service);
     this.#noteHealth(service);
     if (service.size === 0) {

@@ -4,9 +4,10 @@ import { maxReasonCharacters } from '../../model/causes/reasons.ts';
 import { maxOutputBytes } from '../../model/checks/checks.ts';
 import { maxServicesOfNode } from '../../model/drains/node-drains.ts';
 import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
+import type { RestartRun } from '../../model/drains/runs.ts';
 import type { SetMaintenanceCommand } from '../../model/machine.ts';
 import { parseMaintenance } from '../../model/validation/validation.ts';
-import type { Table } from '../command-rows.ts';
+import type { Table, WireRun } from '../command-rows.ts';
 
 /** A character takes at most four bytes. */
 export const maxReasonBytes = 4 * maxReasonCharacters;
@@ -15,24 +16,34 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-maintenance': {
     field: 'setMaintenance',
     level: 5,
-    levelOfContent({ reason, note, min_up, force, restart, arrivedAtIndex }) {
-      if (arrivedAtIndex !== undefined) return 11;
+    levelOfContent({ reason, note, min_up, force, restart, run, arrivedAtIndex }) {
+      if (arrivedAtIndex !== undefined || run) return 11;
       if (min_up !== undefined || force !== undefined || restart !== undefined) return 10;
       return note !== undefined ? 9 : reason === undefined ? 5 : 8;
     },
-    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force, restart, arrivedAtIndex }) => ({
+    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force, restart, run, arrivedAtIndex }) => ({
       name,
       id,
-      ...given({ draining, weight, reason, note, minUp, force, restart, arrivedAtIndex }),
+      ...given({ draining, weight, reason, note, minUp, force, restart, run: run && runToWire(run), arrivedAtIndex }),
     }),
     fromWire: (
-      { name, id, draining, weight, reason, note, minUp: min_up, force, restart, arrivedAtIndex },
+      { name, id, draining, weight, reason, note, minUp: min_up, force, restart, run, arrivedAtIndex },
       requested,
     ) => ({
       type: 'set-maintenance',
       name,
       id,
-      ...given({ draining, weight, reason, note, min_up, force, restart, arrivedAtIndex }),
+      ...given({
+        draining,
+        weight,
+        reason,
+        note,
+        min_up,
+        force,
+        restart,
+        run: run && runFromWire(run),
+        arrivedAtIndex,
+      }),
       ...requested,
     }),
     check({ type: _type, actor: _actor, within: _within, arrivedAtIndex: _index, reason, note, ...update }) {
@@ -43,22 +54,22 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-node-maintenance': {
     field: 'setNodeMaintenance',
     level: 10,
-    levelOfContent: ({ arrivedAtIndex }) => (arrivedAtIndex === undefined ? 10 : 11),
-    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, restart, arrivedAtIndex }) => ({
+    levelOfContent: ({ arrivedAtIndex, run }) => (arrivedAtIndex === undefined && !run ? 10 : 11),
+    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, restart, run, arrivedAtIndex }) => ({
       node,
       draining,
       services: services.map(({ name, environments }) => ({ name, within: environments ? { environments } : null })),
-      ...given({ reason, note, minUp, force, restart, arrivedAtIndex }),
+      ...given({ reason, note, minUp, force, restart, run: run && runToWire(run), arrivedAtIndex }),
     }),
     fromWire: (
-      { node, draining, services, reason, note, minUp: min_up, force, restart, arrivedAtIndex },
+      { node, draining, services, reason, note, minUp: min_up, force, restart, run, arrivedAtIndex },
       { actor },
     ) => ({
       type: 'set-node-maintenance',
       node,
       draining,
       services: services.map(({ name, within }) => (within ? { name, environments: within.environments } : { name })),
-      ...given({ reason, note, min_up, force, restart, arrivedAtIndex, actor }),
+      ...given({ reason, note, min_up, force, restart, run: run && runFromWire(run), arrivedAtIndex, actor }),
     }),
     check({ type: _type, actor: _actor, services, arrivedAtIndex: _index, reason, note, ...update }) {
       parseNodeMaintenance(update);
@@ -67,6 +78,14 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
     },
   },
 };
+
+function runToWire({ id, step, due_in: dueIn, hold }: RestartRun): WireRun {
+  return { id, ...given({ step, dueIn, hold }) };
+}
+
+function runFromWire({ id, step, dueIn: due_in, hold }: WireRun): RestartRun {
+  return { id, ...given({ step, due_in, hold }) };
+}
 
 function checkReasons({ reason = '', note = '' }: Pick<SetMaintenanceCommand, 'reason' | 'note'>): void {
   if (Buffer.byteLength(reason) > maxOutputBytes || Buffer.byteLength(note) > maxReasonBytes)

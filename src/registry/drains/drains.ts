@@ -1,7 +1,8 @@
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { keyOfNode } from '../../model/compat.ts';
-import { type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
+import type { Shortfall } from '../../model/drains/guard.ts';
+import { isLaterStep } from '../../model/drains/runs.ts';
 import type {
   CommandResult,
   Instance,
@@ -9,11 +10,15 @@ import type {
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
 } from '../../model/machine.ts';
-import { agentService } from '../../model/nodes/nodes.ts';
-import type { Registration } from '../../model/records.ts';
+import { holdersOf } from '../../model/maintenance.ts';
+import { standsForNodes } from '../../model/nodes/nodes.ts';
+import type { DrainGuard, Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { notListed } from '../command-results.ts';
 import { causesLevel, guardLevel } from '../levels.ts';
+import type { InstanceDrains } from './instance-drains.ts';
+import { isRival } from './runs.ts';
+import { heldBy, type Now, shortfallFor } from './turns.ts';
 
 /** Changes one instance, and records `reason` with the event. */
 type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNode?: boolean) => CommandResult;
@@ -23,30 +28,57 @@ type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNo
  * use the last spare instance. What a source reports about its instances is a fact, and does not pass here.
  */
 export class Drains {
-  readonly #position: { readonly featureLevel: number };
+  readonly #position: Now;
+  readonly #stored: Pick<InstanceDrains, 'restartingOf'>;
   readonly #catalog: ReadonlyCatalog;
   readonly #write: Write;
 
-  constructor(position: { readonly featureLevel: number }, catalog: ReadonlyCatalog, write: Write) {
+  constructor(position: Now, catalog: ReadonlyCatalog, stored: Pick<InstanceDrains, 'restartingOf'>, write: Write) {
     this.#position = position;
     this.#catalog = catalog;
+    this.#stored = stored;
     this.#write = write;
   }
 
   ofInstance(command: SetMaintenanceCommand): CommandResult {
     const { featureLevel } = this.#position;
     if (featureLevel < causesLevel) return this.#write(command, undefined);
-    const { name, id, min_up } = command;
-    const isGuarding = command.draining === true && featureLevel >= guardLevel;
-    const shortfall = isGuarding ? shortfallOf(instancesOfService(this.#catalog, name), [id], min_up) : null;
+    const { name, id } = command;
+    const decided = command.restart && this.#ofRun(command);
+    if (decided) return decided;
+    const isGuarding = begins(command) && featureLevel >= guardLevel;
+    const shortfall = isGuarding ? this.#shortfall(command, name, [id]) : null;
     if (shortfall && !command.force) return refusalFor(shortfall);
     return this.#write(command, reasonFor(command, shortfall));
+  }
+
+  /** Returns the result of a restart's command if a run or a successor decides it, so that the minimum does not matter. */
+  #ofRun(command: SetMaintenanceCommand): CommandResult | null {
+    const { name, id, run, within } = command;
+    const restarting = this.#stored.restartingOf(name);
+    const named = restarting.find((each) => each.id === id);
+    const moved = begins(command) ? undefined : restarting.find(({ settings }) => settings.run?.id === run?.id);
+    const subject = named ?? moved;
+    if (!subject) {
+      const isReplaced = holdersOf(this.#catalog.entry(name, id)?.instance.maintenance).includes('successor');
+      return isReplaced && begins(command) ? notListed : null;
+    }
+    const crossing = within && crossingOf(within, subject);
+    if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+    const held = subject.settings.run;
+    if (held && isRival(held, command, this.#position))
+      return refusalFor(heldBy(held, subject, instancesOfService(this.#catalog, name), this.#position));
+    return this.#write({ ...command, id: subject.id }, command.note);
+  }
+
+  #shortfall(guard: DrainGuard, name: string, ids: readonly string[]): Shortfall | null {
+    return shortfallFor(guard, instancesOfService(this.#catalog, name), ids, this.#position);
   }
 
   /** This does not pause, so that no reader sees a node of which only a part drains. */
   ofNode(command: SetNodeMaintenanceCommand): CommandResult {
     if (this.#position.featureLevel < guardLevel) return { type: 'done' };
-    const { draining, reason, note, restart } = command;
+    const { draining, reason, note, restart, run } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
     const instances = instancesOfNode(this.#catalog, command.node);
     if (instances.length === 0) return notListed;
@@ -60,17 +92,23 @@ export class Drains {
       if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
       idsByService.set(name, [...(idsByService.get(name) ?? []), id]);
     }
+    for (const registration of instances) {
+      const { name, id } = registration;
+      const held = this.#catalog.entry(name, id)?.instance.maintenance?.nodeRun;
+      if (held && isRival(held, command, this.#position))
+        return refusalFor(heldBy(held, registration, instancesOfService(this.#catalog, name), this.#position));
+    }
     const shortfalls = new Map<string, Shortfall | null>();
-    for (const [name, ids] of draining ? idsByService : []) {
+    for (const [name, ids] of begins(command) ? idsByService : []) {
       // The node's own instance serves no requests, so it needs no spare.
-      if (name === agentService) continue;
-      const shortfall = shortfallOf(instancesOfService(this.#catalog, name), ids, command.min_up);
+      if (standsForNodes(name)) continue;
+      const shortfall = this.#shortfall(command, name, ids);
       if (shortfall && !command.force) return refusalFor(shortfall);
       shortfalls.set(name, shortfall);
     }
     let revision = 0;
     for (const { name, id } of instances) {
-      const update = { type: 'set-maintenance', name, id, draining, reason, note, restart } as const;
+      const update = { type: 'set-maintenance', name, id, draining, reason, note, restart, run } as const;
       const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), true);
       if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
     }
@@ -89,6 +127,10 @@ export function instancesOfNode(catalog: ReadonlyCatalog, node: string): Registr
     .flatMap((leaseId) => catalog.entryOfLease(leaseId)?.instance.registration ?? [])
     .filter(({ compat }) => compat?.consul.hosted)
     .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
+}
+
+function begins({ draining, run }: Pick<SetMaintenanceCommand, 'draining' | 'run'>): boolean {
+  return draining === true && !isLaterStep(run);
 }
 
 function refusalFor(details: Shortfall): Refusal {

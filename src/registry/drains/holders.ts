@@ -14,11 +14,12 @@ export type DrainScope = 'instance' | 'hosted' | 'node';
 
 /** The holders whose parts end when a holder ends its drain. An operator can always repair a restart that has failed. */
 const endedBy: Readonly<Record<DrainHolder, readonly DrainHolder[]>> = {
-  operator: ['operator', 'restart', 'node', 'node-restart'],
+  operator: ['operator', 'restart', 'node', 'node-restart', 'successor'],
   restart: ['restart'],
   node: ['node', 'node-restart'],
   'node-restart': ['node-restart'],
   maintenance: ['maintenance'],
+  successor: ['successor'],
 };
 
 /** The commands of a host agent have a `reason`, even the one that ends its maintenance. */
@@ -51,14 +52,21 @@ export function heldOnlyBy(stored: StoredMaintenance, holders: readonly DrainHol
     note: others.length > 0 ? stored.note : undefined,
     drainedAtMs: holders.length > 0 ? stored.drainedAtMs : undefined,
     holders: others,
+    run: stored.run,
+    nodeRun: stored.nodeRun,
   });
+}
+
+export function without(stored: Instance['maintenance'], holder: DrainHolder): Instance['maintenance'] {
+  const holders = holdersOf(stored).filter((each) => each !== holder);
+  return stored && heldOnlyBy(stored, holders);
 }
 
 /** Returns the settings of a new instance that takes over a drain. It keeps its own weight. */
 export function withDrain(own: Instance['maintenance'], drain: Instance['maintenance']): Instance['maintenance'] {
   if (!drain?.draining) return own;
   const holders = [...holdersOf(drain), ...holdersOf(own)];
-  return heldOnlyBy({ ...drain, weight: own?.weight ?? defaultWeight }, holders);
+  return heldOnlyBy({ nodeRun: own?.nodeRun, ...drain, weight: own?.weight ?? defaultWeight }, holders);
 }
 
 /**

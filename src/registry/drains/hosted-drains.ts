@@ -1,45 +1,85 @@
 /** What a registration by a host agent does to the drain of its node, and to the results of the checks. */
 
 import { keyOfNodeInstance } from '../../model/compat.ts';
+import { holdMsOf } from '../../model/drains/proof.ts';
+import { defaultDueMs } from '../../model/drains/runs.ts';
 import type { Instance } from '../../model/machine.ts';
-import { holdersOf } from '../../model/maintenance.ts';
+import { holdersOf, storedMaintenance } from '../../model/maintenance.ts';
 import type { Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
-import { heldOnlyBy, withDrain } from './holders.ts';
+import type { Tombstones } from '../memories.ts';
+import { heldOnlyBy, withDrain, without } from './holders.ts';
+import type { Now } from './turns.ts';
 
 /** Whether the agent has registered the listed instance in another boot of its machine, or on another machine. */
-export function isOfOtherBoot(listed: Instance, { compat }: Registration): boolean {
-  const [earlier, claim] = [listed.registration.compat?.consul.hosted?.claim, compat?.consul.hosted?.claim];
+export function isOfOtherBoot(listed: Instance, registration: Registration): boolean {
+  return isOtherClaim(claimOf(listed.registration), registration);
+}
+
+function isOtherClaim(earlier: string | undefined, registration: Registration): boolean {
+  const claim = claimOf(registration);
   return earlier !== undefined && claim !== undefined && earlier !== claim;
 }
 
+function claimOf({ compat }: Registration): string | undefined {
+  return compat?.consul.hosted?.claim;
+}
+
 /**
- * Returns the maintenance settings after a registration through Consul's API. The drain of a node's restart ends with the
+ * Returns the maintenance settings after a registration through Consul's API. The proof of a node's restart begins with the
  * next boot, in the log entry that also discards the old results. A new instance of a drained node gets the drain of the
- * node.
+ * node, even if the node has expired.
  */
 export function maintenanceAfterRegistration(
   registration: Registration,
   before: Instance | undefined,
   catalog: ReadonlyCatalog,
+  tombstones: Pick<Tombstones, 'ofNode'>,
+  now: Now,
 ): Instance['maintenance'] {
   const own = withWeightOf(registration, before);
-  if (before) return isOfOtherBoot(before, registration) ? afterBoot(own) : own;
-  const node = nodeOf(registration, catalog);
-  const drain = node && isOfOtherBoot(node, registration) ? afterBoot(node.maintenance) : node?.maintenance;
+  if (before) return isOfOtherBoot(before, registration) ? afterBoot(own, now) : own;
+  const consul = registration.compat?.consul;
+  if (!consul?.hosted) return own;
+  const node = listedNode(consul.agent, catalog) ?? tombstones.ofNode(consul.agent)?.kept;
+  const drain = isOtherClaim(node?.claim, registration) ? afterBoot(node?.settings, now) : node?.settings;
   // The agent sends its own maintenance with each instance, so that is not copied.
   const ofNode = holdersOf(drain).filter((each) => each === 'node' || each === 'node-restart');
   return withDrain(own, drain && heldOnlyBy(drain, ofNode));
 }
 
-function afterBoot(stored: Instance['maintenance']): Instance['maintenance'] {
-  const holders = holdersOf(stored).filter((each) => each !== 'node-restart');
-  return stored && heldOnlyBy(stored, holders);
+function afterBoot(stored: Instance['maintenance'], { featureLevel, wallMs }: Now): Instance['maintenance'] {
+  if (!stored || featureLevel < runsLevel) return without(stored, 'node-restart');
+  const startedAtMs = stored.drainedAtMs ?? wallMs;
+  const run = stored.nodeRun ?? {
+    id: '',
+    startedAtMs,
+    dueAtMs: startedAtMs + defaultDueMs,
+    aliveUntilMs: 0,
+    holdMs: 0,
+  };
+  return storedMaintenance({ ...stored, nodeRun: { ...run, hasBooted: true } });
 }
 
-function nodeOf({ compat }: Registration, catalog: ReadonlyCatalog): Instance | undefined {
-  if (!compat?.consul.hosted) return undefined;
-  const [leaseId] = catalog.checked.withConsulKey(keyOfNodeInstance(compat.consul.agent));
-  return leaseId === undefined ? undefined : catalog.entryOfLease(leaseId)?.instance;
+/**
+ * Returns whether an instance has stayed up for long enough since the boot of its node. The members decide this, because a
+ * reboot ends the command that began it. The checks of the node must pass too, but they observe no service, so an hourly
+ * check of a disk does not lengthen the time.
+ */
+export function hasProvedBoot({ registration, maintenance, status, checks = [] }: Instance, { leaseMs }: Now): boolean {
+  if (!maintenance?.nodeRun?.hasBooted || status !== 'up') return false;
+  const own = registration.checks?.filter((_, at) => !registration.compat?.consul.checks[at]?.ofNode);
+  const holdMs = Math.max(maintenance.nodeRun.holdMs, holdMsOf({ ttl: registration.ttl, checks: own }));
+  return checks.every(({ sinceLeaseMs }) => leaseMs - sinceLeaseMs >= holdMs);
+}
+
+function listedNode(
+  name: string,
+  catalog: ReadonlyCatalog,
+): { readonly settings: Instance['maintenance']; readonly claim: string | undefined } | undefined {
+  const [leaseId] = catalog.checked.withConsulKey(keyOfNodeInstance(name));
+  const node = leaseId === undefined ? undefined : catalog.entryOfLease(leaseId)?.instance;
+  return node && { settings: node.maintenance, claim: claimOf(node.registration) };
 }

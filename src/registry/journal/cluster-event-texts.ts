@@ -25,6 +25,8 @@ const sentences: Readonly<Record<ClusterEventType, (event: StoredClusterEvent) =
     `${event.member} ${event.isRebuilt ? 'came back with a new data directory as' : 'became'} ${roleOf(event)}.`,
   lease_clock_slow: (event) =>
     `The lease clock was slow for ${lengthOf(event)}${event.member ? `, mostly because of ${event.member}` : ''}, so missing heartbeats were noticed late.`,
+  drain_dropped: ({ removedMs = 0 }) =>
+    `Too many removed instances have a drain, so the registry dropped the drain of the instance that was removed at ${formatTimestamp(removedMs)}. That instance gets traffic if it returns.`,
 };
 
 function lengthOf({ atMs, sinceMs = atMs }: StoredClusterEvent): string {

@@ -1,5 +1,5 @@
 import type { ClusterEventType } from '../../model/causes/cluster-events.ts';
-import type { NoteClusterCommand, NotedMember, OpenTermCommand, Stamp } from '../../model/machine.ts';
+import type { NoteClusterCommand, NotedMember, OpenTermCommand, Stamp, Tombstone } from '../../model/machine.ts';
 import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
 export const clusterJournalLimits: JournalLimits = { entriesPerType: 200, maxAgeMs: 90 * 86_400_000 };
@@ -23,6 +23,8 @@ export interface StoredClusterEvent extends JournalEntry {
   readonly isCold?: true;
   /** The time of the last write in the backup that was restored. */
   readonly backupMs?: number;
+  /** When the instance whose drain was dropped had been removed. Every token reads these events, so they name no instance. */
+  readonly removedMs?: number;
 }
 
 type Details = Partial<Omit<StoredClusterEvent, keyof JournalEntry | 'revision'>>;
@@ -72,6 +74,10 @@ export class ClusterJournal {
     if (!slowClock) return;
     const { sinceMs, untilMs, slowest } = slowClock;
     this.#add('lease_clock_slow', now, { atMs: untilMs, sinceMs, ...(slowest && { member: slowest }) });
+  }
+
+  drainDropped({ atWallMs }: Tombstone, now: Now): void {
+    this.#add('drain_dropped', now, { removedMs: atWallMs });
   }
 
   #noteMembers(members: readonly NotedMember[], now: Now): void {

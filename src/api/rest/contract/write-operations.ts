@@ -97,7 +97,7 @@ export const setMaintenance = {
   prefixes: ['/v1'],
   summary: 'Drain an instance, or change its weight',
   description:
-    'Lets an operator steer traffic. Clients that pick one instance of a service avoid a draining instance while another one is up, and choose among the others in proportion to their weights. The values stay when the instance registers again, and end when it is deregistered or removed, except for the drain of a restart. Fields that you omit do not change. Unless force is true, a drain is refused if it would leave fewer instances than min_up in the request or in the metadata of the service.',
+    'Lets an operator steer traffic. Clients that pick one instance of a service avoid a draining instance while another one is up, and choose among the others in proportion to their weights. The values stay when the instance registers again, and end when it is deregistered, except for the drain of a restart. After an expiry, only the same process gets them back. Fields that you omit do not change. Unless force is true, a drain is refused if it would leave fewer instances than min_up in the request or in the metadata of the service.',
   headers: ['Idempotency-Key'],
   body: { schema: 'Maintenance', required: true, example: { draining: true } },
   responses: {

@@ -9,12 +9,15 @@ import {
 } from '../../../model/drains/node-drains.ts';
 import { parseNodeMaintenance } from '../../../model/drains/node-request.ts';
 import { tooFewInstances } from '../../../model/drains/refusal.ts';
+import { isLaterStep } from '../../../model/drains/runs.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { DrainAttempt, SetMaintenanceCommand, SetNodeMaintenanceCommand } from '../../../model/machine.ts';
+import { inService } from '../../../model/maintenance.ts';
+import type { DrainGuard, MaintenanceResult } from '../../../model/records.ts';
 import type { ServedOptions } from '../../../model/service.ts';
 import { decisionIndexOf } from '../../../registry/drains/attempts.ts';
 import { instancesOfNode, instancesOfService } from '../../../registry/drains/drains.ts';
-import { attemptsLevel, guardLevel } from '../../../registry/levels.ts';
+import { attemptsLevel, guardLevel, runsLevel } from '../../../registry/levels.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { instanceRequestId } from '../writes/request-ids.ts';
 import type { Writes } from '../writes/writes.ts';
@@ -42,11 +45,11 @@ export class GuardedDrains {
    * @throws RegistryError `service_unavailable` if the drain needs the guard, and not all members have it
    */
   async fitted(command: SetMaintenanceCommand, options: ServedOptions): Promise<SetMaintenanceCommand> {
-    const { min_up, force, restart, ...unguarded } = command;
+    const { min_up, force, restart, run, ...unguarded } = command;
     if (!command.draining && !restart) return unguarded;
     const arrival = this.#arrival(options);
-    if (!this.#hasGuard) await this.#writes.readiness.catchUp(options);
-    const held = { ...unguarded, ...(restart && { restart }) };
+    if (!this.#hasGuard || (run && !this.#hasRuns)) await this.#writes.readiness.catchUp(options);
+    const held = { ...unguarded, ...(restart && { restart }), ...this.#runOf(command) };
     if (this.#hasGuard) return { ...held, ...arrival, ...(min_up ? { min_up } : {}), ...(force && { force }) };
     if (force) return unguarded;
     const minimum = command.draining ? this.#minimumFor(command) : 0;
@@ -73,6 +76,27 @@ export class GuardedDrains {
       : {};
   }
 
+  /** Below `runsLevel`, a restart drains without its run. Its later steps then write nothing, and get this result. */
+  async resultWithoutRun(
+    { name, id, run }: SetMaintenanceCommand,
+    options: ServedOptions,
+  ): Promise<MaintenanceResult | null> {
+    if (!isLaterStep(run) || this.#hasRuns) return null;
+    await this.#writes.readiness.catchUp(options);
+    if (this.#hasRuns) return null;
+    const { catalog, position } = this.#context.state;
+    const { draining, weight } = catalog.entry(name, id)?.instance.maintenance ?? inService;
+    return { name, id, draining, weight, revision: position.revision };
+  }
+
+  #runOf({ run }: DrainGuard): Pick<DrainGuard, 'run'> {
+    return run && this.#hasRuns ? { run } : {};
+  }
+
+  get #hasRuns(): boolean {
+    return this.#context.state.position.featureLevel >= runsLevel;
+  }
+
   get #hasGuard(): boolean {
     return this.#context.state.position.featureLevel >= guardLevel;
   }
@@ -89,7 +113,7 @@ export class GuardedDrains {
     options: NodeMaintenanceOptions,
     actor: string | undefined,
   ): Promise<NodeMaintenanceResult> {
-    const { reason, ...update } = parseNodeMaintenance(input);
+    const { reason, run, ...update } = parseNodeMaintenance(input);
     const { node, draining } = update;
     const ofAgent = draining ? asOutput(reason ?? 'maintenance') : endOfAgentsMaintenance;
     const write = {
@@ -100,15 +124,17 @@ export class GuardedDrains {
     let arrival = this.#arrival(options);
     await this.#writes.readiness.catchUp(options);
     await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
+    if (isLaterStep(run) && !this.#hasRuns)
+      return { node, draining, instances: [], revision: this.#context.state.position.revision };
     const untilMs = this.#context.nowMs() + this.#writes.readiness.timeoutMs(options);
     const attempt = () => {
       const timeoutMs = untilMs - this.#context.nowMs();
       if (timeoutMs <= 0) throw waitedTooLong();
       return this.#writes.send(
-        { ...write, ...arrival, services: this.#servicesOf(node, options), actor },
+        { ...write, ...arrival, ...this.#runOf({ run }), services: this.#servicesOf(node, options), actor },
         ['node-maintenance', 'refused', 'done'],
         { ...options, timeoutMs },
-        instanceRequestId(write, options),
+        instanceRequestId(run ? { ...write, run } : write, options),
       );
     };
     let result = await this.#nodeDrains.run(options.client, attempt);

@@ -1,0 +1,51 @@
+/** A run is one execution of a safe restart. It holds its own drain, so that two runs cannot end each other's. */
+
+export const runSteps = ['begin', 'renew', 'abandon', 'cancel'] as const;
+
+/** The run that sends a request with `restart`. */
+export interface RestartRun {
+  /** A random id of at most 64 letters, digits, `_`, `.` or `-`. */
+  readonly id: string;
+  /**
+   * `begin`, the default, takes the drain unless another run of the instance or node lives. `renew` keeps the run alive
+   * for 30 s. `abandon` leaves the drain to the next run. `cancel` goes with `draining: false`: it ends a drain that
+   * the run began, and abandons a drain that the run took over.
+   */
+  readonly step?: (typeof runSteps)[number] | undefined;
+  /** After how many seconds from now the restart is overdue. A run begins with 600 by default. */
+  readonly due_in?: number | undefined;
+  /** For how many seconds the instances of a node must at least stay up after its boot. */
+  readonly hold?: number | undefined;
+}
+
+export interface StoredRun {
+  /** The id is empty for the reboot of a caller that has named no run. */
+  readonly id: string;
+  /** The start and the deadline are times of the leader's wall clock. */
+  readonly startedAtMs: number;
+  readonly dueAtMs: number;
+  /** This is a time of the lease clock, so that an outage of the registry ends no run. */
+  readonly aliveUntilMs: number;
+  readonly holdMs: number;
+  /** True if an earlier restart had left the drain behind. */
+  readonly tookOver?: true;
+  /** True if the node has booted since the run began, so that only the proof is missing. */
+  readonly hasBooted?: true;
+}
+
+/** A run should renew itself this often. */
+export const runRenewalMs = 5_000;
+
+/** Without a renewal for this time, a run counts as dead, and another run can take over its drain. */
+export const runLifeMs = 30_000;
+
+/** A restart that states no deadline should have ended after this time. */
+export const defaultDueMs = 600_000;
+
+/** The limit of `due_in` and `hold`, which is a year. */
+export const maxRunSeconds = 31_536_000;
+
+/** Returns whether a request only renews or abandons its run. */
+export function isLaterStep(run: RestartRun | undefined): boolean {
+  return run?.step === 'renew' || run?.step === 'abandon';
+}

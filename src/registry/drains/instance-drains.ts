@@ -1,0 +1,174 @@
+import { crossingOf } from '../../model/access/environments.ts';
+import { isLaterStep } from '../../model/drains/runs.ts';
+import type { CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
+import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
+import type { Registration } from '../../model/records.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import { notListed } from '../command-results.ts';
+import { guardLevel, runsLevel } from '../levels.ts';
+import { maintenanceAfter } from '../maintenance-changes.ts';
+import type { Tombstones } from '../memories.ts';
+import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
+import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
+import { placeOf, withRemains } from './removed-drains.ts';
+import { runAfter } from './runs.ts';
+import type { Now } from './turns.ts';
+
+/** A listed or removed instance whose drain a run holds. */
+export interface Restarting extends Pick<Registration, 'name' | 'id' | 'metadata'> {
+  readonly leaseId: number;
+  readonly settings: StoredMaintenance;
+  readonly place?: string | undefined;
+}
+
+type Host = Now & { revision: number };
+
+/** Lists the next version of an instance, and records the event. */
+type Replace = (previous: Instance, instance: Instance) => void;
+
+/** Stores the drains and the weights of listed and removed instances. This class has no state of its own. */
+export class InstanceDrains {
+  readonly #host: Host;
+  readonly #catalog: Catalog;
+  readonly #tombstones: Tombstones;
+  readonly #replace: Replace;
+
+  constructor(host: Host, catalog: Catalog, tombstones: Tombstones, replace: Replace) {
+    this.#host = host;
+    this.#catalog = catalog;
+    this.#tombstones = tombstones;
+    this.#replace = replace;
+  }
+
+  /** The caller has asked the guard. @param isOfNode true if the command is part of the drain of a node */
+  set(command: SetMaintenanceCommand, isOfNode = false): CommandResult {
+    const previous = this.#catalog.find(command.name, command.id);
+    if (!previous) return this.#setOfRemoved(command);
+    const scope = isOfNode ? 'node' : previous.registration.compat?.consul.hosted ? 'hosted' : 'instance';
+    const { stored, isChanged } = this.#after(command, previous.maintenance, scope);
+    const { draining, weight } = stored ?? inService;
+    if (isChanged) this.#store(previous, stored);
+    // Like a heartbeat, the renewal of a run takes no revision, and wakes no watch.
+    else if (command.run) this.#catalog.replace(previous, { ...previous, maintenance: stored });
+    return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
+  }
+
+  #after(
+    command: SetMaintenanceCommand,
+    before: Instance['maintenance'],
+    scope: DrainScope,
+  ): { readonly stored: Instance['maintenance']; readonly isChanged: boolean } {
+    const { featureLevel, wallMs } = this.#host;
+    const field = scope === 'node' ? 'nodeRun' : 'run';
+    const held = before?.[field];
+    const unchanged = { stored: before, isChanged: false };
+    if (command.run?.step === 'cancel' && (held?.id !== command.run.id || held.tookOver))
+      return this.#after({ ...command, draining: true, run: { ...command.run, step: 'abandon' } }, before, scope);
+    // After a boot, only the proof or an operator ends the drain.
+    if (command.restart && command.draining === false && held?.hasBooted) return unchanged;
+    const change = isLaterStep(command.run) ? unchanged : maintenanceAfter(command, before, featureLevel, scope);
+    if (!change.stored?.draining) return change;
+    const begins = !before?.draining && featureLevel >= guardLevel;
+    const isOfRun = command.restart && command.draining && featureLevel >= runsLevel;
+    const wasHeld = holdersOf(before).includes(holderOf(command, scope));
+    const run = isOfRun ? runAfter(held, command, this.#host, wasHeld) : held;
+    return {
+      stored: storedMaintenance({ ...change.stored, ...(begins && { drainedAtMs: wallMs }), [field]: run }),
+      isChanged: change.isChanged || run?.id !== held?.id,
+    };
+  }
+
+  /** Ends or confirms the drain of a removed instance. No read shows it, so it takes no revision. */
+  #setOfRemoved(command: SetMaintenanceCommand): CommandResult {
+    const { name, id, draining, restart, weight, within } = command;
+    const tombstone = this.#tombstones.find(name, id);
+    const isMeant = weight === undefined && (draining === false || restart);
+    if (!tombstone || !isMeant) return notListed;
+    const { drain, kept, ...plain } = tombstone;
+    const undone = !restart && kept?.settings ? kept : undefined;
+    const subject = drain ?? undone;
+    if (!subject) return notListed;
+    const crossing = within && crossingOf(within, subject);
+    if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+    // Without its restart, a drain ends with the removal.
+    const settings = drainAfterRemoval(this.#after(command, drain?.settings, 'instance').stored);
+    const rest = undone ? undone.weight && { metadata: undone.metadata, weight: undone.weight } : kept;
+    if (!settings || this.#host.featureLevel >= runsLevel)
+      this.#bury({
+        ...plain,
+        ...(drain && settings && { drain: { ...drain, settings } }),
+        ...(rest && { kept: rest }),
+      });
+    return { type: 'maintenance', revision: this.#host.revision, ...inService, draining: draining === true };
+  }
+
+  /** Returns the instances of a service whose drain a run holds, with the newest first. */
+  restartingOf(name: string): Restarting[] {
+    const found: Restarting[] = [];
+    for (const id of this.#catalog.restarting.idsOf(name)) {
+      const instance = this.#catalog.entry(name, id)?.instance;
+      if (!instance?.maintenance) continue;
+      const { registration, leaseId, maintenance: settings } = instance;
+      found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: placeOf(registration) });
+    }
+    for (const { id, leaseId, drain } of this.#tombstones.drainedOf(name))
+      if (drain?.settings.run) found.push({ name, id, leaseId, ...drain });
+    return found.sort((a, b) => b.leaseId - a.leaseId);
+  }
+
+  /**
+   * Returns the settings with which an instance registers. A new id at the address of a restarting instance takes the
+   * drain away from that instance, so that the new process does not count before its proof.
+   * @param leaseId the last lease id that the client has sent
+   */
+  takeFor(registration: Registration, before: Instance | undefined, leaseId?: number): Instance['maintenance'] {
+    // An instance that restarts under the same id is still the one that an operator drains.
+    const listed = registration.compat
+      ? maintenanceAfterRegistration(registration, before, this.#catalog, this.#tombstones, this.#host)
+      : before?.maintenance;
+    if (before && !holdersOf(listed).includes('successor')) return listed;
+    const tombstone = this.#tombstones.find(registration.name, registration.id);
+    const own = before ? without(listed, 'successor') : withRemains(listed, tombstone, registration, leaseId);
+    const predecessor = holdersOf(own).includes('restart') ? undefined : this.#restartingAt(registration);
+    if (!predecessor) return own;
+    this.#retire(predecessor);
+    return withDrain(own, drainAfterRemoval(predecessor.settings));
+  }
+
+  #restartingAt(registration: Registration): Restarting | undefined {
+    const restarting = this.restartingOf(registration.name);
+    const place = restarting.length > 0 ? placeOf(registration) : undefined;
+    return place === undefined ? undefined : restarting.find((each) => each.place === place);
+  }
+
+  /** A killed process stays listed as `up` for a while, and must not count beside its successor. */
+  #retire({ name, id, settings }: Restarting): void {
+    const listed = this.#catalog.find(name, id);
+    const holders = holdersOf(settings).map((each) => (each === 'restart' ? 'successor' : each));
+    if (listed) this.#store(listed, heldOnlyBy(settings, holders));
+    const tombstone = this.#tombstones.find(name, id);
+    if (!tombstone) return;
+    const { drain: _drain, kept: _kept, ...plain } = tombstone;
+    this.#bury(plain);
+  }
+
+  /** Ends the drains that wait for a sign of life. */
+  afterHeartbeat(leaseId: number): void {
+    const instance = this.#catalog.byLease(leaseId);
+    if (!instance) return;
+    const { registration, maintenance } = instance;
+    if (hasProvedBoot(instance, this.#host)) this.#store(instance, without(maintenance, 'node-restart'));
+    // An instance that outlives the restart has only shared its address with the supposed successor.
+    else if (holdersOf(maintenance).includes('successor') && !this.#restartingAt(registration))
+      this.#store(instance, without(maintenance, 'successor'));
+  }
+
+  #store(previous: Instance, maintenance: Instance['maintenance']): void {
+    this.#replace(previous, { ...previous, revision: ++this.#host.revision, maintenance });
+  }
+
+  /** Tombstones age in order, so a changed one counts as new. */
+  #bury(tombstone: Tombstone): void {
+    this.#tombstones.add({ ...tombstone, atLeaseMs: this.#host.leaseMs });
+  }
+}

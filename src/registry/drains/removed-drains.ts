@@ -1,0 +1,72 @@
+/** What the tombstone of an instance keeps of its drain and its weight, and who gets them back. */
+
+import { createHash } from 'node:crypto';
+import { addressOf } from '../../model/drains/addresses.ts';
+import type { Instance, Tombstone } from '../../model/machine.ts';
+import { type DrainHolder, defaultWeight, holdersOf, inService, storedMaintenance } from '../../model/maintenance.ts';
+import { isNodeInstance } from '../../model/nodes/nodes.ts';
+import { assumedEnvironment, type Registration } from '../../model/records.ts';
+import { runsLevel } from '../levels.ts';
+import { withWeightOf } from '../maintenance-changes.ts';
+import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';
+
+/** Identifies the address and the environment of an instance. It is a hash, because tombstones must stay small. */
+export function placeOf(registration: Registration): string | undefined {
+  const address = addressOf(registration);
+  const environment = registration.metadata.environment ?? assumedEnvironment;
+  return address && createHash('sha256').update(`${environment} ${address}`).digest('base64url').slice(0, 12);
+}
+
+export function remainsOf(
+  instance: Instance,
+  cause: Tombstone['cause'],
+  featureLevel: number,
+): Pick<Tombstone, 'drain' | 'kept'> {
+  const { registration, maintenance } = instance;
+  if (!maintenance) return {};
+  const { environment } = registration.metadata;
+  const metadata = environment ? { environment } : {};
+  const settings = drainAfterRemoval(maintenance);
+  const place = settings?.run && placeOf(registration);
+  const drain = settings && { drain: { settings, metadata, ...(place && { place }) } };
+  const hosted = registration.compat?.consul.hosted;
+  // A client of Consul's API sends no lease id, so nothing would show that the same process has returned.
+  if (cause !== 'expired' || featureLevel < runsLevel || (registration.compat && !hosted)) return { ...drain };
+
+  // The services of a node get its drain from the node's own instance, and an agent sends its maintenance again.
+  const isNode = isNodeInstance(registration);
+  const lasting: readonly DrainHolder[] = isNode ? ['operator', 'node', 'node-restart'] : ['operator'];
+  const holders = holdersOf(maintenance).filter(
+    (each) => lasting.includes(each) && !holdersOf(settings).includes(each),
+  );
+  const isDeclared = maintenance.weight === (withWeightOf(registration, undefined)?.weight ?? defaultWeight);
+  if (holders.length === 0 && isDeclared) return { ...drain };
+  const held = heldOnlyBy({ ...maintenance, weight: defaultWeight, ...(drain && { note: undefined }) }, holders);
+  const kept = {
+    metadata,
+    ...(held && { settings: held }),
+    ...(!isDeclared && { weight: maintenance.weight }),
+    ...(isNode && hosted?.claim !== undefined && { claim: hosted.claim }),
+  };
+  return { ...drain, kept };
+}
+
+/**
+ * Returns the settings of an instance that registers after its removal. The drain of a node is left to `hosted-drains.ts`.
+ * @param leaseId the last lease id that the client has sent
+ */
+export function withRemains(
+  own: Instance['maintenance'],
+  tombstone: Tombstone | undefined,
+  { compat }: Registration,
+  leaseId: number | undefined,
+): Instance['maintenance'] {
+  if (!tombstone) return own;
+  const { drain, kept } = tombstone;
+  // The id of a host agent's instance belongs to its node.
+  const isSame = leaseId === tombstone.leaseId || compat?.consul.hosted !== undefined;
+  if (!kept || !isSame) return withDrain(own, drain?.settings);
+  const weighted = kept.weight ? storedMaintenance({ ...(own ?? inService), weight: kept.weight }) : own;
+  const ofOperator = holdersOf(kept.settings).filter((each) => each === 'operator');
+  return withDrain(withDrain(weighted, kept.settings && heldOnlyBy(kept.settings, ofOperator)), drain?.settings);
+}

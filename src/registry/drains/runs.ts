@@ -1,0 +1,38 @@
+/** Says which run holds the drain of a restart after a command, and which run stands in a command's way. */
+
+import { defaultDueMs, isLaterStep, runLifeMs, type StoredRun } from '../../model/drains/runs.ts';
+import type { Stamp } from '../../model/machine.ts';
+import type { MaintenanceUpdate } from '../../model/records.ts';
+
+type Request = Pick<MaintenanceUpdate, 'draining' | 'restart' | 'run' | 'force'>;
+
+/** Returns whether the request must be refused, because `held` is another run. */
+export function isRival(held: StoredRun, { draining, restart, run, force }: Request, now: Stamp): boolean {
+  if (!restart || draining === undefined || held.id === '' || held.id === run?.id) return false;
+  const isAlive = now.leaseMs < held.aliveUntilMs;
+  if (draining && !isLaterStep(run)) return isAlive && !force;
+  // The proof of a run that was taken over says nothing about the later restart, even if that restart has failed.
+  return isAlive || run !== undefined;
+}
+
+/** Returns the run that holds the drain after a request to drain that has no rival. */
+export function runAfter(
+  held: StoredRun | undefined,
+  { run }: Request,
+  now: Stamp,
+  tookOver: boolean,
+): StoredRun | undefined {
+  if (!run) return undefined;
+  const dueAtMs = run.due_in === undefined ? undefined : now.wallMs + run.due_in * 1_000;
+  const aliveUntilMs = run.step === 'abandon' ? 0 : now.leaseMs + runLifeMs;
+  if (held?.id === run.id) return { ...held, dueAtMs: dueAtMs ?? held.dueAtMs, aliveUntilMs };
+  if (isLaterStep(run)) return held;
+  return {
+    id: run.id,
+    startedAtMs: now.wallMs,
+    dueAtMs: dueAtMs ?? now.wallMs + defaultDueMs,
+    aliveUntilMs,
+    holdMs: (run.hold ?? 0) * 1_000,
+    ...(tookOver && { tookOver }),
+  };
+}

@@ -1,0 +1,69 @@
+/** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `model/drains/guard.ts`. */
+
+import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
+import type { StoredRun } from '../../model/drains/runs.ts';
+import type { Instance, Stamp } from '../../model/machine.ts';
+import type { DrainGuard } from '../../model/records.ts';
+import { formatTimestamp } from '../catalog/views.ts';
+import { runsLevel } from '../levels.ts';
+
+export type Now = Stamp & { readonly featureLevel: number };
+
+/** An instance that has failed for less than this time may well recover, so its restart is no repair yet. */
+const shortFailureMs = 60_000;
+
+/** @param instances all instances of one service */
+export function shortfallFor(
+  { min_up, restart }: DrainGuard,
+  instances: readonly Instance[],
+  ids: readonly string[],
+  now: Now,
+): Shortfall | null {
+  const shortfall = shortfallOf(instances, ids, min_up);
+  if (now.featureLevel < runsLevel) return shortfall && withoutLabels(shortfall);
+  if (shortfall || !restart) return shortfall;
+  for (const instance of instances) {
+    const { id } = instance.registration;
+    if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
+    const failedMs = failedMsOf(instance, now);
+    if (failedMs >= shortFailureMs) continue;
+    const count = countOf(instance.registration, instances, ids, min_up);
+    if (count.counting_total >= count.min_up) continue;
+    const failing = { id, since: formatTimestamp(now.wallMs - failedMs) };
+    return { ...count, impossible: false, failing, retry_in: secondsOf(shortFailureMs - failedMs) };
+  }
+  return null;
+}
+
+/** Returns the refusal for an instance whose drain another run holds. */
+export function heldBy(
+  rival: StoredRun,
+  subject: Parameters<typeof countOf>[0],
+  instances: readonly Instance[],
+  now: Stamp,
+): Shortfall {
+  const running = { id: subject.id, since: formatTimestamp(rival.startedAtMs) };
+  const count = countOf(subject, instances, [subject.id]);
+  return { ...count, impossible: false, running, retry_in: secondsOf(rival.aliveUntilMs - now.leaseMs) };
+}
+
+/** Returns for how long an instance has been unhealthy, or has waited for its first results. */
+function failedMsOf({ registration, checks, leaseRenewedAtMs }: Instance, { wallMs, leaseMs }: Stamp): number {
+  // A source does not report since when an instance has failed, and a repair must stay possible.
+  if (registration.source) return Number.POSITIVE_INFINITY;
+  if (!checks) return Math.max(0, leaseMs - leaseRenewedAtMs - registration.ttl.unhealthy_after * 1_000);
+  const times = checks.map(({ status, sinceMs, sinceLeaseMs }) => {
+    // Each registration of a crash loop resets `sinceLeaseMs`, but not `sinceMs`.
+    if (status === 'critical') return Math.max(wallMs - sinceMs, leaseMs - sinceLeaseMs);
+    return status === 'unknown' ? leaseMs - sinceLeaseMs : 0;
+  });
+  return Math.max(0, ...times);
+}
+
+function secondsOf(ms: number): number {
+  return Math.max(1, Math.ceil(ms / 1_000));
+}
+
+function withoutLabels({ labels: _labels, ...shortfall }: Shortfall): Shortfall {
+  return shortfall;
+}

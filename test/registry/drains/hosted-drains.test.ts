@@ -1,0 +1,55 @@
+import { expect, test } from 'vitest';
+import { DrainDriver, ofRun } from './drain-driver.ts';
+
+const restart = { draining: true, restart: true };
+
+function rebooted(request: Parameters<DrainDriver['setNode']>[0], featureLevel?: number) {
+  const machine = new DrainDriver(featureLevel);
+  machine.host('first', 'node');
+  machine.host('first');
+  machine.setNode(request);
+  machine.pass(100_000);
+  machine.host('second', 'node');
+  const { leaseId, registration } = machine.host('second');
+  const drainsAfter = (ms: number): boolean => {
+    machine.pass(ms);
+    machine.heartbeat(leaseId);
+    return machine.drains(registration.id);
+  };
+  const report = (status: 'passing' | 'critical') =>
+    machine.apply({ type: 'set-check', name: 'web', id: registration.id, check: 'http', status, output: '' });
+  return { drainsAfter, report };
+}
+
+test('after a reboot, the drain lasts until the check would have noticed a failure', () => {
+  const { drainsAfter, report } = rebooted(restart);
+  expect(drainsAfter(13_000)).toBe(true);
+  report('critical');
+  expect(drainsAfter(60_000)).toBe(true);
+  report('passing');
+  expect([drainsAfter(13_000), drainsAfter(1_000)]).toEqual([true, false]);
+});
+
+test('a run can lengthen the proof', () => {
+  const { drainsAfter } = rebooted(ofRun('run', { hold: 90 }));
+  expect([drainsAfter(89_000), drainsAfter(1_000)]).toEqual([true, false]);
+});
+
+test('at level 10, the boot ends the drain', () => {
+  expect(rebooted(restart, 10).drainsAfter(0)).toBe(false);
+});
+
+test.each([
+  ['node', 'web'],
+  ['web', 'node'],
+] as const)("a node's drain outlasts its expiry, if %s returns before %s", (...order) => {
+  const machine = new DrainDriver();
+  const before = order.map((each) => machine.host('first', each));
+  machine.setNode({ draining: true });
+  for (const { leaseId } of before) machine.expire(leaseId, 'removed');
+  machine.pass(30 * 86_400_000);
+  const after = order.map((each) => machine.host('second', each));
+  expect(after.map(({ maintenance }) => maintenance?.draining)).toEqual([true, true]);
+  machine.setNode({ draining: false });
+  expect(after.map(({ leaseId }) => machine.lease(leaseId).maintenance)).toEqual([undefined, undefined]);
+});

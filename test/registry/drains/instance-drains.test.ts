@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
+
+test.each(['deregistered', 'killed'])('a new id at the address of a %s instance takes over its restart', (how) => {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('run'));
+  if (how === 'deregistered') machine.deregister('web', 'web-1');
+  machine.start('crashes', 1);
+  machine.start('works', 1);
+  expect(machine.set('web-2', ofRun('next'))).toContain('only web-3 would remain');
+  expect(machine.set('web-1', { ...endOf('run'), within: ['staging'] })).toBe('forbidden');
+  expect(machine.set('web-1', endOf('run'))).toBe('accepted');
+  expect([machine.drains('crashes'), machine.drains('works')]).toEqual([true, false]);
+  expect(machine.set('web-1', ofRun('again'))).toBe('service_not_found');
+  machine.expire(machine.web('crashes').leaseId, 'removed');
+  expect(machine.state.drainedTombstones('web')).toEqual([]);
+});
+
+test('a new id at another address gets no drain', () => {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('run'));
+  expect(machine.start('web-4', 4).maintenance).toBeUndefined();
+});
+
+test('a restart without a run keeps its drain, because its caller would not end the drain of a successor', () => {
+  const machine = new DrainDriver();
+  machine.set('web-1', { draining: true, restart: true });
+  expect(machine.start('new', 1).maintenance).toBeUndefined();
+});
+
+test('an instance that only shares its address gets traffic again after the restart', () => {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('run'));
+  machine.start('twin', 1);
+  machine.heartbeat(machine.web('web-1').leaseId);
+  expect(machine.drains('web-1')).toBe(true);
+  machine.set('twin', endOf('run'));
+  machine.heartbeat(machine.web('web-1').leaseId);
+  expect(machine.drains('web-1')).toBe(false);
+});

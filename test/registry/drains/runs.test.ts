@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest';
+import { isRestartOverdue } from '../../../src/model/drains/drained-instance.ts';
+import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
+
+const busy = /^Another run has been restarting web-1 since 2023-/;
+
+test.each(['listed', 'deregistered'])('a second run waits until the first has died, for a %s instance', (state) => {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('first'));
+  if (state === 'deregistered') machine.deregister('web', 'web-1');
+  const { revision } = machine.state.position;
+  machine.pass(29_000);
+  machine.set('web-1', ofRun('first', { step: 'renew' }));
+  expect(machine.state.position.revision).toBe(revision);
+  machine.pass(29_000);
+  expect(machine.set('web-1', ofRun('second'))).toMatch(busy);
+  expect(machine.set('web-1', { draining: false, restart: true })).toMatch(busy);
+  machine.pass(1_000);
+  expect(machine.set('web-1', ofRun('second'))).toBe('accepted');
+  machine.set('web-1', ofRun('second', { step: 'abandon' }));
+  expect(machine.set('web-1', endOf('first'))).toMatch(busy);
+  machine.start('web-1', 1);
+  expect(machine.drains('web-1')).toBe(true);
+  machine.set('web-1', endOf('second'));
+  expect(machine.drains('web-1')).toBe(false);
+});
+
+test('a cancelled run ends the drain that it began, but not the drain of a failed restart', () => {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('first'));
+  machine.set('web-1', ofRun('first', { step: 'cancel' }));
+  expect(machine.drains('web-1')).toBe(false);
+  machine.set('web-1', ofRun('failed'));
+  machine.set('web-1', ofRun('failed', { step: 'abandon' }));
+  expect(machine.set('web-1', ofRun('repair'))).toBe('accepted');
+  machine.set('web-1', ofRun('repair', { step: 'cancel' }));
+  expect(machine.drains('web-1')).toBe(true);
+  expect(machine.set('web-1', ofRun('next'))).toBe('accepted');
+});
+
+test('a renewal does not bring back a drain that an operator has undone', () => {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('first'));
+  machine.set('web-1', { draining: false });
+  machine.set('web-1', ofRun('first', { step: 'renew' }));
+  expect(machine.web('web-1').maintenance).toBeUndefined();
+});
+
+test('a restart is overdue at its own deadline, however old the drain is', () => {
+  const machine = new DrainDriver();
+  machine.set('web-1', { draining: true });
+  machine.pass(86_400_000);
+  machine.set('web-1', ofRun('first', { due_in: 3_600 }));
+  const { maintenance } = machine.web('web-1');
+  expect(isRestartOverdue(maintenance, machine.wallMs + 3_599_000)).toBe(false);
+  expect(isRestartOverdue(maintenance, machine.wallMs + 3_600_000)).toBe(true);
+});
+
+test('a second run of a node waits too', () => {
+  const machine = new DrainDriver();
+  machine.host('boot', 'node');
+  machine.setNode(ofRun('first'));
+  expect(machine.setNode(ofRun('second'))).toMatch(/^Another run has been restarting node h1 since/);
+  expect(machine.setNode({ ...ofRun('second'), force: true })).toBe('accepted');
+});
