@@ -41,6 +41,8 @@ jobs:
         include:
           - name: simulator
             command: npm run simulate -- --from $((20000000 + GITHUB_RUN_NUMBER * 1200)) --seeds 1200 --jobs 2
+          - name: fleet
+            command: npm run simulate -- --world fleet --from $((GITHUB_RUN_NUMBER * 500)) --seeds 500 --jobs 2
           - name: Raft
             command: RAFT_FUZZ_SEED=$((GITHUB_RUN_NUMBER * 500)) RAFT_FUZZ_SEEDS=500 npx vitest run test/raft/fuzz.test.ts
           - name: clients

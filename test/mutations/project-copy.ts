@@ -6,7 +6,17 @@ import { type Mutation, mutated } from './mutation.ts';
 const project = join(import.meta.dirname, '../..');
 
 /** What tests need. Dependencies are linked, nothing changes them. */
-const parts = ['src', 'test', 'scripts', 'proto', 'clients', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
+const parts = [
+  'src',
+  'test',
+  'scripts',
+  'proto',
+  'clients',
+  'docs/monitoring',
+  'package.json',
+  'tsconfig.json',
+  'vitest.config.ts',
+];
 
 /** A copy of the project in a directory of its own, so that no bug is ever put back into the project itself. */
 export class ProjectCopy {

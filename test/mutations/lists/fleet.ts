@@ -1,6 +1,8 @@
 import type { Mutation } from '../mutation.ts';
 
-/** Reports that disagree with what really runs. Random days of the simulated fleet must find each of them. */
+const stories = { test: 'test/simulation/fleet/stories.test.ts', named: 'keeps the promises' };
+
+/** Reports that disagree with what really runs. The judge of the simulated fleet must find each of them. */
 export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
@@ -8,7 +10,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/verdict/states.ts',
     search: 'tally.serving * 2 < capacity.before',
     replacement: 'capacity.before < 0',
-    caughtBy: [{ simulatorSeeds: 100, from: 28, world: 'fleet' }],
+    caughtBy: [stories],
   },
   {
     problem: null,
@@ -16,7 +18,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/verdict/states.ts',
     search: 'if (capacity.unhealthy.length + capacity.removed.length > 0)',
     replacement: 'if (tally.draining === 0 && capacity.unhealthy.length + capacity.removed.length > 0)',
-    caughtBy: [{ simulatorSeeds: 200, from: 124, world: 'fleet' }],
+    caughtBy: [stories],
   },
   {
     problem: null,
@@ -24,7 +26,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/verdict/capacity.ts',
     search: 'past.restarting.get(id) ?? first',
     replacement: 'past.restarting.get(id)',
-    caughtBy: [{ simulatorSeeds: 100, from: 27, world: 'fleet' }],
+    caughtBy: [stories],
   },
   {
     problem: null,
@@ -32,6 +34,6 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/why/outages.ts',
     search: '  if (open) return open;\n',
     replacement: '',
-    caughtBy: [{ simulatorSeeds: 100, from: 28, world: 'fleet' }],
+    caughtBy: [stories],
   },
 ];

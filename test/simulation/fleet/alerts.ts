@@ -31,7 +31,9 @@ export function alertsOf(scrapes: readonly (string | undefined)[]): Alert[][] | 
   const output = runPromtool({ rule_files: [rules], evaluation_interval: interval, tests });
   if (output === null) return null;
   const results = [...output.matchAll(/# look (\d+)".*\s+exp:.*\s+got:(.*)/g)];
-  if (results.length === 0 && !output.includes('SUCCESS')) throw new Error(`promtool has failed: ${output}`);
+  // A missing file of rules gets only a warning.
+  if (output.includes('WARNING') || (results.length === 0 && !output.includes('SUCCESS')))
+    throw new Error(`promtool has failed: ${output}`);
   const alerts = Array.from(scrapes, (): Alert[] => []);
   for (const [, look, samples = ''] of results) alerts[Number(look)] = (samples.match(/\{.*?\}/g) ?? []).map(labelsIn);
   return alerts;

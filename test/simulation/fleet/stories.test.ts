@@ -1,19 +1,28 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { hasPromtool } from './alerts.ts';
 import { live } from './live.ts';
+import type { Story } from './story.ts';
 
 const directory = fileURLToPath(new URL('stories/', import.meta.url));
 const separator = '\n----\n';
 
-test.skipIf(!hasPromtool()).each(readdirSync(directory))(
-  'the reports tell the story %s as it is stored (needs prometheus)',
-  async (name) => {
-    const [day = ''] = readFileSync(directory + name, 'utf8').split(separator);
-    const { breaches, text } = await live(day);
-    expect(breaches, text).toEqual([]);
-    await expect(day + separator + text).toMatchFileSnapshot(directory + name);
-  },
-  60_000,
-);
+const hasAlerts = hasPromtool();
+
+describe.each(readdirSync(directory))('the story %s', (name) => {
+  const [day = ''] = readFileSync(directory + name, 'utf8').split(separator);
+  let story: Story;
+
+  beforeAll(async () => {
+    story = await live(day);
+  }, 60_000);
+
+  test('keeps the promises', () => {
+    expect(story.breaches, story.text).toEqual([]);
+  });
+
+  test.skipIf(!hasAlerts)('has the stored reports and alerts (needs prometheus)', async () => {
+    await expect(day + separator + story.text).toMatchFileSnapshot(directory + name);
+  });
+});

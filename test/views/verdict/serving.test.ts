@@ -35,17 +35,6 @@ test('maintenance does not hide an outage, and status shows its cause and the dr
   expect(status()).toMatch(/shop: a has been drained for 2 ?m.* \(new disk\)/);
 });
 
-test('a rollout needs attention as soon as it leaves less than half of the instances', () => {
-  launch('abcd', 'passing');
-  const states = [...'abc'].map((id) => {
-    world.stop(`shop/${id}`);
-    launch(id, 'critical', { version: '2.0.0' });
-    return verdictOf().state;
-  });
-  expect(states).toEqual(['up', 'up', 'degraded']);
-  expect(status()).toContain('3 instances of version 2.0.0 are not ready yet (4 served before)');
-});
-
 test('added instances are only mentioned, even if they never become ready', () => {
   launch('ab', 'passing', { version: '0.0.0' });
   launch('cde', 'critical', { version: '0.0.0' });
@@ -63,16 +52,6 @@ test.each(['crashed', 'unhealthy'])('a %s instance is replaced only by one that 
   expect(verdictOf().state).toBe('degraded');
   world.report('shop/c', 'passing');
   expect(verdictOf().state).toBe('up');
-});
-
-test('the restart of a young instance under a new id replaces no other instance', () => {
-  for (const id of 'abc') world.start(`shop/${id}`, { host: `host-${id}` });
-  world.wait(50);
-  world.stop('shop/a');
-  world.crash('shop/b');
-  world.wait(20);
-  world.start('shop/d', { host: 'host-a' });
-  expect(verdictOf().state).toBe('degraded');
 });
 
 test('an abandoned restart needs attention, and the drain of an operator does not', () => {
@@ -110,12 +89,6 @@ test('restarts of the registry hide neither a failed check nor its output', () =
   }
   world.report('shop/b', 'passing');
   expect(verdictOf().state).toBe('up');
-});
-
-test('an instance with a warning does not count towards the minimum', () => {
-  launch('abc', 'passing', { min_up: 2 });
-  for (const id of 'bc') world.report(`shop/${id}`, 'warning');
-  expect(status()).toContain('below its minimum; 1 serving without a warning, min_up is 2');
 });
 
 test('a caller gets the verdict on the instances that it reaches', () => {
