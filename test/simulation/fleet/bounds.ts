@@ -17,8 +17,10 @@ export const reconnectMs = 30_000;
 /** The time for a second member's probe, and for the write of a result. */
 const reportMs = 4_000;
 
+const probeMs = (checkPace.interval + checkPace.timeout) * 1_000;
+
 /** A process that answers again needs a probe, which may follow one that hangs, or a heartbeat and a registration. */
-const returnMs = 2 * (checkPace.interval + checkPace.timeout) * 1_000 + reportMs;
+const returnMs = 2 * probeMs + reportMs;
 
 /** Returns how long a working registry may take to notice any failure of the service. */
 export function noticeMsOf({ health }: Service): number {
@@ -33,7 +35,15 @@ export function noticedUntilMs({ nowMs, outages }: Truth, service: Service): num
 
 /** Returns whether spells of these kinds have lasted for so long that the registry must know. */
 export function isKnown(truth: Truth, place: Place, kinds: readonly SpellKind[]): boolean {
-  return place.unbrokenSinceMs(kinds) <= noticedUntilMs(truth, place.service);
+  return isNoticed(truth, place, place.unbrokenSinceMs(kinds));
+}
+
+/** Returns whether the registry must know of a failure that began at this time. */
+export function isNoticed(truth: Truth, place: Place, sinceMs: number): boolean {
+  // If an agent falls silent before its next probe has ended, only that silence can tell the registry.
+  const [silence] = place.service.health === 'agent' ? place.since(sinceMs, silences) : [];
+  const isUnreported = silence && silence.fromMs <= sinceMs + probeMs;
+  return Math.max(sinceMs, isUnreported ? silence.fromMs : 0) <= noticedUntilMs(truth, place.service);
 }
 
 /** Returns the kinds of the spells that may still show in the registry at a time, or that have come since. */

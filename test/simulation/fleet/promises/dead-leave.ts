@@ -1,6 +1,6 @@
 /** Promise 1: the dead leave. */
 
-import { isKnown, noticedUntilMs, reconnectMs, standingOf } from '../bounds.ts';
+import { isKnown, isNoticed, reconnectMs, standingOf } from '../bounds.ts';
 import type { Caller } from '../callers.ts';
 import type { Fleet } from '../fleet.ts';
 import { deaths } from '../truth.ts';
@@ -31,7 +31,7 @@ export class DeadLeave {
       const diedMs = Math.min(leftMs, place.unbrokenSinceMs(deaths));
       if (this.#left.get(address) === diedMs) {
         story.expect('1-dead-returns', isGone, `${chooses} again, although it has not answered since`);
-      } else if (diedMs <= noticedUntilMs(truth, service)) {
+      } else if (isNoticed(truth, place, diedMs)) {
         const check = diedMs === leftMs ? '1-old-address-stays' : '1-dead-stays';
         story.expect(check, isGone, `${chooses}, where nothing has answered since ${Math.floor(diedMs / 1_000)}s`);
         if (isGone) this.#left.set(address, diedMs);
