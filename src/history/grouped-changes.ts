@@ -184,8 +184,13 @@ const kindOf = memoize(new WeakMap<RegistryEvent, string>(), (event: RegistryEve
   if (isRemoval || previous.status !== status) kind.push(previous.status, status);
   // Each change of the leader stays a group of its own, so that the history shows who led when.
   if (previous.leaderToken !== instance.leaderToken) kind.push(event.revision);
-  // Each drain has its own time, which must not separate the drains of one service.
-  const [settings, newSettings] = [previous, instance].map((each) => ({ ...each.maintenance, drainedAtMs: undefined }));
+  // Each drain has its own time and run, which must not separate the drains of one service.
+  const [settings, newSettings] = [previous, instance].map((each) => ({
+    ...each.maintenance,
+    drainedAtMs: undefined,
+    run: undefined,
+    nodeRun: undefined,
+  }));
   kind.push(...differences({ ...settings }, { ...newSettings }));
   // Only the statuses of the checks are compared, because their outputs can contain the instance's address.
   if (previous.checks !== instance.checks) kind.push(instance.checks?.map((check) => check.status));

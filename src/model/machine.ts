@@ -385,7 +385,7 @@ export interface Tombstone {
     /** Where a successor with another id would register (`placeOf`). */
     readonly place?: string;
   };
-  /** The drain and the weight that operators had set for an expired instance. Only the same process gets them back. */
+  /** The drain and the weight of an expired instance, or the drain of a reboot. Only the same process or node gets them back. */
   readonly kept?: {
     readonly settings?: StoredMaintenance;
     readonly weight?: number;

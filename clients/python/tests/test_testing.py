@@ -157,6 +157,15 @@ class Registry(unittest.TestCase):
         result = asyncio.run(self.client.set_maintenance_async("billing", "billing-1", weight=100))
         self.assertEqual(result["weight"], 100)
 
+    def test_a_drain_and_a_weight_outlast_an_expiry_if_the_same_process_returns(self) -> None:
+        with self.client.registered("billing", "1.0.0", {"CLI": "billing"}, instance_id="one", interval=0.02):
+            self.client.set_maintenance("billing", "one", draining=True, weight=3)
+            with self.client.watch(service="billing") as events:
+                self.registry.advance(61)
+                self.assertEqual([next(events).type for _ in range(3)], ["status", "expired", "registered"])
+            record = self.client.get_service("billing")
+        self.assertEqual((record.get("draining"), record.get("weight")), (True, 3))
+
     def test_works_while_a_test_replaces_the_clocks(self) -> None:
         # As freezegun does. Threads whose call stack is short still get the real time from it.
         for name in ("monotonic", "time"):

@@ -13,6 +13,9 @@ import type { Tombstones } from '../memories.ts';
 import { heldOnlyBy, withDrain, without } from './holders.ts';
 import type { Now } from './turns.ts';
 
+/** A check that runs rarely, and that has passed since the boot, keeps its instance drained for at most this time. */
+const longestHoldMs = 300_000;
+
 /** Whether the agent has registered the listed instance in another boot of its machine, or on another machine. */
 export function isOfOtherBoot(listed: Instance, registration: Registration): boolean {
   return isOtherClaim(claimOf(listed.registration), registration);
@@ -50,7 +53,8 @@ export function maintenanceAfterRegistration(
   return withDrain(own, drain && heldOnlyBy(drain, ofNode));
 }
 
-function afterBoot(stored: Instance['maintenance'], { featureLevel, wallMs }: Now): Instance['maintenance'] {
+/** Returns the settings with which the drain of a node's restart only waits for its proof. */
+export function afterBoot(stored: Instance['maintenance'], { featureLevel, wallMs }: Now): Instance['maintenance'] {
   if (!stored || featureLevel < runsLevel) return without(stored, 'node-restart');
   const startedAtMs = stored.drainedAtMs ?? wallMs;
   const run = stored.nodeRun ?? {
@@ -70,8 +74,14 @@ function afterBoot(stored: Instance['maintenance'], { featureLevel, wallMs }: No
  */
 export function hasProvedBoot({ registration, maintenance, status, checks = [] }: Instance, { leaseMs }: Now): boolean {
   if (!maintenance?.nodeRun?.hasBooted || status !== 'up') return false;
-  const own = registration.checks?.filter((_, at) => !registration.compat?.consul.checks[at]?.ofNode);
-  const holdMs = Math.max(maintenance.nodeRun.holdMs, holdMsOf({ ttl: registration.ttl, checks: own }));
+  const times = (registration.checks ?? []).map((check, at) => {
+    const given = registration.compat?.consul.checks[at];
+    if (given?.ofNode) return 0;
+    const ownMs = holdMsOf({ ttl: registration.ttl, checks: [check] });
+    // An agent probes at once after a boot, but only the whole TTL shows whether an initial status was true.
+    return given?.kind === 'ttl' && given.status !== 'critical' ? ownMs : Math.min(ownMs, longestHoldMs);
+  });
+  const holdMs = Math.max(maintenance.nodeRun.holdMs, ...times);
   return checks.every(({ sinceLeaseMs }) => leaseMs - sinceLeaseMs >= holdMs);
 }
 

@@ -128,7 +128,9 @@ export class InstanceDrains {
       : before?.maintenance;
     if (before && !holdersOf(listed).includes('successor')) return listed;
     const tombstone = this.#tombstones.find(registration.name, registration.id);
-    const own = before ? without(listed, 'successor') : withRemains(listed, tombstone, registration, leaseId);
+    const own = before
+      ? without(listed, 'successor')
+      : withRemains(listed, tombstone, registration, leaseId, this.#host);
     const predecessor = holdersOf(own).includes('restart') ? undefined : this.#restartingAt(registration);
     if (!predecessor) return own;
     this.#retire(predecessor);

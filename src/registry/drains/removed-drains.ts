@@ -9,12 +9,23 @@ import { assumedEnvironment, type Registration } from '../../model/records.ts';
 import { runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';
+import { afterBoot } from './hosted-drains.ts';
+import type { Now } from './turns.ts';
 
 /** Identifies the address and the environment of an instance. It is a hash, because tombstones must stay small. */
 export function placeOf(registration: Registration): string | undefined {
   const address = addressOf(registration);
   const environment = registration.metadata.environment ?? assumedEnvironment;
   return address && createHash('sha256').update(`${environment} ${address}`).digest('base64url').slice(0, 12);
+}
+
+/**
+ * The services of a node get its drain from the node's own instance, and an agent sends its maintenance again. But a service
+ * that leaves during a reboot may return after the node's own proof, and still owes its proof then.
+ */
+function lastingHolders(cause: Tombstone['cause'], isNode: boolean): readonly DrainHolder[] {
+  if (cause === 'deregistered') return isNode ? [] : ['node-restart'];
+  return isNode ? ['operator', 'node', 'node-restart'] : ['operator', 'node-restart'];
 }
 
 export function remainsOf(
@@ -31,28 +42,29 @@ export function remainsOf(
   const drain = settings && { drain: { settings, metadata, ...(place && { place }) } };
   const hosted = registration.compat?.consul.hosted;
   // A client of Consul's API sends no lease id, so nothing would show that the same process has returned.
-  if (cause !== 'expired' || featureLevel < runsLevel || (registration.compat && !hosted)) return { ...drain };
+  if (featureLevel < runsLevel || (registration.compat && !hosted)) return { ...drain };
 
-  // The services of a node get its drain from the node's own instance, and an agent sends its maintenance again.
   const isNode = isNodeInstance(registration);
-  const lasting: readonly DrainHolder[] = isNode ? ['operator', 'node', 'node-restart'] : ['operator'];
+  const lasting = lastingHolders(cause, isNode);
   const holders = holdersOf(maintenance).filter(
     (each) => lasting.includes(each) && !holdersOf(settings).includes(each),
   );
-  const isDeclared = maintenance.weight === (withWeightOf(registration, undefined)?.weight ?? defaultWeight);
-  if (holders.length === 0 && isDeclared) return { ...drain };
+  const dropsWeight =
+    cause !== 'expired' || maintenance.weight === (withWeightOf(registration, undefined)?.weight ?? defaultWeight);
+  if (holders.length === 0 && dropsWeight) return { ...drain };
   const held = heldOnlyBy({ ...maintenance, weight: defaultWeight, ...(drain && { note: undefined }) }, holders);
   const kept = {
     metadata,
     ...(held && { settings: held }),
-    ...(!isDeclared && { weight: maintenance.weight }),
+    ...(!dropsWeight && { weight: maintenance.weight }),
     ...(isNode && hosted?.claim !== undefined && { claim: hosted.claim }),
   };
   return { ...drain, kept };
 }
 
 /**
- * Returns the settings of an instance that registers after its removal. The drain of a node is left to `hosted-drains.ts`.
+ * Returns the settings of an instance that registers after its removal.
+ * @param own the settings from the registration and from the instance's node
  * @param leaseId the last lease id that the client has sent
  */
 export function withRemains(
@@ -60,6 +72,7 @@ export function withRemains(
   tombstone: Tombstone | undefined,
   { compat }: Registration,
   leaseId: number | undefined,
+  now: Now,
 ): Instance['maintenance'] {
   if (!tombstone) return own;
   const { drain, kept } = tombstone;
@@ -67,6 +80,7 @@ export function withRemains(
   const isSame = leaseId === tombstone.leaseId || compat?.consul.hosted !== undefined;
   if (!kept || !isSame) return withDrain(own, drain?.settings);
   const weighted = kept.weight ? storedMaintenance({ ...(own ?? inService), weight: kept.weight }) : own;
-  const ofOperator = holdersOf(kept.settings).filter((each) => each === 'operator');
-  return withDrain(withDrain(weighted, kept.settings && heldOnlyBy(kept.settings, ofOperator)), drain?.settings);
+  const holders = holdersOf(kept.settings).filter((each) => !holdersOf(own).includes(each));
+  const held = afterBoot(kept.settings && heldOnlyBy(kept.settings, holders), now);
+  return withDrain(withDrain(weighted, held), drain?.settings);
 }

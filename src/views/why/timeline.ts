@@ -176,7 +176,9 @@ export class Timeline {
     if (!open) return hasServed || kind !== 'unchecked' ? this.#begin(kind, instance, event) : undefined;
     if (isUnknownKind(kind)) return undefined;
     const isNewProcess = previous === null || previous.registration.version !== instance.registration.version;
-    const isUndrained = open.kind === 'drain' && !instance.maintenance?.draining;
+    // After a boot, the drain only waits for the checks, so their failure is the cause.
+    const failsAfterBoot = isFailureKind(kind) && instance.maintenance?.nodeRun?.hasBooted;
+    const isUndrained = open.kind === 'drain' && (!instance.maintenance?.draining || failsAfterBoot);
     const isDrainLeft = kind === 'drain' && isTakenAsUp(instance) && open.kind !== 'drain';
     // An instance that stays silent after a restart may have lost the registry, so the restart remains the cause.
     // Likewise, the deletion of a stale source is not what began the outage.
@@ -197,7 +199,7 @@ export class Timeline {
     const isNew = (kind === 'check' || kind === 'reported') && this.#starting.has(instance.registration.id);
     const stoppedMs = this.#stoppedMs.get(instance.registration.id);
     const restarts = isFailureKind(kind) && this.serving > 0 && stoppedMs !== undefined && mayRestart(instance);
-    // The boot ends the drain of a reboot, and does not wait until the checks pass.
+    // After a boot, the checks fail until the services have started.
     const reboots = isFailureKind(kind) && holdersOf(event?.previous?.maintenance).includes('node-restart');
     const isStart = (isNew || restarts || reboots) && !(event && isRemoval(event));
     const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart, isNew, stoppedMs };

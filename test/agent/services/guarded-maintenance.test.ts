@@ -140,12 +140,13 @@ describe("Consul's maintenance at an agent", () => {
 describe('the drain of a node', () => {
   const drain = (host: TestHost, more: object) =>
     member.member.registry.setNodeMaintenance({ node: host.config.nodeName, draining: true, ...more });
-  const reboot = (host: TestHost) => {
+  const reboot = async (host: TestHost) => {
     host.isRebooted = true;
-    return host.restart();
+    await host.restart();
+    await host.pass(10);
   };
 
-  test('for a restart outlasts a restart of the agent, and ends with the results of the old boot', async () => {
+  test('for a restart outlasts a restart of the agent, and after a boot lasts until each instance has stayed up', async () => {
     const host = await hostWith({ stays: undefined, leaves: undefined, held: undefined });
     const held = (await recordsOf(host)).find(({ name }) => name === 'held');
     await member.member.registry.setMaintenance({ name: 'held', id: held?.id, draining: true });
@@ -157,14 +158,14 @@ describe('the drain of a node', () => {
     await reboot(host);
     expect(await statesOf(host)).toEqual({
       node: 'up',
-      stays: 'unhealthy',
-      late: 'unhealthy',
+      stays: 'unhealthy,draining',
+      late: 'unhealthy,draining',
       held: 'unhealthy,draining',
     });
     const { changes } = (await member.member.registry.history({ services: ['stays'] })).value;
     expect(changes.filter(({ record }) => stateOf(record) === 'up')).toHaveLength(1);
     for (const name of ['stays', 'leaves']) await serve(host, name);
-    expect(await statesOf(host)).toMatchObject({ stays: 'up', leaves: 'up' });
+    expect(await statesOf(host)).toMatchObject({ stays: 'up,draining', leaves: 'up,draining' });
   });
 
   test("for a restart does not end the agent's own maintenance", async () => {
@@ -172,6 +173,7 @@ describe('the drain of a node', () => {
     await host.put('service/maintenance/resting?enable=true');
     await drain(host, { restart: true });
     await reboot(host);
+    await drain(host, { draining: false });
     expect(await statesOf(host)).toEqual({ node: 'up', resting: 'unhealthy,draining' });
     await host.put('service/maintenance/resting?enable=false');
     expect(await statesOf(host)).toEqual({ node: 'up', resting: 'unhealthy' });

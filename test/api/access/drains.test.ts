@@ -3,7 +3,7 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
-import { ManifestClient, shortfallIn } from '../../../src/client/index.ts';
+import { ManifestClient, type RestartRun, shortfallIn } from '../../../src/client/index.ts';
 import { send } from '../http.ts';
 import { bearer, type MemberApis, startMemberApis } from './member-apis.ts';
 
@@ -55,6 +55,29 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
     onTestFinished(() => client.close());
     return client;
   }
+
+  test('a second run of an instance or a node is refused until the first abandons its drain', async () => {
+    const [client, name] = [connect(), `runs-${way}`];
+    await registerThree(name, {});
+    await host(name, {});
+    const restart = { draining: true, restart: true };
+    for (const drain of [
+      (run: RestartRun) => client.setMaintenance({ name, id: 'a', ...restart, run }),
+      (run: RestartRun) => client.setNodeMaintenance({ node: name, ...restart, run }),
+    ]) {
+      await drain({ id: 'first', due_in: 60, hold: 0 });
+      const refusal = await drain({ id: 'second' }).catch((error) => error);
+      expect(shortfallIn(refusal)).toMatchObject({
+        running: { since: expect.any(String) },
+        retry_in: expect.any(Number),
+      });
+      await drain({ id: 'first', step: 'abandon' });
+      await drain({ id: 'second' });
+      await expect(drain({ id: 'a b' })).rejects.toMatchObject({ field: 'run.id' });
+      await expect(drain({ id: 'second', step: 'cancel' })).rejects.toMatchObject({ field: 'run' });
+    }
+    await client.setNodeMaintenance({ node: name, draining: false });
+  });
 
   test('a drain below the minimum is refused with its details, unless it is forced', async () => {
     const [client, name] = [connect(), `billing-${way}`];

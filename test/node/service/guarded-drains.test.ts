@@ -328,3 +328,17 @@ test('a drain that its caller has repeated at another member has one outcome', a
   expect(await drained()).toEqual([]);
   expect(await drain('x', {}, options)).toMatchObject({ draining: true });
 });
+
+test('while a member has level 10, a restart drains without its run, and a renewal begins no drain', async () => {
+  const { register, host, drain, drainNode, drained } = await started('c', 10);
+  await register('one');
+  await host('db-1', null);
+  for (const [step, count] of [
+    ['renew', 0],
+    ['begin', 2],
+  ] as const) {
+    await drain('one', { restart: true, run: { id: 'run', step } });
+    await drainNode('db-1', { restart: true, run: { id: 'run', step } });
+    expect(await drained('c')).toHaveLength(count);
+  }
+});

@@ -2,6 +2,7 @@ import { expect } from 'vitest';
 import { shortfallText } from '../../../src/model/drains/refusal.ts';
 import type { RestartRun } from '../../../src/model/drains/runs.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance } from '../../../src/model/machine.ts';
+import type { HostedCheck } from '../../../src/model/nodes/hosted.ts';
 import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import type { MaintenanceUpdate, Registration } from '../../../src/model/records.ts';
@@ -36,12 +37,12 @@ export class DrainDriver extends MachineDriver {
   }
 
   /** Registers `web` as the agent of the node h1 does, with a check whose initial status is `passing`. */
-  host(boot: string, what: 'web' | 'node' = 'web'): Instance {
+  host(boot: string, what: 'web' | 'node' = 'web', more: Partial<HostedCheck> = {}): Instance {
     const check = { id: 'http', name: 'HTTP', notes: '', kind: 'http', status: 'passing', output: '' } as const;
     const { body, own } = toHostedRegistration({
       node: { name: 'h1', address: '192.0.2.9', meta: {}, version: '1.0.0' },
       service: what === 'web' ? { Name: 'web', Port: 80 } : null,
-      checks: what === 'web' ? [{ ...check, of_node: false, interval: 10, timeout: 2 }] : [],
+      checks: what === 'web' ? [{ ...check, of_node: false, interval: 10, timeout: 2, ...more }] : [],
       maintenance: null,
       claim: { id: boot },
     });

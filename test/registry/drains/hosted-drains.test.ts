@@ -3,14 +3,14 @@ import { DrainDriver, ofRun } from './drain-driver.ts';
 
 const restart = { draining: true, restart: true };
 
-function rebooted(request: Parameters<DrainDriver['setNode']>[0], featureLevel?: number) {
+function rebooted(request: Parameters<DrainDriver['setNode']>[0], featureLevel?: number, check: object = {}) {
   const machine = new DrainDriver(featureLevel);
-  machine.host('first', 'node');
-  machine.host('first');
+  const before = [machine.host('first', 'node'), machine.host('first')];
   machine.setNode(request);
   machine.pass(100_000);
+  for (const { leaseId } of before) machine.expire(leaseId, 'unhealthy');
   machine.host('second', 'node');
-  const { leaseId, registration } = machine.host('second');
+  const { leaseId, registration } = machine.host('second', 'web', check);
   const drainsAfter = (ms: number): boolean => {
     machine.pass(ms);
     machine.heartbeat(leaseId);
@@ -35,6 +35,15 @@ test('a run can lengthen the proof', () => {
   expect([drainsAfter(89_000), drainsAfter(1_000)]).toEqual([true, false]);
 });
 
+test.each([
+  ['critical', false],
+  ['passing', true],
+])('with a TTL of an hour and the initial status %s, a drain after five minutes is %s', (status, drains) => {
+  const { drainsAfter, report } = rebooted(restart, 11, { kind: 'ttl', status, interval: 3_600, timeout: 3_600 });
+  if (status === 'critical') report('passing');
+  expect([drainsAfter(299_000), drainsAfter(1_000)]).toEqual([true, drains]);
+});
+
 test('at level 10, the boot ends the drain', () => {
   expect(rebooted(restart, 10).drainsAfter(0)).toBe(false);
 });
@@ -52,4 +61,18 @@ test.each([
   expect(after.map(({ maintenance }) => maintenance?.draining)).toEqual([true, true]);
   machine.setNode({ draining: false });
   expect(after.map(({ leaseId }) => machine.lease(leaseId).maintenance)).toEqual([undefined, undefined]);
+});
+
+test('a service that deregisters at the shutdown needs its proof, although the node has finished its own', () => {
+  const machine = new DrainDriver();
+  const [node, { registration }] = [machine.host('first', 'node'), machine.host('first')];
+  machine.setNode(restart);
+  machine.deregister('web', registration.id);
+  machine.expire(node.leaseId, 'unhealthy');
+  machine.heartbeat(machine.host('second', 'node').leaseId);
+  const { leaseId } = machine.host('second');
+  expect(machine.drains(registration.id)).toBe(true);
+  machine.pass(14_000);
+  machine.heartbeat(leaseId);
+  expect(machine.drains(registration.id)).toBe(false);
 });

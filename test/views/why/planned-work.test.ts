@@ -192,7 +192,16 @@ describe('a drained node', () => {
         for (const [name = '', id = ''] of onNode.slice(1).map((each) => each.split('/')))
           stage.apply({ type: 'set-check', name, id, check: 'own', status, output: '' });
       };
-      const check = { id: 'own', name: '', notes: '', kind: 'script', output: '', of_node: false } as const;
+      const check = {
+        id: 'own',
+        name: '',
+        notes: '',
+        kind: 'script',
+        output: '',
+        of_node: false,
+        interval: 10,
+        timeout: 2,
+      } as const;
       host([{ ...check, status: 'passing' }]);
       drain(true, true);
       report('critical');
@@ -201,6 +210,9 @@ describe('a drained node', () => {
       host([{ ...check, status: 'critical' }], 'second');
       stage.wait(seconds);
       report('passing');
+      stage.wait(14);
+      const leaseIds = Array.from(stage.state.catalog.all(), ({ leaseId }) => leaseId);
+      stage.apply({ type: 'heartbeats', leaseIds });
       expect.soft(await stage.why('front')).toMatchObject(ofFront);
       expect(await summaryOf('shop')).toMatch(ofShop);
     },

@@ -8,7 +8,7 @@ from ._version import __version__
 from .cached_registry import CachedRegistry
 from .causes import ClusterEvent, Explanation, Fact, Leadership
 from .client import ManifestClient
-from .drain_records import NodeMaintenance, Shortfall, UncountedInstance
+from .drain_records import NodeMaintenance, RestartRun, Shortfall, UncountedInstance
 from .errors import (
     DependenciesNotReadyError,
     DependencyNotFoundError,
@@ -108,6 +108,7 @@ __all__ = [
     "RateLimitError",
     "RegisteredInstance",
     "RelatedService",
+    "RestartRun",
     "SearchHit",
     "ServiceDependencies",
     "ServiceDependents",

@@ -24,7 +24,7 @@ from typing import (
 from .ca_file import FilePath
 from .call_threads import CallThreads
 from .causes import Explanation
-from .drain_records import NodeMaintenance
+from .drain_records import NodeMaintenance, RestartRun
 from .environment import Environment
 from .filters import Filters, InstanceFilters
 from .heartbeat_schedule import HookResult
@@ -222,11 +222,12 @@ class ManifestClient(SyncManifestClient):
         min_up: Optional[int] = None,
         force: bool = False,
         restart: bool = False,
+        run: Optional[RestartRun] = None,
     ) -> NodeMaintenance:
         """See ``set_node_maintenance``."""
         return await self._in_thread(
             lambda: self.set_node_maintenance(
-                node, draining=draining, reason=reason, min_up=min_up, force=force, restart=restart
+                node, draining=draining, reason=reason, min_up=min_up, force=force, restart=restart, run=run
             )
         )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Dict, Optional, cast
 
 from . import arguments
-from .drain_records import NodeMaintenance
+from .drain_records import NodeMaintenance, RestartRun
 from .errors import ManifestError, ValidationError
 from .member import Request
 from .records import Maintenance
@@ -38,7 +38,8 @@ class DrainCalls:
     ) -> Maintenance:
         """Drains an instance or changes its weight: for operators and deployment tools.
 
-        The values stay when the instance registers again. They end when it is deregistered or removed.
+        The values stay when the instance registers again. They end when it is deregistered. After an expiry, only the
+        same process gets them back.
 
         >>> client.set_maintenance("my-service", instance_id, draining=True)
 
@@ -79,6 +80,7 @@ class DrainCalls:
         min_up: Optional[int] = None,
         force: bool = False,
         restart: bool = False,
+        run: Optional[RestartRun] = None,
     ) -> NodeMaintenance:
         """Drains all instances that the host agent of a node has registered, or ends their drains.
 
@@ -88,7 +90,8 @@ class DrainCalls:
             reason: why the node is drained, in at most 200 characters. The history shows it.
             min_up: how many instances each service must keep on other nodes, unless it declares a greater minimum.
             force: drain the node even if too few instances remain.
-            restart: begin or end only the drain of a restart, which also ends with the next boot of the machine.
+            restart: begin or end only the drain of a restart, which also ends when the instances have stayed up after a boot.
+            run: the run that holds the drain of the restart.
 
         Raises:
             TooFewInstancesError: one of the services would keep too few instances, so no instance was drained.
@@ -98,7 +101,7 @@ class DrainCalls:
             UnavailableError: no member could be reached.
         """
         path = f"/v1/nodes/{arguments.node_name(node)}/maintenance"
-        fields = {"draining": draining, "restart": arguments.flag(restart, "restart") or None}
+        fields = {"draining": draining, "restart": arguments.flag(restart, "restart") or None, "run": run}
         body = _body(fields, reason, min_up, force)
         try:
             return cast(NodeMaintenance, self._calls.call(Request("PATCH", path, body=body, returns=("instances",))).content)

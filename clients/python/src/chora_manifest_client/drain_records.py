@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import List
+from typing import Dict, List
 
 from .typed_dict import TypedDict
 
@@ -33,7 +33,33 @@ class UncountedInstance(_OptionalOfUncountedInstance):
     why: str
 
 
-class Shortfall(TypedDict):
+class _OptionalOfRestartRun(TypedDict, total=False):
+    #: ``begin`` (the default), ``renew`` (at least every 30 s), ``abandon`` or ``cancel``.
+    step: str
+    #: Seconds until the restart is overdue.
+    due_in: int
+    #: Seconds for which the instances must at least stay up after the boot.
+    hold: int
+
+
+class RestartRun(_OptionalOfRestartRun):
+    """One execution of a safe restart, with a random id. While it lives, other restarts of the node are refused."""
+
+    id: str
+
+
+class _OptionalOfShortfall(TypedDict, total=False):
+    #: Names such as ``web on h1`` for the ids of host agents' instances.
+    labels: Dict[str, str]
+    #: The ``id`` of an instance that another run restarts, and ``since`` when. The minimum is then not the cause.
+    running: Dict[str, str]
+    #: The ``id`` of the instance to restart, and ``since`` when it is down, if it may still recover.
+    failing: Dict[str, str]
+    #: After so many seconds, the drain may succeed although no instance has changed.
+    retry_in: int
+
+
+class Shortfall(_OptionalOfShortfall):
     """Why a drain was refused. Each list has at most 10 instances, sorted by id."""
 
     service: str

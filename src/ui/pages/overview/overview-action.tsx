@@ -69,7 +69,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     return { title: 'Find out why', advice, commands: [command('history', [service])] };
   }
   const advice =
-    'Clients skip a drained instance while another one is up. This ends with the option --undo, or when the instance is deregistered or removed. If writes require a token, set MANIFEST_AUTH_TOKEN first.';
+    'Clients skip a drained instance while another one is up. This ends with the option --undo, or when the instance is deregistered. If writes require a token, set MANIFEST_AUTH_TOKEN first.';
   return { title: 'How to drain', advice, commands: failing.map((id) => command('drain', [service, id])) };
 }
 

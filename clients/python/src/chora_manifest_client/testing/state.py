@@ -160,6 +160,8 @@ class State:
         self._beats: Dict[Key, float] = {}
         #: When each draining instance was drained.
         self._drained_at: Dict[Key, float] = {}
+        #: The last records of expired instances, whose processes get their drains and weights back.
+        self._expired: Dict[Key, Record] = {}
         self._tombstones: Dict[Key, Tuple[str, str]] = {}
         self.founding_revision = revision
         #: ``history`` has all changes after this revision.
@@ -262,6 +264,8 @@ class State:
                     _check_lease(previous, body["lease_id"])
             if previous and "permanent" in fields and _registration_of(previous) == fields:
                 return self.renew(*key), False
+            expired = self._expired.pop(key, {})
+            kept = expired if key in self._tombstones and expired.get("lease_id") == body.get("lease_id") else {}
             now = time_text(self.now())
             record = {
                 **fields,
@@ -269,7 +273,7 @@ class State:
                 "last_heartbeat": now,
                 "registered_at": previous["registered_at"] if previous else now,
                 "lease_id": self.revision + 1,
-                **{name: value for name, value in (previous or {}).items() if name in _MAINTENANCE},
+                **{name: value for name, value in (previous or kept).items() if name in _MAINTENANCE},
             }
             self._tombstones.pop(key, None)
             record = self._change("updated" if previous else "registered", record)
@@ -450,6 +454,8 @@ class State:
     def _remove(self, key: Key, cause: str, reason: Optional[str] = None) -> None:
         record = self.instances[key]
         self._tombstones[key] = (time_text(self.now()), cause)
+        if cause == "expired":
+            self._expired[key] = record
         self._change(cause, {**record, "status": "down"}, reason)
         self._beats.pop(key, None)
         self._drained_at.pop(key, None)

@@ -104,7 +104,7 @@ function drainText(others: readonly InstanceRecord[]): string {
   const use = others.some(isServing)
     ? 'clients prefer the other instances'
     : "Manifest's clients and DNS use it as a last resort";
-  return `The instance stays registered, and ${use}. The drain lasts until you undrain the instance or it is removed.`;
+  return `The instance stays registered, and ${use}. The drain lasts until you undrain the instance or it is deregistered.`;
 }
 
 function deregistrationText(instance: InstanceRecord): string {

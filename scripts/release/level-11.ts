@@ -1,0 +1,33 @@
+import { setTimeout } from 'node:timers/promises';
+import type { ManifestClient } from '../../src/client/index.ts';
+import { callAsAdmin } from '../../test/process/released-level-9.ts';
+import { registration } from '../../test/process/rest.ts';
+
+/**
+ * Leaves behind a run whose drain has moved to a successor that has deregistered, a rebooted node that waits for its proof,
+ * and the drain and the weight of an expired instance.
+ */
+export async function writeRuns(url: string, client: ManifestClient, prefix: string): Promise<void> {
+  const name = `succeeded-${prefix}`;
+  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+  const fields = { interfaces: { REST: 'http://192.0.2.8:80' }, ttl };
+  const restart = { draining: true, restart: true };
+  await client.register(registration(name, 'old', fields));
+  await client.setMaintenance({ name, id: 'old', ...restart, run: { id: 'first', due_in: 900 } });
+  await client.register(registration(name, 'new', fields));
+  await client.setMaintenance({ name, id: 'new', ...restart, run: { id: 'first', step: 'abandon' } });
+  await client.setMaintenance({ name, id: 'new', ...restart, run: { id: 'second' } });
+  await client.deregister({ name, id: 'new' });
+
+  const node = { name: `rebooted-${prefix}`, address: '192.0.2.9', meta: {}, version: '1.0.0' };
+  const hosted = { node, service: null, checks: [], maintenance: null };
+  await callAsAdmin(url, 'PUT', 'agent/hosted', { ...hosted, claim: { id: 'first' } });
+  await client.setNodeMaintenance({ node: node.name, ...restart, run: { id: 'reboot', hold: 60 } });
+  await callAsAdmin(url, 'PUT', 'agent/hosted', { ...hosted, claim: { id: 'second', previous: 'first' } });
+
+  const parked = { name: `parked-${prefix}`, id: 'one' };
+  const short = { heartbeat_interval: 1, unhealthy_after: 5, remove_after: 6 };
+  await client.register(registration(parked.name, parked.id, { ttl: short }));
+  await client.setMaintenance({ ...parked, draining: true, weight: 3, reason: 'wrong prices' });
+  while ((await client.getInstances(parked.name)).length > 0) await setTimeout(200);
+}
