@@ -131,10 +131,12 @@ export interface MemberReport {
   readonly snapshotBytes: number;
   readonly snapshotWallMs: number;
   /**
-   * Whether the leader has confirmed none of the sender's reads for a while, or the sender's disk has stalled. The
-   * sender then does not help the leader form a majority.
+   * Whether the leader has confirmed none of the sender's reads for a while. The sender then cannot reach the leader,
+   * and does not help it form a majority.
    */
   readonly cutOff: boolean;
+  /** Whether the sender's disk is too slow to help a majority. The sender still serves requests and runs probes. */
+  readonly diskStalled?: boolean | undefined;
   /** Members that the sender cannot send to. They may have stopped. */
   readonly unconnected: readonly NodeId[];
   /** Whether the disk of the sender's data directory is almost full. The sender stops when that disk is full. */

@@ -217,6 +217,7 @@ const generators: Generators = {
     snapshotBytes: random.count(),
     snapshotWallMs: random.integer(100_000) / 8,
     cutOff: random.boolean(),
+    diskStalled: random.boolean(),
     unconnected: random.list(() => random.text()),
     diskAlmostFull: random.boolean(),
     featureLevel: random.integer(100),

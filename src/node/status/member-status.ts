@@ -16,7 +16,7 @@ export function ableVoters(
   // A member can follow a leader and yet be unable to send to it.
   const follows = (id: NodeId) => {
     const report = reports.get(id)?.report;
-    return leaderId === null || (report?.leaderId === leaderId && !report.cutOff);
+    return leaderId === null || (report?.leaderId === leaderId && !report.cutOff && !report.diskStalled);
   };
   const cannotSend = (from: NodeId, to: NodeId) => reports.get(from)?.report.unconnected.includes(to);
   const able: NodeId[] = [];

@@ -107,6 +107,12 @@ describe('a follower that runs ahead of its disk', () => {
     await expect(write(2)).rejects.toMatchObject({ code: 'outcome_unknown' });
   });
 
+  test('keeps its share of the probes in the view of every member', async () => {
+    const { operated, first, slow } = await cluster(hangingMs);
+    await operated.pass(12);
+    for (const { member } of [first, slow]) expect(member?.cluster.workingMembers).toHaveLength(3);
+  });
+
   test('returns after a crash that loses its term and its entries', async () => {
     const { world, operated, slow, at, setLatency, write, changeLeader } = await cluster(hangingMs);
     await changeLeader();
