@@ -91,6 +91,8 @@ export interface DeregisterCommand extends Bounded {
 /** Sets whether an instance is draining, and its weight. An absent field keeps its current value. */
 export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded, DrainAttempt {
   readonly type: 'set-maintenance';
+  /** Set if the command begins or ends Consul's maintenance mode. The other holders follow from `type` and `restart`. */
+  readonly holder?: 'maintenance' | undefined;
   /** The reason of Consul's maintenance mode. A drain that already has such a reason keeps it. */
   readonly reason?: string | undefined;
   /** The reason that a caller of Manifest's own API gave. Unlike `reason`, it has no effect on traffic. */
@@ -102,9 +104,10 @@ export interface DrainAttempt {
   readonly arrivedAtIndex?: number | undefined;
 }
 
-/** Begins or ends the drains of all instances of a node. `reason` and `note` are those of `SetMaintenanceCommand`. */
+/** Begins or ends the drains of all instances of a node. `holder`, `reason` and `note` are as in `SetMaintenanceCommand`. */
 export interface SetNodeMaintenanceCommand extends NodeMaintenanceUpdate, Requested, DrainAttempt {
   readonly type: 'set-node-maintenance';
+  readonly holder?: 'maintenance' | undefined;
   readonly note?: string | undefined;
   /**
    * The services of the node, each with the environments to which the caller is limited. If the node has a further

@@ -78,7 +78,7 @@ const makers: Record<Command['type'], () => Command> = {
     id: random.text(),
     ...(random.boolean() ? { draining: random.boolean() } : {}),
     ...(random.boolean() ? { weight: random.integer(65_536) } : {}),
-    ...(random.boolean() ? { reason: random.text() } : {}),
+    ...(random.boolean() ? ofMaintenance(random.text()) : {}),
   }),
   'set-node-maintenance': () => ({
     type: 'set-node-maintenance',
@@ -254,6 +254,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     force: true,
     restart: true,
     arrivedAtIndex: 2 ** 40,
+    holder: 'maintenance',
     run: { id: 'r', step: 'renew', due_in: 60, hold: 5 },
   },
   'set-node-maintenance': {
@@ -266,6 +267,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     force: true,
     restart: true,
     arrivedAtIndex: 2 ** 40,
+    holder: 'maintenance',
     run: { id: 'r', step: 'renew', due_in: 60, hold: 5 },
     actor: 'x',
   },
@@ -493,3 +495,8 @@ test('the state keeps no sentences, also if a snapshot has them', () => {
   decoder.push(Buffer.from(text.replace('"service_not_found"', '$&,"message":"No instance."')));
   expect(hashOf(stateOf(decoder.finish()))).toBe(hashOf(machine.state));
 });
+
+/** An empty reason does not make a drain Consul's maintenance. */
+function ofMaintenance(reason: string): { readonly holder?: 'maintenance'; readonly reason: string } {
+  return reason ? { holder: 'maintenance', reason } : { reason };
+}

@@ -39,6 +39,7 @@ import {
 } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
+import { asLogged } from '../../registry/drains/drain-rows.ts';
 import { causesLevel, withChecksOfLevel } from '../../registry/levels.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -46,7 +47,7 @@ import type { WriteOptions } from '../context/members-service.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { RecentClients } from '../status/recent-clients.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
-import { endOfAgentsMaintenance, GuardedDrains } from './drains/guarded-drains.ts';
+import { GuardedDrains } from './drains/guarded-drains.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { LocalAudit } from './local-audit.ts';
 import { LocalReads } from './local-reads.ts';
@@ -88,9 +89,10 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     hasNode: (name) => this.#context.state.catalog.checked.withConsulKey(keyOfNodeInstance(name)).size > 0,
     setCheck: (update, options) => this.#setCheck(update, options),
     drain: async ({ name, id }, reason, options, force) => {
-      const isHosted = this.#context.state.catalog.registrationOf(name, id)?.compat?.consul.hosted;
-      const text = reason ?? (isHosted && endOfAgentsMaintenance);
-      const why = text ? { reason: asOutput(text) } : {};
+      const instance = this.#context.state.catalog.entry(name, id)?.instance;
+      // Without a host agent or a run, the end of the maintenance ends every drain.
+      const isApart = reason ?? instance?.registration.compat?.consul.hosted ?? instance?.maintenance?.run;
+      const why = isApart ? ({ holder: 'maintenance', ...(reason && { reason: asOutput(reason) }) } as const) : {};
       await this.#setMaintenance(
         { type: 'set-maintenance', name, id, draining: reason !== null, ...why, force },
         options,
@@ -295,7 +297,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     const skipped = command.run && (await this.#drains.resultWithoutRun(command, options));
     if (skipped) return skipped;
     // The idempotency key covers neither the note nor the guard, because the feature level can rise between two attempts.
-    const { note: _note, min_up: _minUp, force: _force, ...write } = command;
+    const { note: _note, min_up: _minUp, force: _force, ...write } = asLogged(command);
     const result = await this.#submit(await this.#drains.fitted(command, options), ['maintenance'], options, write);
     if (result.type === 'refused') throw refusal(result, command, options);
     const { draining, weight, revision } = result;

@@ -16,15 +16,38 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
   'set-maintenance': {
     field: 'setMaintenance',
     level: 5,
-    levelOfContent({ reason, note, min_up, force, restart, run, arrivedAtIndex }) {
+    levelOfContent({ holder, reason, note, min_up, force, restart, run, arrivedAtIndex }) {
       if (arrivedAtIndex !== undefined || run) return 11;
       if (min_up !== undefined || force !== undefined || restart !== undefined) return 10;
-      return note !== undefined ? 9 : reason === undefined ? 5 : 8;
+      return note !== undefined ? 9 : reason === undefined && !holder ? 5 : 8;
     },
-    toWire: ({ name, id, draining, weight, reason, note, min_up: minUp, force, restart, run, arrivedAtIndex }) => ({
+    toWire: ({
       name,
       id,
-      ...given({ draining, weight, reason, note, minUp, force, restart, run: run && runToWire(run), arrivedAtIndex }),
+      draining,
+      weight,
+      holder,
+      reason,
+      note,
+      min_up: minUp,
+      force,
+      restart,
+      run,
+      arrivedAtIndex,
+    }) => ({
+      name,
+      id,
+      ...given({
+        draining,
+        weight,
+        ...asLogged({ holder, reason }),
+        note,
+        minUp,
+        force,
+        restart,
+        run: run && runToWire(run),
+        arrivedAtIndex,
+      }),
     }),
     fromWire: (
       { name, id, draining, weight, reason, note, minUp: min_up, force, restart, run, arrivedAtIndex },
@@ -36,7 +59,7 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
       ...given({
         draining,
         weight,
-        reason,
+        ...holderIn(reason, draining),
         note,
         min_up,
         force,
@@ -46,7 +69,16 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
       }),
       ...requested,
     }),
-    check({ type: _type, actor: _actor, within: _within, arrivedAtIndex: _index, reason, note, ...update }) {
+    check({
+      type: _type,
+      actor: _actor,
+      within: _within,
+      arrivedAtIndex: _index,
+      holder: _holder,
+      reason,
+      note,
+      ...update
+    }) {
       parseMaintenance(update);
       checkReasons({ reason, note });
     },
@@ -55,11 +87,31 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
     field: 'setNodeMaintenance',
     level: 10,
     levelOfContent: ({ arrivedAtIndex, run }) => (arrivedAtIndex === undefined && !run ? 10 : 11),
-    toWire: ({ node, draining, services, reason, note, min_up: minUp, force, restart, run, arrivedAtIndex }) => ({
+    toWire: ({
+      node,
+      draining,
+      services,
+      holder,
+      reason,
+      note,
+      min_up: minUp,
+      force,
+      restart,
+      run,
+      arrivedAtIndex,
+    }) => ({
       node,
       draining,
       services: services.map(({ name, environments }) => ({ name, within: environments ? { environments } : null })),
-      ...given({ reason, note, minUp, force, restart, run: run && runToWire(run), arrivedAtIndex }),
+      ...given({
+        ...asLogged({ holder, reason }),
+        note,
+        minUp,
+        force,
+        restart,
+        run: run && runToWire(run),
+        arrivedAtIndex,
+      }),
     }),
     fromWire: (
       { node, draining, services, reason, note, minUp: min_up, force, restart, run, arrivedAtIndex },
@@ -69,15 +121,39 @@ export const drainRows: Pick<Table, 'set-maintenance' | 'set-node-maintenance'> 
       node,
       draining,
       services: services.map(({ name, within }) => (within ? { name, environments: within.environments } : { name })),
-      ...given({ reason, note, min_up, force, restart, run: run && runFromWire(run), arrivedAtIndex, actor }),
+      ...given({
+        ...holderIn(reason, draining),
+        note,
+        min_up,
+        force,
+        restart,
+        run: run && runFromWire(run),
+        arrivedAtIndex,
+        actor,
+      }),
     }),
-    check({ type: _type, actor: _actor, services, arrivedAtIndex: _index, reason, note, ...update }) {
+    check({ type: _type, actor: _actor, services, arrivedAtIndex: _index, holder: _holder, reason, note, ...update }) {
       parseNodeMaintenance(update);
       checkReasons({ reason, note });
       if (services.length > maxServicesOfNode) throw new Error(`It names more than ${maxServicesOfNode} services.`);
     },
   },
 };
+
+type Held = Pick<SetMaintenanceCommand, 'holder' | 'reason'>;
+
+/** The log has no field for the holder. It marks a command of the maintenance with a reason, so its end has one too. */
+const endOfMaintenance = 'the maintenance has ended';
+
+/** Returns a command with its holder as the log and the request ids state it. */
+export function asLogged<Fields extends Held>({ holder, ...fields }: Fields): Omit<Fields, 'holder'> {
+  return holder ? { ...fields, reason: fields.reason ?? endOfMaintenance } : fields;
+}
+
+function holderIn(reason: string | undefined, draining: boolean | undefined): Held {
+  if (!reason) return { reason };
+  return { holder: 'maintenance', reason: draining === false && reason === endOfMaintenance ? undefined : reason };
+}
 
 function runToWire({ id, step, due_in: dueIn, hold }: RestartRun): WireRun {
   return { id, ...given({ step, dueIn, hold }) };

@@ -78,7 +78,7 @@ export class Drains {
   /** This does not pause, so that no reader sees a node of which only a part drains. */
   ofNode(command: SetNodeMaintenanceCommand): CommandResult {
     if (this.#position.featureLevel < guardLevel) return { type: 'done' };
-    const { draining, reason, note, restart, run } = command;
+    const { draining, holder, reason, note, restart, run } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
     const instances = instancesOfNode(this.#catalog, command.node);
     if (instances.length === 0) return notListed;
@@ -108,7 +108,7 @@ export class Drains {
     }
     let revision = 0;
     for (const { name, id } of instances) {
-      const update = { type: 'set-maintenance', name, id, draining, reason, note, restart, run } as const;
+      const update = { type: 'set-maintenance', name, id, draining, holder, reason, note, restart, run } as const;
       const result = this.#write(update, reasonFor(command, shortfalls.get(name) ?? null), true);
       if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
     }

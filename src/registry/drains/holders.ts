@@ -9,7 +9,10 @@ import {
   storedMaintenance,
 } from '../../model/maintenance.ts';
 
-/** What a command is meant for: one instance, one instance of a host agent, or all instances of a node. */
+/**
+ * What a command is meant for: one instance, one instance whose holders are all told apart because it has a host agent or a
+ * run, or all instances of a node.
+ */
 export type DrainScope = 'instance' | 'hosted' | 'node';
 
 /** The holders whose parts end when a holder ends its drain. An operator can always repair a restart that has failed. */
@@ -22,9 +25,8 @@ const endedBy: Readonly<Record<DrainHolder, readonly DrainHolder[]>> = {
   successor: ['successor'],
 };
 
-/** The commands of a host agent have a `reason`, even the one that ends its maintenance. */
-export function holderOf({ reason, restart }: SetMaintenanceCommand, scope: DrainScope): DrainHolder {
-  if (reason) return 'maintenance';
+export function holderOf({ holder, restart }: SetMaintenanceCommand, scope: DrainScope): DrainHolder {
+  if (holder) return holder;
   if (scope === 'node') return restart ? 'node-restart' : 'node';
   return restart ? 'restart' : 'operator';
 }

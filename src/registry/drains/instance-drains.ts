@@ -44,7 +44,8 @@ export class InstanceDrains {
   set(command: SetMaintenanceCommand, isOfNode = false): CommandResult {
     const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return this.#setOfRemoved(command);
-    const scope = isOfNode ? 'node' : previous.registration.compat?.consul.hosted ? 'hosted' : 'instance';
+    const isApart = previous.registration.compat?.consul.hosted || (command.holder && previous.maintenance?.run);
+    const scope = isOfNode ? 'node' : isApart ? 'hosted' : 'instance';
     const { stored, isChanged } = this.#after(command, previous.maintenance, scope);
     const { draining, weight } = stored ?? inService;
     if (isChanged) this.#store(previous, stored);

@@ -253,7 +253,8 @@ export class SourceInstances {
     const draining = isSameDrain ? undefined : now.draining;
     const reason = draining && now.maintenance ? reportedMaintenance : undefined;
     const weight = now.weight === earlier.weight ? undefined : now.weight;
-    const update = { type: 'set-maintenance', name, id, draining, weight, reason } as const;
+    const holder = reason ? 'maintenance' : undefined;
+    const update = { type: 'set-maintenance', name, id, draining, weight, holder, reason } as const;
     // A drain keeps its reason, so the source's own reason is removed when its maintenance becomes an ordinary drain.
     const stored = before?.maintenance;
     const previous = !isSameDrain && stored?.reason === reportedMaintenance ? { ...stored, reason: undefined } : stored;

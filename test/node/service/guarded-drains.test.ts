@@ -342,3 +342,14 @@ test('while a member has level 10, a restart drains without its run, and a renew
     expect(await drained('c')).toHaveLength(count);
   }
 });
+
+test("the end of Consul's maintenance does not end the drain of a run", async () => {
+  const { register, drain, drained, done, at } = await started();
+  const ofRun = { restart: true, run: { id: 'run' } };
+  await register('one');
+  await drain('one', ofRun);
+  for (const reason of ['deployment', null]) await done(at().compat.drain({ name: 'billing', id: 'one' }, reason, {}));
+  expect(await drained()).toHaveLength(1);
+  await drain('one', { ...ofRun, draining: false });
+  expect(await drained()).toEqual([]);
+});

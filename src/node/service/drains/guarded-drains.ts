@@ -16,14 +16,12 @@ import { inService } from '../../../model/maintenance.ts';
 import type { DrainGuard, MaintenanceResult } from '../../../model/records.ts';
 import type { ServedOptions } from '../../../model/service.ts';
 import { decisionIndexOf } from '../../../registry/drains/attempts.ts';
+import { asLogged } from '../../../registry/drains/drain-rows.ts';
 import { instancesOfNode, instancesOfService } from '../../../registry/drains/drains.ts';
 import { attemptsLevel, guardLevel, runsLevel } from '../../../registry/levels.ts';
 import type { MemberContext } from '../../context/member-context.ts';
 import { instanceRequestId } from '../writes/request-ids.ts';
 import type { Writes } from '../writes/writes.ts';
-
-/** The state machine tells the commands of a host agent by their reason, so the end of its maintenance has one too. */
-export const endOfAgentsMaintenance = 'the maintenance has ended';
 
 /** Prepares the drains that the state machine guards, and sends the drains of nodes. */
 export class GuardedDrains {
@@ -115,12 +113,12 @@ export class GuardedDrains {
   ): Promise<NodeMaintenanceResult> {
     const { reason, run, ...update } = parseNodeMaintenance(input);
     const { node, draining } = update;
-    const ofAgent = draining ? asOutput(reason ?? 'maintenance') : endOfAgentsMaintenance;
-    const write = {
+    const ofAgent = { holder: 'maintenance', ...(draining && { reason: asOutput(reason ?? 'maintenance') }) } as const;
+    const write: Omit<SetNodeMaintenanceCommand, 'services'> = {
       type: 'set-node-maintenance',
       ...update,
-      ...(options.isOfAgent ? { reason: ofAgent } : reason && { note: reason }),
-    } as const;
+      ...(options.isOfAgent ? ofAgent : reason && { note: reason }),
+    };
     let arrival = this.#arrival(options);
     await this.#writes.readiness.catchUp(options);
     await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
@@ -134,7 +132,7 @@ export class GuardedDrains {
         { ...write, ...arrival, ...this.#runOf({ run }), services: this.#servicesOf(node, options), actor },
         ['node-maintenance', 'refused', 'done'],
         { ...options, timeoutMs },
-        instanceRequestId(run ? { ...write, run } : write, options),
+        instanceRequestId({ ...asLogged(write), ...(run && { run }) }, options),
       );
     };
     let result = await this.#nodeDrains.run(options.client, attempt);
