@@ -1,11 +1,24 @@
-import type { Environment } from '../../client/calls/environment.ts';
-import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
+import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
+import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
+import { shortFailureMs } from '../../model/drains/runs.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { PastChange } from '../../model/history.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
+import { refusingAddressOf } from './ports.ts';
 import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
-import { type DrainClient, type DrainRequest, hasCode, isTemporary, type RestartTarget } from './target.ts';
+import { Run } from './run.ts';
+import { sharesAddress, successorOf } from './succession.ts';
+import {
+  type DrainClient,
+  type DrainRequest,
+  hasCode,
+  isTemporary,
+  type RestartTarget,
+  type TargetContext,
+  wouldBeRefused,
+} from './target.ts';
 
 /** A command that has failed does not wait longer than this to describe the instance. */
 const lastLookMs = 2_000;
@@ -32,59 +45,103 @@ export async function drainInstance(client: DrainClient, update: MaintenanceUpda
   return client.setMaintenance(guarded(update, instances));
 }
 
-export interface InstanceRestart {
-  readonly client: DrainClient;
-  readonly environment: Environment;
-  readonly request: DrainRequest;
-  /** The command line that ends the drain. */
-  readonly undoLine: string;
-  readonly stopped?: AbortSignal | undefined;
+/** Returns a removed instance as it was while it served. */
+const recordOf = ({ record }: PastChange): InstanceRecord => ({ ...record, status: 'up' });
+
+interface Look {
+  readonly instances: readonly InstanceRecord[];
+  readonly own: InstanceRecord | undefined;
 }
 
-/** The restart of one instance. */
+/** The restart of one instance. It follows the process, so its id changes if a successor registers. */
 export class InstanceTarget implements RestartTarget {
-  readonly label: string;
+  readonly run: Run;
   unguarded: readonly string[] = [];
   unobserved: readonly string[] = [];
-  leastReturnMs = 0;
-  readonly #key: InstanceKey;
-  readonly #restart: InstanceRestart;
+  untestedAddress: string | null = null;
+  leastReturnMs: number;
+  readonly #restart: TargetContext;
+  #key: InstanceKey;
+  /** The latest known record of the instance, also after its removal. */
+  #latest: InstanceRecord | undefined;
+  #sharesAddress = false;
   #idsBefore: ReadonlySet<string> = new Set();
-  #recovery = new Recovery(undefined);
-  /** True if this command has begun the drain, or may have. */
+  #recovery: Recovery;
+  /** True if this command has drained an instance that was in use, or may have. */
+  #tookOutOfUse = false;
+  /** True if this command has added its drain, also to another one. */
   #ownsDrain = false;
-  /** True if the registry has confirmed the drain, which it then keeps for an instance that is not registered. */
-  #isDrained = false;
+  /** The id whose drain the registry has confirmed. The registry keeps that drain while the id is not registered. */
+  #drainedId: string | undefined;
 
-  constructor(key: InstanceKey, restart: InstanceRestart) {
-    this.label = `${key.name}/${key.id}`;
+  constructor(key: InstanceKey, restart: TargetContext) {
     this.#key = key;
     this.#restart = restart;
+    this.#recovery = new Recovery(undefined, restart.stayUpMs);
+    this.leastReturnMs = restart.stayUpMs;
+    this.run = new Run(restart.environment, (update) => restart.client.setMaintenance({ ...this.#key, ...update }));
+  }
+
+  get label(): string {
+    return `${this.#key.name}/${this.#key.id}`;
   }
 
   async drain(): Promise<'draining' | 'unregistered'> {
-    const { client, request } = this.#restart;
-    const { instances, own } = await this.#read();
+    const { request, stayUpMs, refuses } = this.#restart;
+    const { instances, own, removal } = await this.#find();
     this.#idsBefore = new Set(instances.map(({ id }) => id));
-    this.#recovery = new Recovery(own?.lease_id);
+    this.#recovery = new Recovery(own?.lease_id, stayUpMs);
     if (own) {
       this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
       this.unobserved = isUnobserved(own, await this.#nodeOf(own)) ? [this.label] : [];
-      this.leastReturnMs = proofMsOf(own);
+      this.leastReturnMs = Math.max(proofMsOf(own), stayUpMs);
     }
     const wasInUse = own !== undefined && !own.draining;
     try {
-      const update = { ...this.#key, draining: true, restart: true, ...request };
-      const { revision } = await client.setMaintenance(guarded(update, instances));
-      // The write changes nothing if a failed restart has left its drain, and that drain is not this command's to undo.
-      this.#ownsDrain ||= wasInUse || (own !== undefined && revision > own.revision);
+      const revision = await this.#begin(instances);
+      // If the write has changed nothing, a failed restart has left the drain, which is not this command's to undo.
+      this.#ownsDrain ||= own !== undefined && revision > own.revision;
     } catch (error) {
-      if (hasCode(error, 'service_not_found')) return this.#unregistered();
-      this.#ownsDrain ||= wasInUse && hasCode(error, 'outcome_unknown');
+      if (hasCode(error, 'service_not_found')) {
+        // The instance may have left, or got a successor, between the read and the write.
+        if ((await this.#read()).own?.lease_id !== own?.lease_id) return this.drain();
+        if (!own) return this.#unregistered(instances, removal);
+      }
+      this.#tookOutOfUse ||= wasInUse && hasCode(error, 'outcome_unknown');
       throw error;
     }
-    this.#isDrained = true;
+    this.#tookOutOfUse ||= wasInUse;
+    // A port for UDP, or one behind a firewall, also refuses while the instance works.
+    if (wasInUse && own.status === 'up') this.untestedAddress = await refusingAddressOf(own, refuses);
     return 'draining';
+  }
+
+  async #begin(instances: readonly InstanceRecord[]): Promise<number> {
+    const { client, request, stayUpMs } = this.#restart;
+    const { revision } = await this.run.begin(
+      (update) => client.setMaintenance(guarded({ ...this.#key, ...update, ...request }, instances)),
+      stayUpMs,
+    );
+    this.#drainedId = this.#key.id;
+    return revision;
+  }
+
+  /** If the instance is not listed, the history has its address, at which a successor may serve. */
+  async #find(): Promise<Look & { readonly removal?: PastChange | undefined }> {
+    const { client, stopped: signal } = this.#restart;
+    const look = await this.#read();
+    if (look.own) return look;
+    const query = { services: [this.#key.name], instance_id: this.#key.id, limit: 1 };
+    const [last] = (await client.history(query, { signal })).changes;
+    if (!last) return look;
+    // In a crash loop, the successor that has the drain may be gone too.
+    const { changes } = await client.history(
+      { services: query.services, types: ['deregistered', 'expired'] },
+      { signal },
+    );
+    this.#follow(recordOf(last), [...look.instances, ...changes.map(recordOf)]);
+    const removal = changes.find(({ record }) => record.id === this.#key.id) ?? last;
+    return { ...(await this.#read()), removal };
   }
 
   /** Returns the instance that stands for the record's node, if it has one, and if the token may read it. */
@@ -104,12 +161,24 @@ export class InstanceTarget implements RestartTarget {
    * A failed release can leave an instance unregistered, and its repair must be possible. But with a mistyped id, the
    * command would restart a serving instance without any guard. The history tells the two cases apart.
    */
-  async #unregistered(): Promise<'unregistered'> {
-    const { client, request, stopped } = this.#restart;
-    const query = { services: [this.#key.name], instance_id: this.#key.id, limit: 1 };
-    if (request.force || (await client.history(query, { signal: stopped })).changes.length > 0) return 'unregistered';
-    const message = `${this.label} is not registered, and the history does not know it. If the id is right, add --force.`;
-    throw new RegistryError('service_not_found', message);
+  #unregistered(instances: readonly InstanceRecord[], removal: PastChange | undefined): 'unregistered' {
+    const { request, wallMs } = this.#restart;
+    if (request.force) return 'unregistered';
+    if (!removal) {
+      const message = `${this.label} is not registered, and the history does not know it. If the id is right, add --force.`;
+      throw new RegistryError('service_not_found', message);
+    }
+    // An instance that has only just expired may still run, and register again at any moment.
+    const { id } = this.#key;
+    const leftMs = removal.type === 'expired' ? Date.parse(removal.at) + shortFailureMs - wallMs() : 0;
+    const shortfall = leftMs > 0 && shortfallOf([...instances, recordOf(removal)], [id], request.min_up);
+    if (!shortfall) return 'unregistered';
+    const failing = { id, since: removal.at };
+    throw tooFewInstances({ ...shortfall, impossible: false, failing, retry_in: Math.ceil(leftMs / 1_000) });
+  }
+
+  async isNeeded(): Promise<boolean> {
+    return this.#tookOutOfUse && wouldBeRefused((await this.#read()).instances, [this.#key.id], this.#restart.request);
   }
 
   async isOutOfUse(): Promise<boolean> {
@@ -118,11 +187,14 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async takeBack(): Promise<boolean> {
-    if (!this.#ownsDrain) return false;
-    await this.finish().catch((error: unknown) => {
+    const isBackInUse = this.#tookOutOfUse;
+    if (!isBackInUse && !this.#ownsDrain) return false;
+    await this.finish('cancel').catch((error: unknown) => {
       if (!hasCode(error, 'service_not_found')) throw error;
     });
-    return true;
+    this.#ownsDrain = false;
+    this.#tookOutOfUse = false;
+    return isBackInUse;
   }
 
   async obstacle(): Promise<string | null> {
@@ -131,7 +203,10 @@ export class InstanceTarget implements RestartTarget {
       throw error;
     });
     if (own) {
-      const missing = this.#recovery.observe(own, this.#restart.environment.monotonicMs());
+      const { environment, refuses } = this.#restart;
+      await this.#drainNewcomer(own, instances);
+      const refusing = this.untestedAddress ? null : await refusingAddressOf(own, refuses);
+      const missing = this.#recovery.observe(own, environment.monotonicMs(), refusing);
       if (missing === null) return null;
       if (own.status === 'up') return `${this.label} ${missing}`;
       return `${this.label} ${missing}${this.#newIdText(instances)}`;
@@ -140,31 +215,58 @@ export class InstanceTarget implements RestartTarget {
     return `${this.label} is not registered${this.#newIdText(instances)}`;
   }
 
+  /** An instance that was not registered has no drain to inherit. It must not give others their turn before its proof. */
+  async #drainNewcomer(own: InstanceRecord, instances: readonly InstanceRecord[]): Promise<void> {
+    const { request } = this.#restart;
+    if (own.draining) this.#drainedId = own.id;
+    if (this.#drainedId === own.id || request.force || minimumFor(instances, own, request) === 0) return;
+    if (own.status !== 'up' || wouldBeRefused(instances, [own.id], request)) return;
+    await this.#begin(instances).catch((error: unknown) => {
+      if (!shortfallIn(error)) throw error;
+    });
+  }
+
   #newIdText(instances: readonly InstanceRecord[]): string {
     const added = instances.find(({ id }) => id !== this.#key.id && !this.#idsBefore.has(id));
     if (!added) return '';
-    return `. If it has returned as ${added.id}, give it a fixed id: an instance with a new id cannot be recognised`;
+    return `. If it has returned as ${added.id}, give it a fixed id: a new id is recognised only at the same address`;
   }
 
-  finish(): Promise<MaintenanceResult> {
+  finish(step?: 'cancel'): Promise<MaintenanceResult> {
     const { client, request } = this.#restart;
-    return client.setMaintenance({ ...this.#key, draining: false, restart: true, force: request.force });
+    return this.run.end((update) => client.setMaintenance({ ...this.#key, ...update, force: request.force }), step);
   }
 
   async aftermath(): Promise<{ readonly state: string; readonly hint: string }> {
     const { client, undoLine } = this.#restart;
-    const found = await client
-      .getInstances(this.#key.name, { instance_id: this.#key.id }, { timeoutMs: lastLookMs })
-      .catch(() => null);
-    const rerun = 'repair the instance, and run this command again';
-    if (found === null || (found[0] ? found[0].draining : this.#isDrained))
-      return { state: `${this.label} stays drained`, hint: `${rerun}. If it works, end the drain with: ${undoLine}` };
-    const state = found[0] ? 'has registered again without its drain' : 'is not registered, so it has no drain';
+    const { name, id } = this.#key;
+    const instances = await client.getInstances(name, {}, { timeoutMs: lastLookMs }).catch(() => null);
+    const own = instances?.find((each) => each.id === id);
+    // The old id has a drain, so a second run with it would stop an unrecognised successor without any guard.
+    const mayHaveMoved = instances && own?.status !== 'up' && this.#newIdText(instances) !== '';
+    const rerun = mayHaveMoved
+      ? 'look up which id the process has now, and restart it only with that id'
+      : 'repair the instance, and run this command again';
+    if (instances === null || (own ? own.draining : this.#drainedId === id))
+      return {
+        state: `${this.label} stays drained`,
+        hint: `${rerun}. If it works, end the drain with: ${undoLine([name, id])}`,
+      };
+    const state = own ? 'has registered again without its drain' : 'is not registered, so it has no drain';
     return { state: `${this.label} ${state}`, hint: rerun };
   }
 
-  async #read(): Promise<{ readonly instances: readonly InstanceRecord[]; readonly own: InstanceRecord | undefined }> {
+  async #read(): Promise<Look> {
     const instances = await this.#restart.client.getInstances(this.#key.name, {}, { signal: this.#restart.stopped });
-    return { instances, own: instances.find(({ id }) => id === this.#key.id) };
+    const listed = () => instances.find(({ id }) => id === this.#key.id);
+    const former = listed() ?? this.#latest;
+    if (former) this.#follow(former, instances);
+    return { instances, own: listed() };
+  }
+
+  #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {
+    this.#sharesAddress ||= sharesAddress(former, others);
+    this.#latest = (!this.#sharesAddress && successorOf(former, others)) || former;
+    this.#key = { name: this.#key.name, id: this.#latest.id };
   }
 }

@@ -1,26 +1,17 @@
 /**
- * The restart of a node. A reboot may end this process, so the node's agent ends the drain after the next boot.
- * The agent's checks are critical after a boot, so an instance that is `up` without its drain has really
- * passed them. If the machine keeps running, this process ends the drain.
+ * The restart of a node. A reboot may end this process, so after the next boot the members end the drain of each instance
+ * that has proved that it works. If the machine keeps running, this process ends the drain.
  */
 
-import type { Environment } from '../../client/calls/environment.ts';
 import { environmentOf, minimumOf } from '../../model/drains/guard.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { downText, isUnobserved, proofMsOf, Recovery } from './recovery.ts';
-import { type DrainClient, type DrainRequest, type Finished, hasCode, type RestartTarget } from './target.ts';
-
-export interface NodeRestart {
-  readonly client: DrainClient;
-  readonly request: DrainRequest;
-  readonly environment: Environment;
-  /** The command line that ends the drain. */
-  readonly undoLine: string;
-  readonly stopped?: AbortSignal | undefined;
-}
+import { Run } from './run.ts';
+import { refuseSelfRegistered } from './self-registered.ts';
+import { type Finished, hasCode, type RestartTarget, type TargetContext, wouldBeRefused } from './target.ts';
 
 /** `reboot` returns while the machine still runs. A node that stays up for this long is taken not to reboot. */
 const shutdownMs = 120_000;
@@ -32,10 +23,11 @@ const lastRevisionOf = (records: readonly InstanceRecord[]): number =>
 
 export class NodeTarget implements RestartTarget {
   readonly label: string;
+  readonly run: Run;
   unobserved: readonly string[] = [];
   unguarded: readonly string[] = [];
   readonly #node: string;
-  readonly #restart: NodeRestart;
+  readonly #restart: TargetContext;
   /** The name as the node's agent writes it, which filters need. */
   #exactName: string | undefined;
   /** The instances of the node before this command has changed them. */
@@ -45,27 +37,32 @@ export class NodeTarget implements RestartTarget {
   /** True if this command has begun the drain, or may have. */
   #ownsDrain = false;
   #result: NodeMaintenanceResult | undefined;
-  /** The evidence that each instance works, while the machine has not booted again. */
+  /** The evidence that each instance works. */
   readonly #recoveries = new Map<string, Recovery>();
-  /** Since when all awaited instances have been `up` with their drain, or `null` if they are not. */
+  /** Since when all awaited instances have been `up` while one of them drains, or `null` if that is not so. */
   #upSinceMs: number | null = null;
 
-  constructor(node: string, restart: NodeRestart) {
+  constructor(node: string, restart: TargetContext) {
     this.label = `node ${node}`;
     this.#node = node;
     this.#restart = restart;
+    this.run = new Run(restart.environment, (update) => restart.client.setNodeMaintenance({ node, ...update }));
   }
 
   get leastReturnMs(): number {
-    return Math.max(shutdownMs, ...this.#before.map(proofMsOf));
+    return Math.max(shutdownMs, this.#restart.stayUpMs, ...this.#before.map(proofMsOf));
   }
 
   async drain(): Promise<'draining'> {
-    const { client, request } = this.#restart;
+    const { client, request, stayUpMs } = this.#restart;
+    if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request);
     if (!this.#hasWritten) this.#before = await this.#read();
     const wasInUse = !this.#before.find(isNodeInstance)?.draining;
     try {
-      this.#result = await client.setNodeMaintenance({ node: this.#node, draining: true, restart: true, ...request });
+      this.#result = await this.run.begin(
+        (update) => client.setNodeMaintenance({ node: this.#node, ...update, ...request }),
+        stayUpMs,
+      );
     } catch (error) {
       this.#hasWritten ||= hasCode(error, 'outcome_unknown');
       this.#ownsDrain ||= wasInUse && this.#hasWritten;
@@ -73,7 +70,7 @@ export class NodeTarget implements RestartTarget {
     }
     this.#hasWritten = true;
     this.#before = this.#covered(this.#before);
-    // The write changes nothing if a failed restart has left its drain, and that drain is not this command's to undo.
+    // If the write has changed nothing, a failed restart has left the drain, which is not this command's to undo.
     this.#ownsDrain ||= wasInUse || this.#result.revision > lastRevisionOf(this.#before);
     const node = this.#before.find(isNodeInstance);
     this.unobserved = this.#before.filter((each) => isUnobserved(each, node)).map(labelOf);
@@ -99,16 +96,30 @@ export class NodeTarget implements RestartTarget {
   }
 
   async isOutOfUse(): Promise<boolean> {
+    await refuseSelfRegistered(this.#restart.client, this.#node, this.#restart.request);
     return this.#covered(await this.#read()).every(({ draining }) => draining);
   }
 
-  async takeBack(): Promise<boolean> {
-    if (this.#ownsDrain) await this.#undrain();
-    return this.#ownsDrain;
+  async isNeeded(): Promise<boolean> {
+    const { client, request, stopped: signal } = this.#restart;
+    const taken = this.#before.filter((each) => this.#ownsDrain && !each.draining && !isNodeInstance(each));
+    for (const name of new Set(taken.map((each) => each.name))) {
+      const ids = taken.filter((each) => each.name === name).map(({ id }) => id);
+      if (wouldBeRefused(await client.getInstances(name, {}, { signal }), ids, request)) return true;
+    }
+    return false;
   }
 
-  async #undrain(): Promise<void> {
-    await this.#restart.client.setNodeMaintenance({ node: this.#node, draining: false, restart: true });
+  async takeBack(): Promise<boolean> {
+    if (!this.#ownsDrain) return false;
+    await this.#undrain('cancel');
+    this.#ownsDrain = false;
+    this.#hasWritten = false;
+    return !this.#before.find(isNodeInstance)?.draining;
+  }
+
+  async #undrain(step?: 'cancel'): Promise<void> {
+    await this.run.end((update) => this.#restart.client.setNodeMaintenance({ node: this.#node, ...update }), step);
   }
 
   /** Whether the whole node was out of use before, as after a restart that has failed. */
@@ -135,25 +146,27 @@ export class NodeTarget implements RestartTarget {
       if (!record) return `${label} is not registered`;
       const down = downText(record);
       if (down !== null) return `${label} ${down}`;
-      // With its old lease, the instance shows results from before the boot. With a new lease, it has another drain.
+      // With its old lease, the instance shows results from before the boot.
       if (record.draining && !isDrained && record.lease_id === before.lease_id) return `${label} is still draining`;
       awaited.push(record);
     }
-    return isDrained ? this.#obstacleWithoutBoot(awaited, upSinceMs) : null;
+    const unproved = awaited.filter(({ draining }) => isDrained || draining);
+    if (unproved.length === 0) return null;
+    return this.#missingProof(unproved, upSinceMs, !isDrained);
   }
 
-  #obstacleWithoutBoot(awaited: readonly InstanceRecord[], upSinceMs: number | null): string | null {
+  #missingProof(awaited: readonly InstanceRecord[], upSinceMs: number | null, hasBooted: boolean): string | null {
     const nowMs = this.#restart.environment.monotonicMs();
     if (upSinceMs === null) this.#recoveries.clear();
     this.#upSinceMs = upSinceMs ?? nowMs;
     const missing = awaited.flatMap((record) => {
       const label = labelOf(record);
-      const recovery = this.#recoveries.get(label) ?? new Recovery(record.lease_id);
+      const recovery = this.#recoveries.get(label) ?? new Recovery(record.lease_id, this.#restart.stayUpMs);
       this.#recoveries.set(label, recovery);
       const text = recovery.observe(record, nowMs);
       return text === null ? [] : `${label} ${text}`;
     });
-    if (nowMs - this.#upSinceMs < shutdownMs)
+    if (!hasBooted && nowMs - this.#upSinceMs < shutdownMs)
       return `${this.label} must reboot, or stay up for ${shutdownMs / 1_000} s`;
     return missing[0] ?? null;
   }
@@ -168,8 +181,8 @@ export class NodeTarget implements RestartTarget {
 
   async aftermath(): Promise<{ readonly state: string; readonly hint: string }> {
     return {
-      state: `This drain of ${this.label} ends when the machine has booted again`,
-      hint: `if the machine works and stays drained, end the drain with: ${this.#restart.undoLine}`,
+      state: `This drain of ${this.label} ends when the machine has booted again and its instances have stayed up`,
+      hint: `if the machine works and stays drained, end the drain with: ${this.#restart.undoLine(['--node', this.#node])}`,
     };
   }
 

@@ -12,6 +12,7 @@ export interface DrainFlags extends ConnectionFlags {
   readonly node?: string;
   readonly minUp?: string;
   readonly wait?: string;
+  readonly stayUp?: string;
   readonly force?: boolean;
   readonly weight?: string;
   readonly reason?: string;
@@ -23,6 +24,7 @@ export interface DrainPlan {
   readonly changes: Pick<MaintenanceUpdate, 'draining' | 'weight'>;
   readonly request: DrainRequest;
   readonly wait: Omit<Patience, 'follow'> | undefined;
+  readonly stayUpMs: number;
   /** The list is empty if there is no command to run. */
   readonly command: readonly string[];
 }
@@ -35,12 +37,15 @@ const separatorHint = 'write -- before the command to run, such as: chora-manife
  * @throws CommandError
  */
 export function planOf(args: readonly string[], trailing: readonly string[], flags: DrainFlags): DrainPlan {
-  const { minUp, force, reason, wait } = flags;
+  const { minUp, force, reason, wait, stayUp } = flags;
   const command = commandIn(args, trailing, flags);
   const subject = subjectOf(args.slice(0, args.length - command.length), flags);
   rejectConflicts(flags, command);
+  if (stayUp !== undefined && command.length === 0)
+    throw usage('--stay-up applies to a restart, so it needs a command', separatorHint);
   return {
     subject,
+    stayUpMs: stayUp === undefined ? 0 : durationMsOf(stayUp, '--stay-up'),
     changes: changesIn(flags),
     request: {
       reason,

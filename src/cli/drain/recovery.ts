@@ -6,26 +6,13 @@
 
 import { type CheckRecord, needsHeartbeats } from '../../model/checks/checks.ts';
 import { whyNotCounted } from '../../model/drains/guard.ts';
+import { holdMsOf } from '../../model/drains/proof.ts';
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { checkReason } from '../terminal/checks.ts';
 
-/** The time in which a second member confirms a failed probe, and the result reaches the registry. */
-const reportingMs = 2_000;
-
 /** The old process may have sent a heartbeat just before it ended, so its lease needs a further one. */
 const heartbeatsOfOldLease = 2;
-
-/** Returns how long a check can keep passing after its target has failed. */
-function blindMsOf({ type, interval, timeout, failures_before_critical = 1 }: CheckRecord): number {
-  if (type === 'ttl') return 0;
-  return (failures_before_critical * Math.max(interval, timeout) + timeout) * 1_000 + reportingMs;
-}
-
-/** Returns how long an instance must stay `up` before its checks or its source would have reported a failure. */
-function holdMsOf({ checks = [], source, ttl }: InstanceRecord): number {
-  return Math.max(source ? ttl.unhealthy_after * 1_000 : 0, ...checks.map(blindMsOf));
-}
 
 /** Returns how long the proof takes at most for an instance that works. */
 export function proofMsOf(record: InstanceRecord): number {
@@ -61,11 +48,14 @@ interface Stretch {
 
 /** Collects the evidence from reads that follow the end of the command. It compares no clocks of different machines. */
 export class Recovery {
-  readonly #oldLeaseId: number | undefined;
+  readonly #stayUpMs: number;
+  /** The first heartbeat of this lease can come at any moment, so it does not show that the program has kept running. */
+  #oldLeaseId: number | undefined;
   #stretch: Stretch | null = null;
 
   /** @param oldLeaseId the lease that the instance had before the command */
-  constructor(oldLeaseId: number | undefined) {
+  constructor(oldLeaseId: number | undefined, stayUpMs: number) {
+    this.#stayUpMs = stayUpMs;
     this.#oldLeaseId = oldLeaseId;
   }
 
@@ -74,9 +64,13 @@ export class Recovery {
     this.#stretch = null;
   }
 
-  /** @returns what is still missing, in words that follow the instance's name, or `null` if it is up again */
-  observe(record: InstanceRecord, nowMs: number): string | null {
-    const down = downText(record);
+  /**
+   * @param refusing the address of the instance, if it refuses connections
+   * @returns what is still missing, in words that follow the instance's name, or `null` if it is up again
+   */
+  observe(record: InstanceRecord, nowMs: number, refusing: string | null = null): string | null {
+    if (refusing) this.#oldLeaseId = record.lease_id;
+    const down = downText(record) ?? (refusing && `refuses connections at ${refusing}`);
     if (down !== null) {
       this.reset();
       return down;
@@ -89,7 +83,7 @@ export class Recovery {
     if (record.last_heartbeat !== stretch.lastHeartbeat) stretch.heartbeats++;
     stretch.lastHeartbeat = record.last_heartbeat;
 
-    const holdMs = holdMsOf(record);
+    const holdMs = Math.max(holdMsOf(record), this.#stayUpMs);
     if (nowMs - stretch.sinceMs < holdMs) return `must stay up for ${Math.ceil(holdMs / 1_000)} s`;
     const needed = record.lease_id === this.#oldLeaseId ? heartbeatsOfOldLease : 1;
     return needsHeartbeats(record) && stretch.heartbeats < needed ? 'has yet to send new heartbeats' : null;

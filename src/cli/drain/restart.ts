@@ -7,6 +7,7 @@ import { sleep } from '../../client/calls/environment.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
 import { type Surroundings, WaitingCause } from './progress.ts';
+import { isOfOtherRun } from './run.ts';
 import { type Finished, hasCode, isTemporary, type RestartTarget } from './target.ts';
 import { type Patience, takeTurn } from './turn.ts';
 
@@ -33,6 +34,14 @@ export interface Restart extends Surroundings {
  * @throws CommandError, CommandEnded after a signal or if the command cannot start, or an error of the client
  */
 export async function restart(steps: Restart): Promise<Finished> {
+  try {
+    return await runSteps(steps);
+  } finally {
+    await steps.target.run.abandon();
+  }
+}
+
+async function runSteps(steps: Restart): Promise<Finished> {
   const { target, command, report, stopped } = steps;
   let exitCode: number;
   try {
@@ -50,6 +59,10 @@ export async function restart(steps: Restart): Promise<Finished> {
       throw new CommandError(`the command failed with exit code ${exitCode}`, exitCodes.commandFailed);
     return await returnToUse(steps);
   } catch (error) {
+    if (isOfOtherRun(error)) {
+      const message = `another run has taken over the restart of ${target.label}, and will end its drain`;
+      throw new CommandError(message, exitCodes.notUpAgain);
+    }
     // Nobody knows in which state the command has left the target, so the drain stays.
     const { state, hint } = await target.aftermath();
     if (error instanceof CommandError && !stopped?.aborted)
@@ -65,22 +78,40 @@ async function leaveUse(steps: Restart): Promise<void> {
   const { target, patience, environment, report, stopped } = steps;
   const endMs = environment.monotonicMs() + (patience?.waitMs ?? 0);
   const remaining = () => patience && { ...patience, waitMs: Math.max(1, endMs - environment.monotonicMs()) };
+  const drain = () => {
+    target.run.expectEndIn(noticeMs + returnLimitMsOf(steps));
+    return target.drain();
+  };
   for (let isFirst = true; ; isFirst = false) {
-    const state = await takeTurn(() => target.drain(), remaining(), steps);
+    const state = await takeTurn(drain, remaining(), steps);
     stopped?.throwIfAborted();
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
     report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
     await sleep(environment, noticeMs, stopped);
-    // If the drain has ended meanwhile, another machine may have taken the turn.
-    if (await takeTurn(() => target.isOutOfUse(), remaining(), steps)) return stopped?.throwIfAborted();
+    const loss = await takeTurn(() => lossOfTurn(target), remaining(), steps);
+    if (loss === null) return stopped?.throwIfAborted();
     if (environment.monotonicMs() >= endMs)
-      throw new CommandError(`${target.label} has lost its drain, so the command was not run`, exitCodes.timedOut);
-    report(`${target.label} has lost its drain, so it needs a new turn`);
+      throw new CommandError(`${target.label} ${loss}, so the command was not run`, exitCodes.timedOut);
+    report(`${target.label} ${loss}, so it needs a new turn`);
   }
 }
 
-function warningsOf({ target: { unguarded, unobserved }, isForced }: Restart): readonly string[] {
+/** Says why the command must not run after all, in words that follow the target's name. Returns `null` if it may run. */
+async function lossOfTurn(target: RestartTarget): Promise<string | null> {
+  // If the drain has ended meanwhile, another machine may have taken the turn.
+  if (!(await target.run.renew()) || !(await target.isOutOfUse())) return 'has lost its drain';
+  if (!(await target.isNeeded())) return null;
+  await target.takeBack();
+  return 'is back in use, because too few other instances are still up';
+}
+
+/** A short `--wait` must still leave a working instance the time to start, and to prove that it works. */
+function returnLimitMsOf({ patience, target }: Restart): number {
+  return Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.leastReturnMs);
+}
+
+function warningsOf({ target: { unguarded, unobserved, untestedAddress }, isForced }: Restart): readonly string[] {
   const warnings: string[] = [];
   if (unguarded.length > 0 && !isForced) {
     const subject = `${unguarded.join(', ')} ${unguarded.length === 1 ? 'has' : 'have'}`;
@@ -92,6 +123,10 @@ function warningsOf({ target: { unguarded, unobserved }, isForced }: Restart): r
     warnings.push(
       `${label} has neither heartbeats nor checks of its own, so it counts as up even if it does not start`,
     );
+  if (untestedAddress)
+    warnings.push(
+      `${untestedAddress} already refuses connections from this machine, so the restart will not wait for that port`,
+    );
   return warnings;
 }
 
@@ -99,15 +134,17 @@ async function takeBack({ target, report }: Restart): Promise<void> {
   try {
     if (await target.takeBack()) report(`the command was not run, so the drain of ${target.label} is undone`);
   } catch (error) {
+    if (isOfOtherRun(error)) return;
     report(`warning: the command was not run, but ${target.label} may still be draining: ${errorText(error)}`);
     report(`hint: ${(await target.aftermath()).hint}`);
   }
 }
 
-async function returnToUse({ target, patience, environment, report, stopped }: Restart): Promise<Finished> {
+async function returnToUse(steps: Restart): Promise<Finished> {
+  const { target, patience, environment, report, stopped } = steps;
   stopped?.throwIfAborted();
-  // A short `--wait` must still leave a working instance the time to start, and to prove that it works.
-  const limitMs = Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.leastReturnMs);
+  const limitMs = returnLimitMsOf(steps);
+  target.run.expectEndIn(limitMs);
   const limit = limitMs === patience?.waitMs ? patience.text : renderDuration(limitMs / 1_000);
   report(`waiting at most ${limit} until ${target.label} is up again`);
   const deadline = new Ending([stopped], limitMs, environment);

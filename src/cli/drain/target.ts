@@ -1,6 +1,9 @@
+import type { Environment } from '../../client/calls/environment.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
+import { shortfallOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { DrainGuard } from '../../model/records.ts';
+import type { DrainGuard, InstanceRecord } from '../../model/records.ts';
+import type { RefusalTest } from './ports.ts';
 
 export type DrainClient = Pick<
   ManifestClient,
@@ -9,6 +12,20 @@ export type DrainClient = Pick<
 
 export interface DrainRequest extends DrainGuard {
   readonly reason?: string | undefined;
+}
+
+/** What the restart of an instance or a node needs from its process. */
+export interface TargetContext {
+  readonly client: DrainClient;
+  readonly environment: Environment;
+  readonly request: DrainRequest;
+  /** The time of `--stay-up`, or 0. */
+  readonly stayUpMs: number;
+  readonly refuses: RefusalTest;
+  wallMs(): number;
+  /** Returns the command line that ends the drain of the instance or node that these arguments name. */
+  undoLine(words: readonly string[]): string;
+  readonly stopped?: AbortSignal | undefined;
 }
 
 export interface Finished {
@@ -20,17 +37,22 @@ export interface Finished {
 export interface RestartTarget {
   /** How messages name the target, such as `billing/billing-2`. */
   readonly label: string;
+  readonly run: { expectEndIn(durationMs: number): void; renew(): Promise<boolean>; abandon(): Promise<void> };
   /** The services that have no minimum, as of the last `drain`. */
   readonly unguarded: readonly string[];
   /** The instances for which the registry cannot observe whether they work, as of the last `drain`. */
   readonly unobserved: readonly string[];
+  /** An address that refused connections even while it was in use, as of the last `drain`. */
+  readonly untestedAddress?: string | null;
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
   readonly leastReturnMs: number;
   /** Tries once to drain the target. A target that is not registered needs no drain before its repair. */
   drain(): Promise<'draining' | 'unregistered'>;
   /** Whether the target is still out of use. */
   isOutOfUse(): Promise<boolean>;
-  /** Ends the drains that `drain` has begun, and no others. @returns whether there were any */
+  /** Whether a service can no longer spare what `drain` has taken out of use, because another instance has failed since. */
+  isNeeded(): Promise<boolean>;
+  /** Ends the drains that `drain` has begun, and no others. @returns whether the target was in use before */
   takeBack(): Promise<boolean>;
   /**
    * Looks at the target once. The first call must follow the end of the command.
@@ -41,6 +63,16 @@ export interface RestartTarget {
   finish(): Promise<Finished>;
   /** Says in which state a failed restart leaves the target, and how the user goes on. It does not throw. */
   aftermath(): Promise<{ readonly state: string; readonly hint: string }>;
+}
+
+/** Whether the guard would refuse the drain of these instances of one service if it began only now. */
+export function wouldBeRefused(
+  instances: readonly InstanceRecord[],
+  ids: readonly string[],
+  { force, min_up }: DrainRequest,
+): boolean {
+  const undrained = instances.map((each) => (ids.includes(each.id) ? { ...each, draining: undefined } : each));
+  return !force && shortfallOf(undrained, ids, min_up) !== null;
 }
 
 /** Whether the registry may serve the same request later, for example after an election. */

@@ -59,7 +59,11 @@ export async function takeTurn<Result>(
             watch = { service: shortfall.service, changes: patience.follow(shortfall.service) };
             changed = watch.changes.next(round.signal);
           }
-          await Promise.all([changed, sleep(environment, pauseMs, deadline.signal)]);
+          // Time alone ends some refusals, such as that for a run that has died, and no watch reports that.
+          const retryMs = Math.min(longestPauseMs, (shortfall.retry_in ?? Infinity) * 1_000);
+          const woken = new AbortController();
+          const due = Promise.race([changed, sleep(environment, retryMs, woken.signal)]).finally(() => woken.abort());
+          await Promise.all([due, sleep(environment, pauseMs, deadline.signal)]);
         } else {
           if (isTemporary(error)) cause.noteOutage(error);
           // A registry that has lost its data knows the instance again after its next heartbeat.

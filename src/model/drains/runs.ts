@@ -39,6 +39,9 @@ export const runRenewalMs = 5_000;
 /** Without a renewal for this time, a run counts as dead, and another run can take over its drain. */
 export const runLifeMs = 30_000;
 
+/** An instance that has failed for less than this time may well recover, so its restart is no repair yet. */
+export const shortFailureMs = 60_000;
+
 /** A restart that states no deadline should have ended after this time. */
 export const defaultDueMs = 600_000;
 

@@ -1,16 +1,13 @@
 /** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `model/drains/guard.ts`. */
 
 import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
-import type { StoredRun } from '../../model/drains/runs.ts';
+import { type StoredRun, shortFailureMs } from '../../model/drains/runs.ts';
 import type { Instance, Stamp } from '../../model/machine.ts';
 import type { DrainGuard } from '../../model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel } from '../levels.ts';
 
 export type Now = Stamp & { readonly featureLevel: number };
-
-/** An instance that has failed for less than this time may well recover, so its restart is no repair yet. */
-const shortFailureMs = 60_000;
 
 /** @param instances all instances of one service */
 export function shortfallFor(

@@ -35,7 +35,7 @@ const draining = async (name: string) =>
 async function register(name: string, metadata = parse(blocks('yaml')[0] ?? '').metadata): Promise<void> {
   const ttl = { unhealthy_after: 600, remove_after: 1_200 };
   for (const id of [1, 2, 3].map((number) => `${name}-${number}`))
-    await client.register({ name, id, version: '1.0.0', interfaces: { REST: `http://${id}` }, metadata, ttl });
+    await client.register({ name, id, version: '1.0.0', interfaces: { CLI: id }, metadata, ttl });
 }
 
 /** Registers a node and its one service, as its agent does after the boot with this number. */
@@ -64,7 +64,7 @@ it('applies --min-up, --wait and --force', async () => {
   await register('shop', {});
   expect(await drain(['shop/shop-1', '--min-up', '3'])).toMatchObject({
     code: 9,
-    err: expect.stringMatching(/cannot succeed until .*\nhint: Add --force to drain it anyway\.\n$/),
+    err: expect.stringMatching(/cannot succeed until .*\nhint: Add --wait 10m if .* --force to drain it anyway\.\n$/),
   });
   await drain(['shop/shop-1']);
   expect((await drain(['shop/shop-2', '--min-up', '2', '--wait', '100ms'])).code).toBe(6);
@@ -86,6 +86,7 @@ it.each([
   [['--node', 'db-1', '--weight', '5'], 'cannot be combined with --node'],
   [['a/b', '--force', '--min-up', '2'], 'cannot be combined with --min-up'],
   [['a/b', '--min-up', 'two'], '--min-up must be a whole number'],
+  [['a/b', '--stay-up', '1m'], '--stay-up applies to a restart, so it needs a command'],
   [['a/b', '--wait', 'soon'], '--wait must be a time'],
 ])('rejects %j', async (args, message) => {
   expect(await drain(args)).toMatchObject({ code: 2, err: expect.stringContaining(message) });
@@ -171,6 +172,9 @@ describe.concurrent('with a command', { timeout: 60_000 }, () => {
       if (!err.endsWith('or stay up for 120 s\n')) return;
       beforeBoot = await draining('pg');
       await boot('db-1', 'pg', 2);
+      // The agent's first heartbeat is the proof for a service without checks.
+      for (const { name, id } of await client.list({ metadata: { manifest_node: 'db-1' } }))
+        await client.heartbeat({ name, id });
     };
     expect(reboot.at(-1)).toBe('reboot');
     const { out } = await drain([...reboot.slice(0, -1), 'true'], { onError });

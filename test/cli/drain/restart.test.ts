@@ -117,6 +117,14 @@ describe('before the command runs', () => {
     expect(run).toMatchObject({ commands: 0, end: failed(6, 'has lost its drain') });
   });
 
+  it('an instance returns to use if another one fails meanwhile', async () => {
+    const run = registry.start({ waitMs: 60_000 });
+    await pass(1_000);
+    registry.change('b-2', { status: 'unhealthy' });
+    await pass(20_000);
+    expect([run.commands, run.end, registry.draining]).toEqual([0, null, []]);
+  });
+
   it('a command that cannot start undoes the drain', async () => {
     const run = registry.start({ command: () => null });
     await pass(5_000);
@@ -227,6 +235,38 @@ describe('after the command', () => {
     registry.register('b-7fea');
     await pass(600_000);
     expect(run.end).toMatchObject(failed(11, 'If it has returned as b-7fea, give it a fixed id'));
+    expect(run.end).toMatchObject({ hint: expect.not.stringContaining('run this command again') });
+  });
+
+  it('a new id at the same address drains until its proof', async () => {
+    const interfaces = { REST: 'http://10.0.0.1:8080' };
+    registry.register('b-1', { interfaces });
+    const run = registry.start({ command: doing(() => registry.deregister('b-1')) });
+    await pass(6_000);
+    registry.register('b-7fea', { interfaces, registered_at: 'later' });
+    await pass(1_000);
+    expect([run.end, registry.draining]).toEqual([null, ['b-7fea']]);
+    await registry.heartbeat('b-7fea');
+    expect([run.end, registry.draining]).toEqual(['done', []]);
+  });
+
+  it('another instance behind the same address proves nothing', async () => {
+    const interfaces = { REST: 'http://10.0.0.9:80' };
+    for (const id of ['b-1', 'b-2']) registry.register(id, { interfaces });
+    const run = registry.start({ command: doing(() => registry.deregister('b-1')) });
+    await pass(6_000);
+    registry.register('b-2', { interfaces, registered_at: 'later' });
+    for (let i = 0; i < 3; i++) await registry.heartbeat('b-2');
+    expect([run.end, run.lines.at(-1)]).toEqual([null, 'waiting: billing/b-1 is not registered']);
+  });
+
+  it('a port that refused connections even before is not awaited', async () => {
+    registry.register('b-1', { interfaces: { DNS: '10.0.0.1:53' } });
+    registry.refusesConnections = true;
+    const run = registry.start();
+    await pass(6_000);
+    for (let i = 0; i < 2; i++) await registry.heartbeat('b-1');
+    expect([run.end, run.lines[0]]).toEqual(['done', expect.stringContaining('warning: 10.0.0.1:53 already refuses')]);
   });
 
   it('a failure keeps the drain', async () => {

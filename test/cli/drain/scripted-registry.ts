@@ -20,7 +20,10 @@ interface Start {
   readonly command?: () => number | null;
 }
 
-/** Records that a test changes by hand, behind the real rule of the guard, in virtual time. */
+/**
+ * Records that a test changes by hand, behind the real rule of the guard, in virtual time.
+ * Like a member of 0.3.0, it knows no runs. The simulated fleet tests the command against today's members.
+ */
 export class ScriptedRegistry {
   readonly time = new ManualTime();
   /** Every write that has arrived, including the refused ones. */
@@ -29,8 +32,10 @@ export class ScriptedRegistry {
   failure: RegistryError | null = null;
   /** If true, the next write is applied, but its response is lost. */
   losesResponse = false;
+  /** If true, the ports of all instances refuse connections. */
+  refusesConnections = false;
   readonly #records = new Map<string, InstanceRecord>();
-  readonly #everListed = new Set<string>();
+  readonly #removed = new Map<string, InstanceRecord | undefined>();
   readonly #waiting = new Set<() => void>();
   /** The ids whose drain a restart holds, each with whether it had another drain before. */
   readonly #restarting = new Map<string, boolean>();
@@ -38,7 +43,6 @@ export class ScriptedRegistry {
 
   /** Registers an instance with a new lease. An earlier drain stays. */
   register(id: string, fields: Partial<InstanceRecord> = {}): void {
-    this.#everListed.add(id);
     this.change(id, {
       name: 'billing',
       id,
@@ -68,12 +72,13 @@ export class ScriptedRegistry {
   }
 
   deregister(id: string): void {
+    this.#removed.set(id, this.#records.get(id));
     this.#records.delete(id);
   }
 
   loseData(): void {
     this.#records.clear();
-    this.#everListed.clear();
+    this.#removed.clear();
     for (const wake of this.#waiting) wake();
   }
 
@@ -97,6 +102,7 @@ export class ScriptedRegistry {
   }
 
   #write(update: DrainRequest & { readonly draining?: boolean | undefined }, records: InstanceRecord[]): void {
+    if ('run' in update) throw new RegistryError('validation_error', 'Unknown field "run".');
     this.writes.push(update);
     if (records.length === 0) throw new RegistryError('service_not_found', 'Not found.');
     for (const { name, id } of update.draining && !update.force ? records : []) {
@@ -127,7 +133,11 @@ export class ScriptedRegistry {
     list: async ({ services, metadata } = {}) =>
       this.#read((each) => services?.includes(each.name) ?? nodeNameOf(each) === metadata?.manifest_node),
     history: async ({ instance_id = '' } = {}) =>
-      ({ changes: this.#everListed.has(instance_id) ? [{}] : [] }) as unknown as HistoryPage,
+      ({
+        changes: this.#removed.has(instance_id)
+          ? [{ type: 'deregistered', record: this.#removed.get(instance_id) }]
+          : [],
+      }) as unknown as HistoryPage,
     setMaintenance: async (update) => {
       this.#write(
         update,
@@ -156,7 +166,16 @@ export class ScriptedRegistry {
   start({ id = 'b-1', node, waitMs, request = {}, command = () => 0 }: Start = {}) {
     const stopping = new AbortController();
     const run = { lines: [] as string[], commands: 0, end: null as unknown, stop: () => stopping.abort(143) };
-    const shared = { client: this.client, environment: this.time, request, undoLine: 'UNDO', stopped: stopping.signal };
+    const shared = {
+      client: this.client,
+      environment: this.time,
+      request,
+      stayUpMs: 0,
+      undoLine: () => 'UNDO',
+      wallMs: this.time.monotonicMs,
+      refuses: async () => this.refusesConnections,
+      stopped: stopping.signal,
+    };
     const follow = () => ({ next: (signal?: AbortSignal) => this.#next(signal), close: () => {} });
     restart({
       ...shared,

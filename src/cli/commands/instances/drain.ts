@@ -15,8 +15,10 @@ import { meantInstance } from '../../drain/consul-ids.ts';
 import { drainInstance, InstanceTarget } from '../../drain/instance-target.ts';
 import { NodeTarget } from '../../drain/node-target.ts';
 import { type DrainFlags, type DrainPlan, planOf } from '../../drain/plan.ts';
+import { refusesConnections } from '../../drain/ports.ts';
 import type { Surroundings } from '../../drain/progress.ts';
 import { defaultReturnMs, noticeMs, restart } from '../../drain/restart.ts';
+import { refuseSelfRegistered } from '../../drain/self-registered.ts';
 import { hasCode } from '../../drain/target.ts';
 import { type Patience, takeTurn } from '../../drain/turn.ts';
 import { addConnectionOptions, clientFor, lastingClientFor } from '../../options/connection-options.ts';
@@ -39,7 +41,7 @@ export function addDrainCommand(program: Command, io: CommandIo, trailing: reado
     .summary('let clients use other instances, or restart an instance safely')
     .description(
       'Clients and DNS skip a draining instance while another instance of the service is up. Programs that use the API of ' +
-        'Consul always skip it. The instance stays registered and finishes its requests. This lasts until you undo it, or until the instance is deregistered or removed. ' +
+        'Consul always skip it. The instance stays registered and finishes its requests. This lasts until you undo it, or until the instance is deregistered. ' +
         'A drain is refused if fewer instances would remain up than the service declares in metadata.min_up.',
     )
     .option(
@@ -49,6 +51,10 @@ export function addDrainCommand(program: Command, io: CommandIo, trailing: reado
     )
     .option('--min-up <COUNT>', 'drain only if this many other instances are up; a greater metadata.min_up applies')
     .option('--wait <TIME>', 'wait this long for your turn, such as 30m, instead of failing at a refusal')
+    .option(
+      '--stay-up <TIME>',
+      'after the command, keep the drain until the instance has been up this long, such as 2m',
+    )
     .option('--force', 'drain even if too few instances would remain; the history records that')
     .option(
       '--weight <NUMBER>',
@@ -74,10 +80,11 @@ Examples:
 
 With a command:
   - The command runs ${noticeMs / 1_000} s after the drain. Signals are forwarded to it.
-  - The drain ends when new heartbeats or checks show that the instance is up. It needs the same id as before.
+  - The drain ends when new heartbeats or checks show that the instance is up. It needs the same id or the same address as before.
+  - A second run for the same instance waits for the first one, and takes over if that one has died.
   - The drain outlasts a deregistration. An earlier drain or maintenance stays.
   - The instance has the time of --wait again to be up, or ${defaultReturnMs / 60_000} minutes without --wait. Otherwise it stays drained.
-  - With --node, the drain ends after a reboot, or when the node has stayed up for two minutes.
+  - With --node, the drain ends when the instances are up after a reboot, or after two minutes without a reboot.
 
 The exit code is ${exitCodes.tooFewInstances} if the drain is refused, ${exitCodes.timedOut} if your turn did not come in time, ${exitCodes.commandFailed} if the command failed, and ${exitCodes.notUpAgain} if the instance is not up again in time.
 ${exitCodesHelp}`,
@@ -108,7 +115,7 @@ async function drain(typed: DrainPlan, flags: DrainFlags, at: string, io: Comman
     else await changeInstance(call, subject, io);
   } catch (error) {
     if (shortfallIn(error)?.impossible && error instanceof RegistryError) {
-      const hint = 'Add --force to drain it anyway.';
+      const hint = 'Add --wait 10m if another instance is restarting, or --force to drain it anyway.';
       throw new CommandError(`${error.message} [${error.code}]`, exitCodes.tooFewInstances, hint);
     }
     if (!hasCode(error, 'service_not_found') || 'node' in subject) throw error;
@@ -139,6 +146,7 @@ async function changeInstance(call: Call, { name, id }: InstanceKey, io: Command
 
 async function changeNode({ client, plan, patience, surroundings, print }: Call, node: string): Promise<void> {
   const update = { node, draining: plan.changes.draining === true, ...plan.request };
+  if (update.draining) await takeTurn(() => refuseSelfRegistered(client, node, plan.request), patience, surroundings);
   const result = await takeTurn(() => client.setNodeMaintenance(update), patience, surroundings);
   const count = result.instances.filter(({ name }) => !standsForNodes(name)).length;
   const state = result.draining ? 'is draining' : 'is in use';
@@ -147,7 +155,7 @@ async function changeNode({ client, plan, patience, surroundings, print }: Call,
 
 async function restartWithCommand(call: Call, at: string, io: CommandIo): Promise<void> {
   const { client, patience, surroundings } = call;
-  const { subject, request, command } = call.plan;
+  const { subject, request, command, stayUpMs } = call.plan;
   const obstacle = await obstacleTo(command);
   if (obstacle !== null) {
     surroundings.report(obstacle.message);
@@ -157,9 +165,9 @@ async function restartWithCommand(call: Call, at: string, io: CommandIo): Promis
   const child = new ChildCommand(io.signals, terminal.isShared);
   if (terminal.survivesHangup) child.ignore('SIGHUP');
   try {
-    const words = 'node' in subject ? ['--node', subject.node] : [subject.name, subject.id];
-    const undoLine = `chora-manifest drain ${words.map(shellWord).join(' ')} --undo${at}`;
-    const shared = { ...surroundings, stopped: child.stopped, client, request, undoLine };
+    const undoLine = (words: readonly string[]) => `chora-manifest drain ${words.map(shellWord).join(' ')} --undo${at}`;
+    const system = { refuses: refusesConnections, wallMs: Date.now };
+    const shared = { ...surroundings, ...system, stayUpMs, stopped: child.stopped, client, request, undoLine };
     const target = 'node' in subject ? new NodeTarget(subject.node, shared) : new InstanceTarget(subject, shared);
     const run = async () => {
       const exitCode = await child.run(command, surroundings.report, async () => {});

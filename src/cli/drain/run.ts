@@ -1,0 +1,104 @@
+/** One run of `drain -- COMMAND` owns its drain. It renews the drain, so that another run can tell whether it still lives. */
+
+import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { shortfallIn } from '../../model/drains/refusal.ts';
+import { maxRunSeconds, type RestartRun, runRenewalMs } from '../../model/drains/runs.ts';
+import { hasCode } from './target.ts';
+
+export interface RunUpdate {
+  readonly draining: boolean;
+  readonly restart: true;
+  readonly run?: RestartRun;
+}
+
+type Write<Result> = (update: RunUpdate) => Promise<Result>;
+
+const secondsOf = (durationMs: number): number => Math.min(maxRunSeconds, Math.ceil(durationMs / 1_000));
+
+/** Whether a write was refused because another run owns the drain. */
+export const isOfOtherRun = (error: unknown): boolean => shortfallIn(error)?.running !== undefined;
+
+/** Members of earlier releases reject the field `run`. Any other invalid field fails again without it. */
+const isUnknownField = (error: unknown): boolean => hasCode(error, 'validation_error');
+
+export class Run {
+  readonly #id: string;
+  readonly #environment: Environment;
+  readonly #write: Write<unknown>;
+  /** It is `null` while the run has no drain. */
+  #renewals: AbortController | null = null;
+  #dueMs = 0;
+
+  /** @param write sends the renewals to the run's instance or node */
+  constructor(environment: Environment, write: Write<unknown>) {
+    this.#id = [environment.random(), environment.random()].map((each) => each.toString(36).slice(2, 8)).join('-');
+    this.#environment = environment;
+    this.#write = write;
+  }
+
+  /** Sets the time after which the restart is overdue. The next write carries it. */
+  expectEndIn(durationMs: number): void {
+    this.#dueMs = this.#environment.monotonicMs() + durationMs;
+  }
+
+  /** Tries to take the turn, and then renews the drain until `end` or `abandon`. */
+  async begin<Result>(write: Write<Result>, stayUpMs: number): Promise<Result> {
+    this.#stopRenewing();
+    const result = await this.#send(write, true, {
+      ...this.#due(),
+      ...(stayUpMs > 0 && { hold: secondsOf(stayUpMs) }),
+    });
+    this.#renewals = new AbortController();
+    void this.#keepRenewing(this.#renewals.signal);
+    return result;
+  }
+
+  /** @returns false if another run has taken over */
+  async renew(): Promise<boolean> {
+    try {
+      await this.#write({ draining: true, restart: true, run: { id: this.#id, step: 'renew', ...this.#due() } });
+    } catch (error) {
+      if (isOfOtherRun(error)) return false;
+      if (!isUnknownField(error) && !hasCode(error, 'service_not_found')) throw error;
+    }
+    return true;
+  }
+
+  /** With `cancel`, a drain stays that this run has only taken over. */
+  async end<Result>(write: Write<Result>, step?: 'cancel'): Promise<Result> {
+    const result = await this.#send(write, false, { step });
+    this.#stopRenewing();
+    return result;
+  }
+
+  /** Leaves a drain that has not ended to the next run. If this write is lost, that run only has to wait longer. */
+  async abandon(): Promise<void> {
+    if (!this.#renewals) return;
+    this.#stopRenewing();
+    await this.#write({ draining: true, restart: true, run: { id: this.#id, step: 'abandon' } }).catch(() => {});
+  }
+
+  #due(): Pick<RestartRun, 'due_in'> {
+    const seconds = secondsOf(this.#dueMs - this.#environment.monotonicMs());
+    return seconds > 0 ? { due_in: seconds } : {};
+  }
+
+  async #send<Result>(write: Write<Result>, draining: boolean, fields: Omit<RestartRun, 'id'>): Promise<Result> {
+    try {
+      return await write({ draining, restart: true, run: { id: this.#id, ...fields } });
+    } catch (error) {
+      if (!isUnknownField(error)) throw error;
+      return write({ draining, restart: true });
+    }
+  }
+
+  async #keepRenewing(signal: AbortSignal): Promise<void> {
+    do await sleep(this.#environment, runRenewalMs, signal);
+    while (!signal.aborted && (await this.renew().catch(() => true)));
+  }
+
+  #stopRenewing(): void {
+    this.#renewals?.abort();
+    this.#renewals = null;
+  }
+}
