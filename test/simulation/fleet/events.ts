@@ -1,6 +1,7 @@
 /**
  * The events of a day. An event of a process names a service and hosts, and an event of a host names only hosts. With
  * `for=`, the event is undone after that time. A new program is ready after `start=`, and crashes after `lives=`.
+ * A `reboot` that names a service installs a new program for it.
  */
 
 import { checkPace } from './bounds.ts';
@@ -8,7 +9,7 @@ import type { DayEvent } from './day.ts';
 import { type Fleet, firstProgram } from './fleet.ts';
 import type { Machine } from './machine.ts';
 import type { Operators } from './operators.ts';
-import type { Program, SpellKind } from './truth.ts';
+import { isBad, type Program, type SpellKind } from './truth.ts';
 import type { Unit } from './unit.ts';
 
 export function perform(fleet: Fleet, operators: Operators, event: DayEvent): void {
@@ -26,6 +27,8 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     version: `2.${event.atMs / 1_000}.0`,
     startMs: msOf('start', firstProgram.startMs),
     livesMs: msOf('lives'),
+    isWrapped: options.wrapped === 'yes',
+    firstStatus: options.status,
   };
   const later = (undo: () => void) => world.after(forMs, undo);
   const die = (unit: Unit, how: 'crashed' | 'killed') => {
@@ -37,7 +40,13 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     const spell = place.begin(kind);
     world.after(lengthMs, () => place.close(spell));
   };
-  const habits = { interruptMs: msOf('interrupt'), repeatMs: msOf('repeat'), followsHint: options.then === 'hint' };
+  const habits = {
+    waitMs: msOf('wait', isBad(release) ? 90_000 : 1_200_000),
+    stayUpMs: msOf('stay-up', 0),
+    interruptMs: msOf('interrupt'),
+    repeatMs: msOf('repeat'),
+    followsHint: options.then === 'hint',
+  };
 
   const ofUnit: Record<string, (unit: Unit, position: number) => unknown> = {
     crash: (unit) => die(unit, 'crashed'),
@@ -52,7 +61,6 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     warn: (unit) => disturbProbes(unit, 'warning', forMs),
     // `deploy` restarts one host after another without asking the registry, and `roll-out` uses `drain -- COMMAND`.
     deploy: (unit, position) => world.after(position * msOf('every', 0), () => void unit.restart(release)),
-    'roll-out': (unit) => operators.restart(unit, release, habits),
     remove: (unit) => unit.remove(),
     drain: (unit) => operators.drain(unit, forMs),
     maintain: (unit) => operators.maintain(unit, forMs),
@@ -75,12 +83,13 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
       });
     },
     cut: (machine) => machine.cut(forMs),
-    reboot: (machine) => operators.reboot(machine),
+    reboot: (machine) => operators.reboot(machine, habits, new Map(units.map((unit) => [unit, release]))),
   };
 
   fleet.story.tell(`> ${event.text}`);
   if (ofUnit[verb]) units.forEach(ofUnit[verb]);
   else if (ofMachine[verb]) machines.forEach(ofMachine[verb]);
+  else if (verb === 'roll-out') operators.rollOut(units, release, habits);
   else if (verb === 'kill-members') members.kill(Number(words[0]), forMs);
   else if (verb === 'slow-disk') members.slowOneDisk(forMs);
   else throw new Error(`There is no event "${verb}". test/simulation/fleet/events.ts has all events.`);

@@ -8,10 +8,11 @@ import { Operators } from './operators.ts';
 import { DeadLeave } from './promises/dead-leave.ts';
 import { LivingStay } from './promises/living-stay.ts';
 import { MinimumKept } from './promises/minimum-kept.ts';
+import { judgeRollout } from './promises/release-finishes.ts';
 import type { Story } from './story.ts';
 
 /** The promises that are judged unless a run names others. */
-export const keptPromises: readonly number[] = [4, 5];
+export const keptPromises: readonly number[] = [3, 4, 5];
 
 const askEveryMs = 1_000;
 
@@ -27,7 +28,8 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
   if (promises.includes(1) || promises.includes(2)) startCallers(fleet, promises);
   if (promises.includes(3)) {
     const minimum = new MinimumKept(fleet);
-    operators.onStop = (place, program) => minimum.judge(place, program);
+    operators.onStop = (stop) => minimum.judge(stop);
+    operators.onRollout = (rollout) => void judgeRollout(fleet, rollout);
   }
   world.after(electionMs / 2, () => fleet.start());
   for (const event of day.events) world.after(event.atMs + eventDelayMs, () => perform(fleet, operators, event));

@@ -4,17 +4,20 @@ import { restart } from '../../../src/cli/drain/restart.ts';
 import { hasCode, type RestartTarget } from '../../../src/cli/drain/target.ts';
 import { CommandEnded, CommandError } from '../../../src/cli/terminal/exit-codes.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
+import { type Endpoint, endpointText } from '../../../src/model/endpoints.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { Fleet } from './fleet.ts';
 import type { ClientProcess, Machine } from './machine.ts';
 import type { Place, Program, Spell } from './truth.ts';
 import type { Unit } from './unit.ts';
 
-const wait = { waitMs: 90_000, text: '90s' } as const;
 const rebootMs = 20_000;
 
 /** What an operator does with a command. A time is infinite for something that the operator does not do. */
 export interface Habits {
+  /** The times of `--wait` and `--stay-up`. */
+  readonly waitMs: number;
+  readonly stayUpMs: number;
   /** The command is killed after this time, as when its terminal is closed. */
   readonly interruptMs: number;
   /** The same command is started again after this time, even if the first one still runs. */
@@ -22,12 +25,46 @@ export interface Habits {
   readonly followsHint: boolean;
 }
 
+/** A guarded restart is about to stop the process of a place. */
+export interface Stop {
+  readonly place: Place;
+  /** A reboot need not install a program. */
+  readonly program: Program | undefined;
+  readonly isReboot: boolean;
+  readonly stayUpMs: number;
+  /** Whether the place still has the drain of an operator, or that of a restart that has failed. */
+  readonly wasDrained: boolean;
+}
+
+export interface Rollout {
+  readonly units: readonly Unit[];
+  readonly program: Program;
+  readonly habits: Habits;
+  /** Whether no other command ran when the rollout began, and no operator kept one of its places drained. */
+  readonly isAlone: boolean;
+  /** Resolves with whether all commands have succeeded that were not interrupted. */
+  readonly ended: Promise<boolean>;
+}
+
+interface Outcome {
+  readonly hasFailed: boolean;
+  readonly hint?: string | null;
+}
+
+/** One run of `drain -- COMMAND`, with the drains for which it has asked. */
+interface Run {
+  readonly process: ClientProcess['process'];
+  readonly asked: ReadonlyMap<Spell, Place>;
+  readonly isReboot: boolean;
+}
+
 type Subject = Unit['key'] | { readonly node: string };
 
 /** The people who drain and restart, with the production code of the command `drain`. */
 export class Operators {
-  /** Is called just before a guarded restart stops the process of a place. A reboot installs no program. */
-  onStop: (place: Place, program: Program | undefined) => void = () => {};
+  onStop: (stop: Stop) => void = () => {};
+  onRollout: (rollout: Rollout) => void = () => {};
+  readonly #runs: Run[] = [];
   readonly #fleet: Fleet;
   readonly #client: ManifestClient;
 
@@ -66,43 +103,75 @@ export class Operators {
     if (await enable(false)) place.close(asked);
   }
 
-  /** Runs `drain NAME ID --wait 90s -- INSTALL` on the host of the unit. */
-  async restart(unit: Unit, program: Program, { interruptMs, repeatMs, followsHint }: Habits): Promise<void> {
+  /** Runs `drain NAME ID --wait TIME -- INSTALL` on the hosts of all units at once. */
+  rollOut(units: readonly Unit[], program: Program, habits: Habits): void {
+    const isAlone =
+      !this.#runs.some(({ process }) => process.isAlive) &&
+      !units.some(({ place }) => hasDrainBeside(place, this.#runs));
+    const outcomes = Promise.all(units.map((unit) => this.#restart(unit, program, habits)));
+    const ended = outcomes.then((all) => !all.flat().some(({ hasFailed }) => hasFailed));
+    this.onRollout({ units, program, habits, isAlone, ended });
+  }
+
+  #restart(unit: Unit, program: Program, habits: Habits): Promise<Outcome[]> {
     const { machine, place, key } = unit;
-    const { world } = this.#fleet;
     const run = (shell = machine.spawn()) =>
-      this.#runDrain(shell, key, [place], () => {
-        this.onStop(place, program);
+      this.#runDrain(shell, key, [place], habits, () => {
+        this.#tellStop({ place, program, isReboot: false, stayUpMs: habits.stayUpMs });
         return unit.restart(program);
       });
-    const first = machine.spawn();
-    world.after(interruptMs, () => first.process.kill());
-    world.after(repeatMs, () => machine.isOn && void run());
-    const hint = await run(first);
-    if (followsHint && hint?.includes('run this command again')) await run();
-  }
-
-  /** Runs `drain --node NAME --wait 90s -- ssh NAME reboot` at the operators' desk. */
-  async reboot(machine: Machine): Promise<void> {
-    if (!machine.agentRuns) return;
-    const places = machine.units.map(({ place }) => place);
-    await this.#runDrain(this.#fleet.desk.spawn(), { node: machine.name }, places, async () => {
-      for (const unit of machine.units) {
-        this.onStop(unit.place, undefined);
-        unit.die('stopped');
-      }
-      this.#fleet.world.after(1_000, () => machine.powerOff());
-      this.#fleet.world.after(rebootMs, () => machine.powerOn());
+    const shell = machine.spawn();
+    const interrupted = this.#fleet.sleep(habits.interruptMs).then(() => {
+      shell.process.kill();
+      return { hasFailed: false };
     });
+    const first = Promise.race<Outcome>([run(shell), interrupted]).then((outcome) =>
+      habits.followsHint && outcome.hint?.includes('run this command again') ? run() : outcome,
+    );
+    const repeated = this.#fleet.sleep(habits.repeatMs).then(() => (machine.isOn ? run() : { hasFailed: true }));
+    return Promise.all(habits.repeatMs < Infinity ? [first, repeated] : [first]);
   }
 
-  /** @returns the hint of a command that has failed */
+  /**
+   * Runs `drain --node NAME --wait TIME -- ssh NAME reboot` at the operators' desk. A reboot that installs programs runs on
+   * the host itself, and so ends its own command.
+   */
+  async reboot(machine: Machine, habits: Habits, programs: ReadonlyMap<Unit, Program>): Promise<void> {
+    if (!machine.agentRuns) return;
+    const { desk, world } = this.#fleet;
+    const places = machine.units.map(({ place }) => place);
+    await this.#runDrain(
+      (programs.size > 0 ? machine : desk).spawn(),
+      { node: machine.name },
+      places,
+      habits,
+      async () => {
+        for (const unit of machine.units) {
+          this.#tellStop({ place: unit.place, program: programs.get(unit), isReboot: true, stayUpMs: habits.stayUpMs });
+          unit.die('stopped');
+        }
+        world.after(1_000, () => {
+          machine.powerOff();
+          for (const [unit, program] of programs) if (unit.machine === machine) unit.install(program);
+        });
+        world.after(rebootMs, () => machine.powerOn());
+      },
+    );
+  }
+
+  #tellStop(stop: Omit<Stop, 'wasDrained'>): void {
+    const living = this.#runs.filter(({ process }) => process.isAlive);
+    this.onStop({ ...stop, wasDrained: hasDrainBeside(stop.place, living) });
+  }
+
   async #runDrain(
     { client, process }: ClientProcess,
     subject: Subject,
     places: readonly Place[],
+    { waitMs, stayUpMs }: Habits,
     command: () => Promise<void>,
-  ): Promise<string | null> {
+  ): Promise<Outcome> {
+    const isReboot = 'node' in subject;
     const name = 'node' in subject ? subject.node : places[0]?.label;
     const tell = (text: string) => this.#fleet.story.tell(`the restart of ${name} ${text}`);
     const shared = {
@@ -110,13 +179,24 @@ export class Operators {
       environment: client.calls.environment,
       report() {},
       request: {},
-      undoLine: 'drain --undo',
+      stayUpMs,
+      wallMs: process.clock.wallMs,
+      refuses: async (endpoint: Endpoint) =>
+        this.#fleet.truth
+          .at(endpointText(endpoint))
+          .place?.has('starting', 'broken', 'crashed', 'killed', 'stopped') === true,
+      undoLine: () => 'drain --undo',
     };
     const target = 'node' in subject ? new NodeTarget(subject.node, shared) : new InstanceTarget(subject, shared);
     const covered = () =>
       'node' in subject ? this.#fleet.truth.places.filter(({ host }) => host === subject.node) : places;
     const asked = noteDrains(target, covered);
-    const patience = { ...wait, follow: (service: string) => client.follow({ services: [service] }, { keepMs: 0 }) };
+    this.#runs.push({ process, asked, isReboot });
+    const patience = {
+      waitMs,
+      text: `${waitMs / 1_000}s`,
+      follow: (service: string) => client.follow({ services: [service] }, { keepMs: 0 }),
+    };
     const run = async () => {
       tell('runs its command');
       await command();
@@ -126,16 +206,25 @@ export class Operators {
     try {
       await restart({ ...shared, target, patience, isForced: false, command: ['restart'], run });
       for (const [spell, place] of asked) place.close(spell);
+      // The run has taken over the drains of the runs that have died.
+      const dead = this.#runs.filter((each) => !each.process.isAlive && each.isReboot === isReboot);
+      for (const [spell, place] of dead.flatMap((each) => [...each.asked]))
+        if (places.includes(place)) place.close(spell);
       tell('has succeeded');
-      return null;
+      return { hasFailed: false };
     } catch (error) {
       if (!(error instanceof CommandError || error instanceof CommandEnded)) expectRefusal(error);
       tell(`has failed: ${(error as Error).message}`);
-      return error instanceof CommandError ? error.hint : null;
+      return { hasFailed: true, hint: error instanceof CommandError ? error.hint : null };
     } finally {
       process.kill();
     }
   }
+}
+
+/** Whether a place has a drain for which none of these runs has asked. */
+function hasDrainBeside(place: Place, runs: readonly Run[]): boolean {
+  return place.since(Infinity, ['drain']).some((spell) => !runs.some(({ asked }) => asked.has(spell)));
 }
 
 /** Tells the truth of each attempt to drain the target, unless the guard refuses it. The result fills with the spells. */
@@ -146,7 +235,8 @@ function noteDrains(target: RestartTarget, covered: () => readonly Place[]): Rea
     const spells = covered().map((place) => [place.begin('drain'), place] as const);
     for (const [spell, place] of spells) asked.set(spell, place);
     return drain().catch((error: unknown) => {
-      if (hasCode(error, 'too_few_instances')) for (const [spell, place] of spells) place.spells.delete(spell);
+      if (hasCode(error, 'too_few_instances') || error instanceof CommandError)
+        for (const [spell, place] of spells) place.spells.delete(spell);
       throw error;
     });
   };

@@ -2,6 +2,7 @@
 
 import type { SimulatedRandom } from '../random.ts';
 import { type Day, type Health, hostNames, parseDay } from './day.ts';
+import { randomRestarts } from './random-restarts.ts';
 
 /** Returns the text of a day. */
 export function randomDay(random: SimulatedRandom): string {
@@ -13,7 +14,8 @@ export function randomDay(random: SimulatedRandom): string {
     second += 1 + random.integer(random.pick([3, 20, 60]));
   }
   // Some days last until every alert has had the time to fire.
-  return [...lines, `${second + random.pick([60, 60, 90, 200])}s end`].join('\n');
+  lines.push(`${second + random.pick([60, 60, 90, 200])}s end`);
+  return random.integer(5) === 2 ? randomRestarts(random) : lines.join('\n');
 }
 
 function randomFleet(random: SimulatedRandom): string[] {

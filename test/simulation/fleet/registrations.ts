@@ -9,7 +9,7 @@ import type { Place, Program } from './truth.ts';
 
 const dependencyOf = ({ needs }: Service): string | undefined => needs?.split('.')[0];
 
-export function serviceFileOf(service: Service, { version }: Program): HostConfig['services'][number] {
+export function serviceFileOf(service: Service, { version, firstStatus }: Program): HostConfig['services'][number] {
   const { label, name, port, environment, minUp } = service;
   const dependencies = dependencyOf(service);
   const Meta = {
@@ -19,7 +19,14 @@ export function serviceFileOf(service: Service, { version }: Program): HostConfi
     ...(dependencies && { dependencies }),
   };
   const pace = { Interval: `${checkPace.interval}s`, Timeout: `${checkPace.timeout}s` };
-  const Checks = [{ CheckID: `${label}-ready`, HTTP: `http://localhost:${port}/`, ...pace }];
+  const Checks = [
+    {
+      CheckID: `${label}-ready`,
+      HTTP: `http://localhost:${port}/`,
+      ...pace,
+      ...(firstStatus && { Status: firstStatus }),
+    },
+  ];
   return { file: `${label}.json`, line: 1, id: label, name, body: { Name: name, ID: label, Port: port, Meta, Checks } };
 }
 

@@ -36,6 +36,10 @@ export interface Program {
   readonly startMs: number;
   /** The program crashes when it has answered for this long. It is infinite for a good program. */
   readonly livesMs: number;
+  /** A wrapper sends the heartbeats, and begins before the program listens. */
+  readonly isWrapped?: boolean;
+  /** The status that the agent's file gives the check before its first probe. */
+  readonly firstStatus?: string | undefined;
 }
 
 export const isBad = ({ startMs, livesMs }: Program): boolean => startMs === Infinity || livesMs < Infinity;

@@ -53,17 +53,17 @@ export class Unit {
 
   start(): void {
     if (this.#life || !this.isEnabled || !this.machine.isOn) return;
-    const { startMs, livesMs } = this.program;
-    const { health } = this.place.service;
+    const { startMs, livesMs, isWrapped } = this.program;
+    const registersWhenReady = this.place.service.health === 'heartbeats' && !isWrapped;
     const life: Life = { ...this.machine.spawn(), id: nextIdOf(this.place) };
     const after = (delayMs: number, work: () => void) =>
       life.process.clock.after(delayMs, () => this.#life === life && work());
     this.#life = life;
     this.#enter(startMs === Infinity ? 'broken' : 'starting');
-    if (health !== 'heartbeats') void this.#register(life);
+    if (!registersWhenReady) void this.#register(life);
     after(startMs, () => {
       this.place.end('starting');
-      if (health === 'heartbeats') void this.#register(life);
+      if (registersWhenReady) void this.#register(life);
       after(livesMs + 100, () => {
         this.die('crashed');
         this.#fleet.world.after(restartPauseMs, () => this.start());

@@ -2,6 +2,7 @@
 
 import { checkPace, isKnown } from '../bounds.ts';
 import type { Fleet } from '../fleet.ts';
+import type { Stop } from '../operators.ts';
 import { deaths, type Place, type Program } from '../truth.ts';
 
 /** Every proof lasts at least until the next probe or heartbeat. */
@@ -19,16 +20,16 @@ export class MinimumKept {
   }
 
   /** Judges a guarded restart that is about to stop the process of a place. */
-  judge(place: Place, program: Program | undefined): void {
+  judge({ place, program, isReboot, stayUpMs, wasDrained }: Stop): void {
     const { truth, story } = this.#fleet;
     const { label, minUp } = place.service;
     this.#stoppedAtMs.set(place, truth.nowMs);
-    if (minUp === 0 || !place.answers) return;
+    if (minUp === 0 || !place.answers || wasDrained) return;
     const places = truth.placesOf(label);
     const others = places.filter((each) => each !== place && (each.answers || this.#isExcused(each))).length;
     const stop = `a restart stops ${place.label} while ${others} others answer, and the minimum is ${minUp}`;
-    story.expect(program ? '3-restart-below-minimum' : '3-reboot-below-minimum', others >= minUp, stop);
-    if (!program || (program.startMs < Infinity && program.livesMs >= proofMs)) return;
+    story.expect(isReboot ? '3-reboot-below-minimum' : '3-restart-below-minimum', others >= minUp, stop);
+    if (!program || (program.startMs < Infinity && program.livesMs >= Math.max(proofMs, stayUpMs))) return;
     const reached = (this.#reached.get(program) ?? new Set<Place>()).add(place);
     this.#reached.set(program, reached);
     const count = [...reached].filter((each) => each === place || each.installed.at(-1)?.program === program).length;

@@ -1,0 +1,33 @@
+/** The other half of promise 3: the guard lets a good release finish, and lets it repair a failed service. */
+
+import { reconnectMs, tracesAt } from '../bounds.ts';
+import type { Fleet } from '../fleet.ts';
+import type { Rollout } from '../operators.ts';
+import { isBad, type SpellKind, silences } from '../truth.ts';
+
+/** No release cures these. */
+const hindrances: readonly SpellKind[] = [...silences, 'power', 'moved', 'dependency', 'warning'];
+
+/** Judges a rollout when its commands have ended, or when the time that the operator allows for it is over. */
+export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlone, ended }: Rollout): Promise<void> {
+  const { truth, story, day } = fleet;
+  const places = units.map(({ place }) => place);
+  const service = places[0]?.service;
+  const isGivenUp = habits.interruptMs < Infinity && habits.repeatMs === Infinity;
+  if (!service || isBad(program) || isGivenUp || !isAlone || places.length <= service.minUp) return;
+  const startMs = truth.nowMs;
+  const check = places.some(({ answers }) => answers) ? '3-good-release-stalls' : '3-repair-needs-force';
+  const haveSucceeded = await Promise.race([ended, fleet.sleep(habits.waitMs).then(() => false)]);
+  const isDisturbed =
+    day.events.some(({ atMs, verb }) => atMs > startMs && atMs < truth.nowMs && verb !== 'fail-probe') ||
+    truth.outages.some(({ untilMs }) => untilMs + reconnectMs > startMs) ||
+    places.some((place) => tracesAt(truth, place, startMs).some((kind) => hindrances.includes(kind)));
+  if (isDisturbed) return;
+  const done = units.filter((unit) => unit.program === program && unit.place.answers).length;
+  const commands = haveSucceeded ? 'all commands have succeeded' : 'a command has failed or still waits';
+  story.expect(
+    check,
+    haveSucceeded && done === units.length,
+    `${done} of ${units.length} hosts serve the good release, and ${commands}`,
+  );
+}
