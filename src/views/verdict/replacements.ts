@@ -140,6 +140,8 @@ function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly
   const firstFailure = expired.reduce((first, { revision }) => Math.min(first, revision), Number.POSITIVE_INFINITY);
   /** The addresses of short-lived instances from before the failures. One that returns was restarted, and was no job. */
   const vacated = new Set<string>();
+  /** An instance can also return with its id at other addresses. */
+  const vacatedBy = new Map<string, string>();
   const addressesOf = ({ instance }: RegistryEvent) => namesOf(instance).slice(1).join(' ') || instance.registration.id;
   const expiredIds = new Set<string>();
   const restartingIds = new Set<string>();
@@ -158,7 +160,7 @@ function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly
     if (event.type === 'registered') {
       // An instance that returns after its expiry replaces itself, so it is not paired with a deregistration.
       if (!expiredIds.delete(id)) {
-        if (vacated.delete(addressesOf(event))) continue;
+        if (vacated.delete(vacatedBy.get(id) ?? addressesOf(event))) continue;
         const stop = stopped.pop();
         if (stop && isExchange(event, stop)) continue;
         started.push(event);
@@ -174,7 +176,10 @@ function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly
     const own = isShortLife(event) ? startOf.get(id) : undefined;
     const start = latest && isExchange(latest, event) ? latest : own;
     if (!start || !unpaired.delete(start)) stopped.push(event);
-    else if (start === own && own.revision < firstFailure) vacated.add(addressesOf(event));
+    else if (start === own && own.revision < firstFailure) {
+      vacated.add(addressesOf(event));
+      vacatedBy.set(id, addressesOf(event));
+    }
     startOf.delete(id);
   }
   return [...unpaired].reverse();
