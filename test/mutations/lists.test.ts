@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseSync } from 'vite';
 import { describe, expect, test } from 'vitest';
@@ -9,8 +9,10 @@ import { type Mutation, mutated } from './mutation.ts';
 const project = join(import.meta.dirname, '../..');
 const read = (file: string) => readFileSync(join(project, file), 'utf8');
 
-/** With the conformance suites that it runs, which have the titles of its tests. */
+/** With the conformance suites or the stories that it runs, which have the titles of its tests. */
 function readWithSuites(file: string): string {
+  if (file.endsWith('/stories.test.ts'))
+    return read(file) + readdirSync(join(project, dirname(file), 'stories')).join();
   const suites = [...read(file).matchAll(/from '\.\/(conformance[\w-]*\.ts)'/g)];
   return read(file) + suites.map(([, suite = '']) => readWithSuites(join(dirname(file), suite))).join('');
 }

@@ -1,5 +1,9 @@
 import type { Mutation } from '../mutation.ts';
 
+const story = (name: string): Mutation['caughtBy'] => [
+  { test: 'test/simulation/fleet/stories.test.ts', named: `restart-${name}` },
+];
+
 /** Safe restarts of instances and nodes. */
 export const restartMutations: readonly Mutation[] = [
   {
@@ -25,5 +29,77 @@ export const restartMutations: readonly Mutation[] = [
     search: '.every(({ draining }) => draining)',
     replacement: '.some(({ draining }) => draining)',
     caughtBy: [{ test: 'test/cli/drain/restart.test.ts', named: 'one of its instances has lost the drain' }],
+  },
+  {
+    problem: null,
+    title: 'A short failure lets a waiting restart pass the guard',
+    file: 'src/registry/drains/turns.ts',
+    search: 'failedMs >= shortFailureMs',
+    replacement: 'failedMs >= 0',
+    caughtBy: story('failed-probe'),
+  },
+  {
+    problem: null,
+    title: 'A service whose instances have all failed cannot be repaired',
+    file: 'src/registry/drains/turns.ts',
+    search: 'failedMs >= shortFailureMs',
+    replacement: 'failedMs < 0',
+    caughtBy: story('repair'),
+  },
+  {
+    problem: null,
+    title: "A wrapper's heartbeat ends a restart before the program listens",
+    file: 'src/cli/drain/ports.ts',
+    search: 'endpoint && (await refuses(endpoint))',
+    replacement: 'endpoint && !refuses',
+    caughtBy: story('wrapper'),
+  },
+  {
+    problem: null,
+    title: 'A reboot ends its drain without a proof',
+    file: 'src/registry/drains/hosted-drains.ts',
+    search: '!stored || featureLevel < runsLevel',
+    replacement: '!stored || featureLevel > 0',
+    caughtBy: story('reboot'),
+  },
+  {
+    problem: null,
+    title: 'A restart ignores the time of --stay-up',
+    file: 'src/cli/drain/recovery.ts',
+    search: 'Math.max(holdMsOf(record), this.#stayUpMs)',
+    replacement: 'holdMsOf(record)',
+    caughtBy: story('late-crash'),
+  },
+  {
+    problem: null,
+    title: 'A command with an old id restarts the successor without a turn',
+    file: 'src/cli/drain/instance-target.ts',
+    search: 'this.#follow(recordOf(last), [...look.instances, ...changes.map(recordOf)]);',
+    replacement: '',
+    caughtBy: story('new-ids'),
+  },
+  {
+    problem: null,
+    title: 'The reboot of a node ignores the instances that have registered themselves',
+    file: 'src/cli/drain/self-registered.ts',
+    search: 'labels.length === 0',
+    replacement: 'labels.length >= 0',
+    caughtBy: story('self-registered'),
+  },
+  {
+    problem: null,
+    title: 'Two runs of a restart share one drain',
+    file: 'src/registry/drains/runs.ts',
+    search: "held.id === ''",
+    replacement: "held.id !== ''",
+    caughtBy: story('two-runs'),
+  },
+  {
+    problem: null,
+    title: 'An abandoned restart never needs attention',
+    file: 'src/views/verdict/states.ts',
+    search: "evidence.hasOverdueRestart ? 'restart_overdue' : 'up'",
+    replacement: "'up'",
+    caughtBy: story('abandoned'),
   },
 ];

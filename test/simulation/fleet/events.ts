@@ -42,6 +42,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
   };
   const habits = {
     waitMs: msOf('wait', isBad(release) ? 90_000 : 1_200_000),
+    installMs: msOf('takes', 0),
     stayUpMs: msOf('stay-up', 0),
     interruptMs: msOf('interrupt'),
     repeatMs: msOf('repeat'),

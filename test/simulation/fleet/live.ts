@@ -5,6 +5,7 @@ import { perform } from './events.ts';
 import { Fleet } from './fleet.ts';
 import { OnCall } from './on-call.ts';
 import { Operators } from './operators.ts';
+import { judgeAbandoned } from './promises/abandoned-reported.ts';
 import { DeadLeave } from './promises/dead-leave.ts';
 import { LivingStay } from './promises/living-stay.ts';
 import { MinimumKept } from './promises/minimum-kept.ts';
@@ -29,8 +30,11 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
   if (promises.includes(3)) {
     const minimum = new MinimumKept(fleet);
     operators.onStop = (stop) => minimum.judge(stop);
-    operators.onRollout = (rollout) => void judgeRollout(fleet, rollout);
   }
+  operators.onRollout = (rollout) => {
+    if (promises.includes(3)) void judgeRollout(fleet, rollout);
+    if (promises.includes(4)) void judgeAbandoned(fleet, rollout);
+  };
   world.after(electionMs / 2, () => fleet.start());
   for (const event of day.events) world.after(event.atMs + eventDelayMs, () => perform(fleet, operators, event));
   await world.runUntil(day.endMs + eventDelayMs, () => {});

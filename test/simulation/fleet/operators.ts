@@ -18,6 +18,8 @@ export interface Habits {
   /** The times of `--wait` and `--stay-up`. */
   readonly waitMs: number;
   readonly stayUpMs: number;
+  /** The restart command installs for this long before it stops the process. */
+  readonly installMs: number;
   /** The command is killed after this time, as when its terminal is closed. */
   readonly interruptMs: number;
   /** The same command is started again after this time, even if the first one still runs. */
@@ -116,7 +118,8 @@ export class Operators {
   #restart(unit: Unit, program: Program, habits: Habits): Promise<Outcome[]> {
     const { machine, place, key } = unit;
     const run = (shell = machine.spawn()) =>
-      this.#runDrain(shell, key, [place], habits, () => {
+      this.#runDrain(shell, key, [place], habits, async () => {
+        if (habits.installMs > 0) await this.#fleet.sleep(habits.installMs);
         this.#tellStop({ place, program, isReboot: false, stayUpMs: habits.stayUpMs });
         return unit.restart(program);
       });
