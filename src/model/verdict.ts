@@ -170,13 +170,18 @@ export function serves({ state, needs_attention }: EnvironmentVerdict): boolean 
  * Returns the words that follow "billing is", such as "up", "down in production" or "up in the region us". They name the
  * environment only if the service has another state elsewhere.
  */
-export function verdictText({ state, environment, region, others = [] }: Verdict): string {
-  const differs = state !== 'up' && others.some((each) => each.state !== state);
+export function verdictText(verdict: Verdict): string {
+  const { state, environment, region } = verdict;
   const where = environment ? ` in ${environment}` : ' without an environment';
-  const words = `${rowOf(state)?.word ?? state}${differs ? where : ''}`;
+  const words = `${rowOf(state)?.word ?? state}${namesEnvironment(verdict) ? where : ''}`;
   if (region === undefined) return words;
   if (state === 'failed_over') return `${words} to the region ${region}`;
   return state === 'draining' ? `${words}, and up in the region ${region}` : `${words} in the region ${region}`;
+}
+
+/** Returns whether the words of a verdict are about only one of the service's environments. */
+export function namesEnvironment({ state, others = [] }: Verdict): boolean {
+  return state !== 'up' && others.some((each) => each.state !== state);
 }
 
 /** Returns a failure in a few words, such as "billing-2 crashed (exit code 7)". The reason is a client's text. */

@@ -1,21 +1,28 @@
 /** Explains why a service is below its `min_up`, or why its minimum blocks every drain. `why` and the overview share it. */
 
-import { type Sliced, slice } from '../base/slices.ts';
+import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { nativeId } from '../model/consul/mapping.ts';
 import { environmentOf, whyNotCounted } from '../model/drains/guard.ts';
 import type { Instance, RegistryEvent, Tombstone } from '../model/machine.ts';
-import { instanceLabel } from '../model/nodes/instance-names.ts';
+import { hashAtEnd, instanceLabel } from '../model/nodes/instance-names.ts';
+import { nodeKey } from '../model/nodes/nodes.ts';
 import type { MinimumNote, Overview } from '../model/overview.ts';
 import { assumedEnvironment } from '../model/records.ts';
 import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verdict.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { nodesIn } from '../registry/catalog/node-instances.ts';
 import type { Surroundings } from './verdict/index.ts';
 import { isCrash, isRemoval } from './why/losses.ts';
 import { clauseOf, counted, listOf, removalClauseOf, sentence, timeOf } from './why/sentences.ts';
 
 const maxNamedDrains = 3;
 const maxNotes = 10;
+
+/** The node is searched for at most this many tombstones of a service, because each search reads all nodes. */
+const maxLabels = 5;
 
 /** The search for the causes reads at most this many events of the service. */
 const maxEvents = 1_000;
@@ -46,13 +53,15 @@ export class MinimumNotes {
   }
 
   *describing(
+    catalog: ReadonlyCatalog,
     history: LocalEvents,
     { removed }: Surroundings,
   ): Sliced<Pick<Overview, 'minimum_notes' | 'minimum_notes_total'>> {
     const notes: MinimumNote[] = [];
     for (const { service, verdict } of this.#first.items) {
       const tombstones = removed?.drainedTombstones(service.name) ?? [];
-      const text = (yield* describingMinimum(service, verdict, history.ofService(service.name), tombstones)).join(' ');
+      const events = history.ofService(service.name);
+      const text = (yield* describingMinimum(catalog, service.name, verdict, events, tombstones)).join(' ');
       const { environment } = verdict;
       // The service can have got another instance between two slices.
       if (text !== '') notes.push({ service: service.name, ...(environment && { environment }), text });
@@ -78,12 +87,14 @@ function filterFor({ environment = assumedEnvironment }: EnvironmentVerdict): (i
  * @param tombstones the tombstones of the service that keep a drain, oldest first
  */
 export function* describingMinimum(
-  service: ListedService | undefined,
+  catalog: ReadonlyCatalog,
+  name: string,
   verdict: EnvironmentVerdict,
   events: Iterable<RegistryEvent>,
   tombstones: readonly Tombstone[],
 ): Sliced<readonly string[]> {
   const { min_up: minimum, counting: serving = verdict.serving, environment } = verdict;
+  const service = catalog.service(name);
   if (!service || !minimum) return [];
   const isThere = filterFor(verdict);
   const size = yield* counting(service, isThere);
@@ -91,7 +102,7 @@ export function* describingMinimum(
   if (serving >= minimum && size > minimum) return [];
   const latest = yield* takingLatest(events, isThere);
   const left = yield* findingUnreplaced(service, verdict, tombstones);
-  const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(latest, left));
+  const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(catalog, latest, left));
   if (serving >= minimum) return [`${needs}.`, ...blocks];
   const causes = serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
   return [
@@ -154,16 +165,17 @@ function* findingUnreplaced(
  * events, such as those in a restored backup.
  */
 function* findingAbsent(
+  catalog: ReadonlyCatalog,
   latestFirst: readonly RegistryEvent[],
   tombstones: readonly Tombstone[],
 ): Sliced<readonly Absence[]> {
-  const absent = new Map<string, Absence>(
-    tombstones.map(({ name, id, drain, atWallMs }) => [
-      id,
-      { label: instanceLabel({ name, id, metadata: drain?.metadata ?? {} }), atWallMs },
-    ]),
-  );
-  for (const { instance } of latestFirst) absent.delete(instance.registration.id);
+  const absent = new Map<string, Absence>();
+  const inEvents = new Set(latestFirst.map(({ instance }) => instance.registration.id));
+  for (const tombstone of tombstones) {
+    const { id, atWallMs } = tombstone;
+    if (inEvents.has(id)) continue;
+    absent.set(id, { label: absent.size < maxLabels ? yield* findingLabel(catalog, tombstone) : id, atWallMs });
+  }
   const known = new Set<string>();
   for (const event of latestFirst.toReversed()) {
     if (slice.isOver()) yield;
@@ -175,6 +187,16 @@ function* findingAbsent(
     known.add(id);
   }
   return [...absent.values()];
+}
+
+/** A tombstone does not store its node, but the hash in the id of a host agent's instance fits only one node. */
+function* findingLabel(catalog: ReadonlyCatalog, { name, id }: Tombstone): Sliced<string> {
+  const definedId = id.replace(hashAtEnd, '');
+  for (const { node } of definedId === id ? [] : nodesIn(catalog)) {
+    if (slice.isOver(longStep)) yield;
+    if (nativeId(node, definedId) === id) return instanceLabel({ name, id, metadata: { [nodeKey]: node } });
+  }
+  return id;
 }
 
 function* counting(service: ListedService, isThere: (instance: Instance) => boolean): Sliced<number> {

@@ -136,7 +136,7 @@ export function* makingOverview(
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
-  const notes = yield* minimums.describing(history, surroundings);
+  const notes = yield* minimums.describing(catalog, history, surroundings);
   const silent = yield* silences.describing(now.wallMs);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();

@@ -1,6 +1,5 @@
 import { type Sliced, slice, sorting } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
-import { isCrashReason, readReason } from '../model/causes/recorded-reasons.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { membersService } from '../model/members-service.ts';
 import { isNodeInstance } from '../model/nodes/nodes.ts';
@@ -10,9 +9,10 @@ import { isInEnvironment } from '../model/selector/selector.ts';
 import { isServing, isTakenAsUp, standingOf } from '../model/traffic.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
-import { endMsOf, isLoss, isShortLife, leftToRestart, shortLifeMs } from './verdict/endings.ts';
+import { servingChangeOf, weighingFailedStarts } from './verdict/change.ts';
+import { endMsOf, hasSucceeded, isLoss, isShortLife, leftToRestart, shortLifeMs } from './verdict/endings.ts';
 import { findingLives } from './verdict/lives.ts';
-import { findingNotReplaced, placeOf } from './verdict/replacements.ts';
+import { earliestFailureMs, findingNotReplaced, placeOf } from './verdict/replacements.ts';
 import { isTerminating, startingMs } from './verdict/rollouts.ts';
 
 export { unhealthySince } from './verdict/endings.ts';
@@ -33,8 +33,8 @@ const maxUpChanges = 60;
 export interface RecentFailures {
   /** The crashes, expiries and overdue restarts of instances that no other instance has replaced, with the latest failure first. */
   readonly expired: readonly RegistryEvent[];
-  /** Maps each event in `expired` whose instance was never ready to the registration of that instance. */
-  readonly failedStarts: ReadonlyMap<RegistryEvent, RegistryEvent>;
+  /** Maps each event in `expired` whose instance was never ready to its registration, or to `null` if nothing lacks it. */
+  readonly failedStarts: ReadonlyMap<RegistryEvent, RegistryEvent | null>;
   /** The registrations of the listed instances that have never been ready, by id. */
   readonly neverReady: ReadonlyMap<string, RegistryEvent>;
   /** The ids of the listed instances that have failed, and that another instance has replaced. */
@@ -44,6 +44,15 @@ export interface RecentFailures {
   /** The environments of those instances. */
   readonly flappingIn: ReadonlySet<Environment | undefined>;
 }
+
+export const noFailures: RecentFailures = {
+  expired: [],
+  failedStarts: new Map(),
+  neverReady: new Map(),
+  replaced: new Set(),
+  flapping: new Set(),
+  flappingIn: new Set(),
+};
 
 /**
  * Returns whether an event lies far in the future because a leader's clock was wrong. Such an event is ignored, or it
@@ -75,6 +84,7 @@ export function* findingFailuresOf(
   history: LocalEvents,
   nowMs: number,
 ): Sliced<RecentFailures> {
+  if (listed && (yield* onlyTurningUnhealthy(listed, history, nowMs))) return noFailures;
   const events: RegistryEvent[] = [];
   const crashes: RegistryEvent[] = [];
   const stopsOf = new Map<string, RegistryEvent[]>();
@@ -115,6 +125,23 @@ export function* findingFailuresOf(
 }
 
 /**
+ * Returns whether serving instances have turned unhealthy, nothing has happened since, and nothing failed shortly before.
+ * The history then adds nothing to the catalog. In a large incident, that is true of most services.
+ */
+function* onlyTurningUnhealthy(listed: ListedService, history: LocalEvents, nowMs: number): Sliced<boolean> {
+  let unexplained = listed.size - listed.counts.up;
+  let failedMs = nowMs;
+  for (const event of history.ofService(listed.name)) {
+    if (slice.isOver()) yield;
+    if (unexplained-- > 0) {
+      if (event.type !== 'status' || !isStop(event)) return false;
+      failedMs = Math.min(failedMs, earliestFailureMs(event));
+    } else if (event.atMs > failedMs || (event.previous && (countsUntilMs(event) ?? 0) > nowMs)) return false;
+  }
+  return true;
+}
+
+/**
  * Returns the crashes of three or more instances that each started after the previous one had crashed. The crashes of a
  * version that no longer runs are omitted, so that a rollback ends the problem.
  * @param crashes with the latest first
@@ -141,7 +168,7 @@ function* findingLosses(
   nowMs: number,
 ): Sliced<Omit<RecentFailures, 'flapping' | 'flappingIn'>> {
   const neverReady = new Map<string, RegistryEvent>();
-  const failedStarts = new Map<RegistryEvent, RegistryEvent>();
+  const failedStarts = new Map<RegistryEvent, RegistryEvent | null>();
   const replaced = new Set<string>();
   const gone: RegistryEvent[] = [];
   const changes: RegistryEvent[] = [];
@@ -175,7 +202,13 @@ function* findingLosses(
     if (slice.isOver()) yield;
     if (event.type === 'registered') lastReady.set(placeOf(event), event.revision);
   }
-  const unanswered = [...failedStarts.keys()].filter((end) => end.revision > (lastReady.get(placeOf(end)) ?? 0));
+  const unanswered: RegistryEvent[] = [];
+  for (const { end, isMissed } of yield* weighingFailedStarts(events, new Set(failedStarts.keys()))) {
+    if (slice.isOver()) yield;
+    if (!isMissed) failedStarts.set(end, null);
+    // A failed start that costs nothing is still mentioned, until another start succeeds.
+    if (isMissed || end.revision > (lastReady.get(placeOf(end)) ?? 0)) unanswered.push(end);
+  }
   for (const event of [...unanswered, ...(yield* findingNotReplaced({ expired: gone, startsAndStops }, listed))]) {
     if (slice.isOver()) yield;
     if (isLoss(event) || (leftToRestart(event) && event.atMs <= nowMs - startingMs)) expired.push(event);
@@ -199,12 +232,6 @@ function isStop(event: RegistryEvent): boolean {
   // A permanent instance gets a new lease only when somebody changes its registration.
   const isRestart = instance.leaseId !== previous.leaseId && isSameVersion && !instance.registration.permanent;
   return instance.status === 'unhealthy' || isRestart;
-}
-
-/** Returns whether the process ended with exit code 0, as a short job does. */
-function hasSucceeded(deregistration: RegistryEvent): boolean {
-  const reason = readReason(deregistration.reason);
-  return reason?.kind === 'exit' && !isCrashReason(reason);
 }
 
 /**
@@ -299,13 +326,4 @@ export function* findingUpHistory(
 /** @param environment if given, only instances in this environment count */
 function upChangeOf(event: RegistryEvent, environment: Environment | undefined): number {
   return servingChangeOf(event, (each) => isInEnvironment(each.registration.metadata, environment));
-}
-
-/** Returns by how much an event changed the number of serving instances among those that count: 1, 0 or -1. */
-export function servingChangeOf(
-  { type, instance, previous }: RegistryEvent,
-  counts: (instance: Instance) => boolean,
-): number {
-  const serves = (each: Instance | null) => each !== null && isServing(each) && counts(each);
-  return Number(type !== 'expired' && type !== 'deregistered' && serves(instance)) - Number(serves(previous));
 }

@@ -37,6 +37,7 @@ interface Row {
   readonly status: ServiceHealth;
   readonly problem?: ProblemKind | undefined;
   readonly verdict?: Verdict | undefined;
+  readonly instances_unhealthy?: number;
   /** The metadata of the last instance, if the service has no instance now. */
   readonly lastMetadata?: Metadata | undefined;
   /** The `copy_age` of the read that returned this row. */
@@ -51,9 +52,9 @@ export async function listServices(reader: Reader, asked: ServiceListQuery): Pro
   const page = rows.slice(0, servicesPerPage);
   const last = rows.length > page.length ? page.at(-1) : undefined;
   const records = await oneOfEachService(reader, { ...regionOf(query), services: page.map(({ service }) => service) });
-  const services = page.map(({ lastMetadata = {}, copyAge: _, verdict, ...row }) => ({
+  const services = page.map(({ lastMetadata = {}, copyAge: _, verdict, instances_unhealthy, ...row }) => ({
     ...row,
-    ...verdictBeside(row.status, verdict),
+    ...verdictBeside(row.status, verdict, { name: row.service, instances_unhealthy }),
     description: cut(descriptionIn(records.get(row.service)?.metadata ?? lastMetadata), maxDescriptionCharacters),
   }));
   return {
@@ -117,8 +118,8 @@ async function* otherRows(
   for (let cursor: string | null = query.cursor ?? ''; cursor !== null; ) {
     const { value, copy_age } = await reader.run(operations.catalog, { ...conditions, cursor });
     const { services, next } = value;
-    for (const { name, status, verdict } of services) {
-      const row = { service: name, status, verdict, copyAge: copy_age };
+    for (const { name, status, verdict, instances_unhealthy } of services) {
+      const row = { service: name, status, verdict, instances_unhealthy, copyAge: copy_age };
       if (!problems.has(name) && hasStatus(row, query)) yield row;
     }
     cursor = next as string | null;

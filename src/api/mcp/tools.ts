@@ -155,7 +155,11 @@ export const tools: readonly AgentTool[] = [
         service: name,
         owner: ownerOf(name),
         status: own?.status ?? 'missing',
-        ...verdictBeside(own?.status ?? 'missing', (own ?? graph.missing.find((each) => each.name === name))?.verdict),
+        ...verdictBeside(
+          own?.status ?? 'missing',
+          (own ?? graph.missing.find((each) => each.name === name))?.verdict,
+          own,
+        ),
         instances_up: own?.verdict ? servingOf(own.verdict) : (own?.instances_up ?? 0),
         ...listOf('dependents', directFirst, ({ name, status, verdict, direct }) => ({
           service: name,
@@ -261,7 +265,7 @@ export async function readService(
   const summaries = records.every((record) => record.datacenter)
     ? undefined
     : await unlessUnavailable(summariesOf(reader, [name]));
-  const verdict = verdictBeside('up', summaries?.get(name)?.verdict);
+  const verdict = verdictBeside('up', summaries?.get(name)?.verdict, summaries?.get(name));
   return { ...serviceOf(records, toolQuery), ...verdict, ...dependencies, ...copyAgeOf(found), ...elsewhere };
 }
 

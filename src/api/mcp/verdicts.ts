@@ -1,3 +1,4 @@
+import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
 import { type Verdict, verdictText } from '../../model/verdict.ts';
 import type { Result } from './results.ts';
 
@@ -5,8 +6,8 @@ import type { Result } from './results.ts';
  * Returns the fields `verdict` and `min_up` of a result. `verdict` is omitted if `status` has the same word, because agents
  * pay for each token.
  */
-export function verdictBeside(status: string, verdict: Verdict | undefined): Result {
-  const text = verdict && verdictText(verdict);
+export function verdictBeside(status: string, verdict: Verdict | undefined, service: CountedService = {}): Result {
+  const text = failedNodesText(service) ?? (verdict && verdictText(verdict));
   const minimum = verdict?.min_up ? { min_up: verdict.min_up } : {};
   return text === undefined || text === status ? minimum : { verdict: text, ...minimum };
 }

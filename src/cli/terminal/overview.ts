@@ -2,7 +2,7 @@
 
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
-import { type DrainedInstance, servingOf } from '../../model/verdict.ts';
+import { type DrainedInstance, namedEnvironmentOf, namesEnvironment, servingOf } from '../../model/verdict.ts';
 import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
 import { colourOfState, problemsIn, problemText } from './verdicts.ts';
 
@@ -124,18 +124,28 @@ function problemColumns({ at }: Overview): readonly Column<Problem>[] {
       value: problemText,
       colour: ({ verdict }) => colourOfState({ status: 'unhealthy', verdict }),
     },
-    {
-      title: 'UP',
-      // The total includes crashed and expired instances: they are no longer registered, but nothing has replaced them.
-      value: ({ instances, instances_up, instances_expired, verdict }) =>
-        `${verdict ? servingOf(verdict) : instances_up} of ${instances + instances_expired}`,
-    },
+    { title: 'UP', value: servingText },
     {
       title: 'FOR',
       value: ({ since }) => (since === null ? '?' : renderSince(since, at)),
     },
     { title: 'NEEDED BY', value: dependentsOf },
   ];
+}
+
+/**
+ * Counts the instances that the words of the verdict are about. The total includes crashed and expired instances: they
+ * are no longer registered, but nothing has replaced them.
+ */
+function servingText(problem: Problem): string {
+  const { verdict, environments, instances_up } = problem;
+  const totalOf = (counts: Pick<Problem, 'instances' | 'instances_expired'>) =>
+    counts.instances + counts.instances_expired;
+  if (!verdict || !namesEnvironment(verdict))
+    return `${verdict ? servingOf(verdict) : instances_up} of ${totalOf(problem)}`;
+  const own = environments.find(({ environment }) => environment === namedEnvironmentOf(verdict));
+  const withoutOne = environments.reduce((rest, each) => rest - totalOf(each), totalOf(problem));
+  return `${verdict.serving} of ${own ? totalOf(own) : withoutOne}`;
 }
 
 function dependentsOf({ dependents, dependents_total }: Problem): string {

@@ -2,22 +2,24 @@
 
 import { unservedText } from '../../model/advice/unserved.ts';
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
+import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
 import type { Overview, Problem } from '../../model/overview.ts';
 import { failureText, serves, startingText, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 
 /** A service as a response describes it. The copy of another region, and a member of an earlier release, give no verdict. */
-export interface Judged {
+export interface Judged extends CountedService {
   readonly status: string;
   readonly verdict?: Verdict | undefined;
 }
 
-export function stateText({ status, verdict }: Judged): string {
-  return verdict ? verdictText(verdict) : serviceState(status);
+export function stateText({ status, verdict, ...service }: Judged): string {
+  return failedNodesText(service) ?? (verdict ? verdictText(verdict) : serviceState(status));
 }
 
-export function colourOfState({ status, verdict }: Judged): Colour | null {
+export function colourOfState({ status, verdict, ...service }: Judged): Colour | null {
+  if (failedNodesText(service)) return 'yellow';
   if (!verdict) return colourOfStatus(status);
   if (!verdict.needs_attention) return serves(verdict) ? 'green' : 'dim';
   return serves(verdict) || verdict.state === 'unknown' ? 'yellow' : 'red';

@@ -18,6 +18,11 @@ export function nativeName(name: string): string {
   return cleaned.length <= maxNameCharacters ? cleaned : `${cleaned.slice(0, maxNameCharacters - 13)}-${hashOf(lower)}`;
 }
 
+/** The id of a service of Consul is unique only on its agent, so the native id ends with a hash of both. */
+export function nativeId(agent: string, id: string): string {
+  return `${id.replace(/[^a-zA-Z0-9-]/g, '-').slice(0, 100)}-${hashOf(`${agent} ${id}`)}`;
+}
+
 /** Converts a service of Consul into a registration. It is permanent, because Consul's clients send no heartbeats. */
 export function toRegistration(service: ServiceDefinition): {
   readonly body: RegistrationBody & Pick<Registration, 'id' | 'metadata'>;
@@ -28,7 +33,7 @@ export function toRegistration(service: ServiceDefinition): {
   const ttl = checks.find(({ check }) => check.type === 'ttl')?.check.timeout;
   const body = {
     name: nativeName(name),
-    id: `${id.replace(/[^a-zA-Z0-9-]/g, '-').slice(0, 100)}-${hashOf(`${agent} ${id}`)}`,
+    id: nativeId(agent, id),
     version: versions.map((version) => semver.valid(version)).find((version) => version !== null) ?? '0.0.0',
     interfaces: interfacesOf(service),
     metadata: metadataOf(service),

@@ -4,7 +4,7 @@ import type { InstanceRecord } from '../records.ts';
 import { nodeNameOf } from './nodes.ts';
 
 /** The id of a host agent's instance is the id from its definition, followed by this hash. */
-const hashAtEnd = /-[0-9a-f]{12}$/;
+export const hashAtEnd = /-[0-9a-f]{12}$/;
 
 /** Returns a name such as "web on h1" for the instance of a host agent, and the id of any other instance. */
 export function instanceLabel(instance: Pick<InstanceRecord, 'id' | 'name' | 'metadata'>): string {

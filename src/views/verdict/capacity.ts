@@ -3,8 +3,9 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
-import { type RecentFailures, servingChangeOf } from '../service-past.ts';
-import { exchangeMs } from './replacements.ts';
+import type { RecentFailures } from '../service-past.ts';
+import { Change, servingChangeOf } from './change.ts';
+import { namesOf } from './replacements.ts';
 import { startingMs } from './rollouts.ts';
 import type { Tally } from './tally.ts';
 
@@ -48,7 +49,7 @@ export function* measuring(
   const removed = expired.filter(({ instance }) => covers(instance));
   const removedIds = new Set(removed.map(idOf));
   const lacking = removed.filter((event) => !failedStarts.has(event)).map(idOf);
-  const givenUp = removed.filter((event) => failedStarts.has(event)).map(idOf);
+  const givenUp = removed.filter((event) => failedStarts.get(event)).map(idOf);
   const starts = removed.flatMap((event) => failedStarts.get(event) ?? []);
   const unhealthy: string[] = [];
   const starting: string[] = [];
@@ -59,7 +60,7 @@ export function* measuring(
     if (first && first.revision > (newest?.revision ?? 0)) newest = first;
     // An instance that has returned after a failure still counts as that failure, until it is ready.
     if (removedIds.has(id)) continue;
-    const start = past.restarting.get(id) ?? first;
+    const start = replaced.has(id) ? undefined : (past.restarting.get(id) ?? first);
     if (start && !past.isRebooting(id)) starts.push(start);
     if (start && start.atMs > past.nowMs - startingMs) starting.push(id);
     else if (!tally.unchecked.has(id)) {
@@ -68,9 +69,11 @@ export function* measuring(
       else if (!replaced.has(id)) lacking.push(id);
     }
   }
-  const peak = starts.length > 0 ? yield* findingPeak(tally.serving, starts, covers, past) : 0;
+  const { peak, departures } = yield* findingChange(tally.serving, starts, covers, past);
   // Instances that were stopped or drained without a successor were taken away on purpose.
-  const before = Math.min(peak, tally.serving + starts.length + lacking.length);
+  const intended = tally.serving + starts.length + lacking.length;
+  const mayBeScaling = peak > intended && tally.serving > 0 && unhealthy.length + removed.length === 0;
+  const before = mayBeScaling && (yield* onlyAdding(starts, departures)) ? tally.serving : Math.min(peak, intended);
   const version = newest && statedVersion(newest.instance.registration.version);
   return {
     unhealthy,
@@ -82,22 +85,45 @@ export function* measuring(
   };
 }
 
-/** Finds the most instances that served together since shortly before the first of the starts. */
-function* findingPeak(
+/** Finds the most instances that served during the change with these starts, and the events that lowered their number. */
+function* findingChange(
   serving: number,
   starts: readonly RegistryEvent[],
   covers: (instance: Instance) => boolean,
   past: Past,
-): Sliced<number> {
-  const fromMs = starts.reduce((first, { atMs }) => Math.min(first, atMs), past.nowMs) - exchangeMs;
-  let [level, peak] = [serving, serving];
+): Sliced<{ readonly peak: number; readonly departures: readonly RegistryEvent[] }> {
+  const departures: RegistryEvent[] = [];
+  if (starts.length === 0) return { peak: 0, departures };
+  const firstMs = starts.reduce((first, { atMs }) => Math.min(first, atMs), past.nowMs);
+  const change = new Change(serving, firstMs);
   for (const event of past.events()) {
     if (slice.isOver()) yield;
-    if (event.atMs < fromMs) break;
-    level -= servingChangeOf(event, covers);
-    peak = Math.max(peak, level);
+    if (!change.includes(event)) break;
+    const growth = servingChangeOf(event, covers);
+    if (growth !== 0 || covers(event.instance)) change.take(event, growth);
+    if (growth < 0) departures.push(event);
   }
-  return peak;
+  return { peak: change.peak, departures };
+}
+
+/**
+ * Tells a scale-out after a scale-in from a rollout. Its starts come after all departures, bring no other version, and
+ * reuse no id or address.
+ * @param departures with the latest first
+ */
+function* onlyAdding(starts: readonly RegistryEvent[], departures: readonly RegistryEvent[]): Sliced<boolean> {
+  const [names, versions] = [new Set<string>(), new Set<string>()];
+  for (const { instance } of departures) {
+    if (slice.isOver()) yield;
+    versions.add(instance.registration.version);
+    for (const name of namesOf(instance)) names.add(name);
+  }
+  for (const { instance, revision } of starts) {
+    if (slice.isOver()) yield;
+    versions.add(instance.registration.version);
+    if (revision < (departures[0]?.revision ?? 0) || namesOf(instance).some((name) => names.has(name))) return false;
+  }
+  return versions.size === 1;
 }
 
 function idOf({ instance }: RegistryEvent): string {

@@ -17,6 +17,18 @@ export function leftToRestart({ type, previous }: RegistryEvent): boolean {
   return type === 'deregistered' && holdersOf(previous?.maintenance).includes('restart');
 }
 
+/** Returns whether the process ended with exit code 0, as a short job does. */
+export function hasSucceeded(event: RegistryEvent): boolean {
+  const reason = event.type === 'deregistered' ? readReason(event.reason) : undefined;
+  return reason?.kind === 'exit' && !isCrashReason(reason);
+}
+
+/** Returns whether an operator had drained an instance before the event. A restart expects its instance back. */
+export function wasRetired({ previous }: RegistryEvent): boolean {
+  const holders = holdersOf(previous?.maintenance);
+  return holders.length > 0 && !holders.includes('restart') && !holders.includes('node-restart');
+}
+
 export function isShortLife(event: RegistryEvent): boolean {
   const { type, instance } = event;
   const hasStopped = type === 'deregistered' || instance.status === 'unhealthy';

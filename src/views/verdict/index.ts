@@ -17,7 +17,7 @@ import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
-import { findingFailuresOf, type RecentFailures } from '../service-past.ts';
+import { findingFailuresOf, noFailures, type RecentFailures } from '../service-past.ts';
 import { findingLongVacancy } from '../unserved.ts';
 import { measuring, type Past } from './capacity.ts';
 import { type FailingServices, findingFailures } from './failing-services.ts';
@@ -52,14 +52,6 @@ interface Subject {
   readonly past: Past;
 }
 
-const noFailures: RecentFailures = {
-  expired: [],
-  failedStarts: new Map(),
-  neverReady: new Map(),
-  replaced: new Set(),
-  flapping: new Set(),
-  flappingIn: new Set(),
-};
 const noTallies: Tallies = new Map();
 const noIds: ReadonlySet<string> = new Set();
 const noRestarts: ReadonlyMap<string, RegistryEvent> = new Map();

@@ -3,7 +3,16 @@
 import { longStep, type Sliced, slice, sorting } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
-import { hasSentHeartbeat, isLoss, isShortLife, leftToRestart, ranUntilMs } from './endings.ts';
+import {
+  endMsOf,
+  hasSentHeartbeat,
+  hasSucceeded,
+  isLoss,
+  isShortLife,
+  leftToRestart,
+  ranUntilMs,
+  wasRetired,
+} from './endings.ts';
 
 /** A registration and a deregistration within this time count as one step of a rolling deployment. */
 export const exchangeMs = 300_000;
@@ -78,7 +87,47 @@ export function* findingNotReplaced(
     if (earliest) replacedBy?.set(event, earliest);
     else notReplaced.push(event);
   }
-  return notReplaced;
+  const successes = yield* findingSuccesses(past);
+  const lacking: RegistryEvent[] = [];
+  for (const event of notReplaced) {
+    if (slice.isOver()) yield;
+    const place = inPlaceOf(event);
+    const [earlier, success] = [place.replacing[place.candidates], successes.get(placeOf(event))];
+    if (earlier && tookOverFrom(earlier, event)) {
+      place.candidates++;
+      replacedBy?.set(event, earlier);
+    } else if (success && isLaterRun(success, event)) replacedBy?.set(event, success);
+    else lacking.push(event);
+  }
+  return lacking;
+}
+
+/** In a blue-green deployment, the successor serves first. The old instance is then drained, and may stop in any way. */
+function tookOverFrom(start: RegistryEvent, failure: RegistryEvent): boolean {
+  const { registration, registeredAtMs, maintenance } = failure.instance;
+  if (!wasRetired(failure) || start.instance.registeredAtMs <= registeredAtMs) return false;
+  const isNewer = start.instance.registration.version.localeCompare(registration.version, 'en', { numeric: true }) > 0;
+  return isNewer || isExchange(start, { ...failure, atMs: maintenance?.drainedAtMs ?? failure.atMs });
+}
+
+/** Returns the end of the latest short job that succeeded in each environment and region. */
+function* findingSuccesses({ startsAndStops }: PastEvents): Sliced<ReadonlyMap<string, RegistryEvent>> {
+  const successes = new Map<string, RegistryEvent>();
+  for (const event of startsAndStops) {
+    if (slice.isOver()) yield;
+    if (isShortLife(event) && hasSucceeded(event)) successes.set(placeOf(event), event);
+  }
+  return successes;
+}
+
+/** A failed instance counts as an earlier run of a job if it was short-lived too, or if it ran alone. */
+function isLaterRun(success: RegistryEvent, failure: RegistryEvent): boolean {
+  return success.instance.registeredAtMs >= endMsOf(failure) && (isShortLife(failure) || failure.serviceSize === 0);
+}
+
+/** Returns the time after which a new instance may have replaced an unhealthy one. */
+export function earliestFailureMs(failure: RegistryEvent): number {
+  return failure.instance.checks ? ranUntilMs(failure) : failure.instance.lastHeartbeatMs;
 }
 
 /** In most incidents, instances have only become unhealthy, and nothing has started since. That needs no search. */
@@ -86,8 +135,7 @@ function* needingSearch({ expired, startsAndStops }: PastEvents): Sliced<boolean
   const startMs = startsAndStops.findLast(({ type }) => type === 'registered')?.atMs ?? 0;
   for (const event of expired) {
     if (slice.isOver()) yield;
-    const { checks, lastHeartbeatMs } = event.instance;
-    if (event.type !== 'status' || startMs > (checks ? ranUntilMs(event) : lastHeartbeatMs)) return true;
+    if (event.type !== 'status' || wasRetired(event) || startMs > earliestFailureMs(event)) return true;
   }
   return false;
 }
@@ -246,7 +294,7 @@ function* instancesOf(...lists: readonly Iterable<{ readonly instance: Instance 
  * Returns the id and the network addresses by which a restarted process is recognised. Commands are omitted, because
  * all instances of a service can have the same command.
  */
-function namesOf({ registration: { id, interfaces } }: Instance): readonly string[] {
+export function namesOf({ registration: { id, interfaces } }: Instance): readonly string[] {
   const addresses = Object.values(interfaces).slice(0, mostAddresses);
   return [id, ...addresses.filter((each) => each.includes(':'))];
 }

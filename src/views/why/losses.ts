@@ -40,6 +40,8 @@ export interface Loss {
   readonly release: Release | undefined;
   /** True if the instance was new and had not been ready yet, or if a safe restart or a planned reboot had stopped it. */
   readonly isStart?: boolean;
+  /** True if the service never lacked the instance, because it was an extra one or its successor served already. */
+  isSpare?: boolean;
   /** True if the instance had never been ready. */
   readonly isNew?: boolean;
   /** When the instance first stopped during its current drain. */

@@ -149,7 +149,7 @@ function* findingLatest(timeline: Timeline, { nowMs, failed }: Question): Sliced
   const isLater = ({ event }: Loss) => (event?.revision ?? 0) > endRevision;
   const isLacking = (loss: Loss) => !loss.end && lacksAt(loss, nowMs);
   const isTelling = (loss: Loss) =>
-    isFailureKind(loss.kind) ? !isUnready(loss, nowMs) : isLacking(loss) && !isPassing(loss);
+    isFailureKind(loss.kind) ? !loss.isSpare && !isUnready(loss, nowMs) : isLacking(loss) && !isPassing(loss);
   const latest = losses[yield* findingLast(losses, (loss) => isLater(loss) && isTelling(loss))];
   const start = losses[yield* findingLast(losses, (loss) => loss.isNew === true && isLater(loss))]?.event;
   const isNewer = start && start.revision > (latest?.event?.revision ?? 0);
@@ -161,7 +161,7 @@ function* findingLatest(timeline: Timeline, { nowMs, failed }: Question): Sliced
     : undefined;
 }
 
-/** Describes the present partial outage. The latest kind of failure explains it, and an instance that starts comes last. */
+/** Describes the present partial outage. Its first failure dates and explains it, and an instance that starts comes last. */
 function* describingFailed(timeline: Timeline, failed: ReadonlySet<string>): Sliced<Found | undefined> {
   const losses: Loss[] = [];
   for (const loss of timeline.losses) {
@@ -169,8 +169,8 @@ function* describingFailed(timeline: Timeline, failed: ReadonlySet<string>): Sli
     const { id } = loss.instance.registration;
     if (failed.has(id) && timeline.lastLossOf(id) === loss) losses.push(loss);
   }
-  const latest = losses.findLast(({ kind, isStart }) => isFailureKind(kind) && !isStart) ?? losses.at(-1);
-  const loss = losses.find(({ kind, isStart }) => kind === latest?.kind && isStart === latest.isStart);
+  const missed = losses.filter(({ isSpare, end }) => !isSpare && !end);
+  const loss = missed.find(({ kind, isStart }) => isFailureKind(kind) && !isStart) ?? missed[0] ?? losses[0];
   return loss && { isPartial: true, loss, losses, begin: loss.event, end: undefined, isCurrent: true };
 }
 
@@ -185,7 +185,7 @@ export function isPassing(loss: Loss): boolean {
  */
 function lacksAt(loss: Loss, atMs: number): boolean {
   const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isUnready(loss, atMs);
-  if (isPlanned || (loss.event?.atMs ?? 0) > atMs) return false;
+  if (isPlanned || loss.isSpare || (loss.event?.atMs ?? 0) > atMs) return false;
   return !hasLeft(loss) || atMs - ((loss.removal ?? loss.event)?.atMs ?? 0) < expiredMs;
 }
 

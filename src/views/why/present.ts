@@ -75,9 +75,7 @@ export function* describingPresent(
       `The restart of ${listOf(overdue)} should have ended by now. Repeat its command, or undo the drain.`,
     );
   const tombstones = registry.drainedTombstones(service);
-  sentences.push(
-    ...(yield* describingMinimum(catalog.service(service), verdict, past.events.toReversed(), tombstones)),
-  );
+  sentences.push(...(yield* describingMinimum(catalog, service, verdict, past.events.toReversed(), tombstones)));
   for (const other of verdictsOf(verdict).slice(1)) {
     if (other.needs_attention)
       sentences.push(

@@ -135,9 +135,9 @@ export function refusalClauseOf(
 }
 
 export function releaseClauseOf({ event, previousVersion }: Release): string {
-  const [version, previous] = [event.instance.registration.version, previousVersion].map(statedVersion);
-  const subject = version ? `version ${version}` : 'an instance without a version';
-  return `${subject} was registered${byWhom(event)}${previous ? ` to follow ${previous}` : ''}`;
+  const { version } = event.instance.registration;
+  const previous = statedVersion(previousVersion);
+  return `version ${version} was registered${byWhom(event)}${previous ? ` to follow ${previous}` : ''}`;
 }
 
 /** Describes a change of an instance's registration or weight. It returns `null` for any other event. */

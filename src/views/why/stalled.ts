@@ -2,15 +2,15 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { servingChangeOf } from '../service-past.ts';
+import { noFailures } from '../service-past.ts';
 import { measuring } from '../verdict/capacity.ts';
+import { servingChangeOf } from '../verdict/change.ts';
 import { stateOf } from '../verdict/states.ts';
 import { emptyTally } from '../verdict/tally.ts';
 import type { Loss } from './losses.ts';
 import type { Timeline } from './timeline.ts';
 
 const none: ReadonlySet<never> = new Set();
-const noOtherFailures = { expired: [], failedStarts: new Map(), replaced: none, flapping: none, flappingIn: none };
 const noOtherEvidence = {
   isUnserved: false,
   isBelowMinimum: false,
@@ -41,7 +41,7 @@ export function* findingStalled(timeline: Timeline, atMs: number): Sliced<readon
     else earlier.push(event);
   }
   const capacity = yield* measuring(tally, timeline.includes, {
-    failures: { ...noOtherFailures, neverReady },
+    failures: { ...noFailures, neverReady },
     restarting: new Map(),
     isRebooting: () => false,
     events: () => earlier,

@@ -2,7 +2,8 @@
 
 import { type Sliced, slice, sorting } from '../../base/slices.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { isLoss } from '../verdict/endings.ts';
+import { weighingFailedStarts } from '../verdict/change.ts';
+import { isLoss, wasRetired } from '../verdict/endings.ts';
 import { findingLives } from '../verdict/lives.ts';
 import { findingNotReplaced } from '../verdict/replacements.ts';
 
@@ -22,6 +23,11 @@ export function* findingSuccessors(
     if (slice.isOver()) yield;
     if (start && !ready) continue;
     if (start && ready) changes.push({ ...ready, type: 'registered', previous: null });
+    // The removal of an instance that was drained and stopped only tidies up, so the stop is what needs a successor.
+    if (end && failure && !isLoss(end) && wasRetired(failure) && end.instance.status === 'unhealthy') {
+      expired.push(failure);
+      continue;
+    }
     if (end) changes.push(end);
     if (end && isLoss(end)) expired.push(end);
     else if (!end && failure && hasFailed(failure.instance.registration.id)) expired.push(failure);
@@ -30,4 +36,19 @@ export function* findingSuccessors(
   const successors = new Map<RegistryEvent, RegistryEvent>();
   yield* findingNotReplaced({ expired, startsAndStops }, undefined, successors);
   return successors;
+}
+
+/**
+ * Returns the crashes and expiries of instances that were never ready, and had taken the place of no other instance.
+ * @param events the events of one service, oldest first
+ */
+export function* findingExtras(events: readonly RegistryEvent[]): Sliced<ReadonlySet<RegistryEvent>> {
+  const latestFirst = events.toReversed();
+  const ends = new Set<RegistryEvent>();
+  for (const { start, ready, end } of yield* findingLives(latestFirst)) {
+    if (slice.isOver()) yield;
+    if (start && !ready && end && isLoss(end)) ends.add(end);
+  }
+  const weighed = yield* weighingFailedStarts(latestFirst, ends);
+  return new Set(weighed.filter(({ wasExtra }) => wasExtra).map(({ end }) => end));
 }

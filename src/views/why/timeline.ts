@@ -1,8 +1,9 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { holdersOf } from '../../model/maintenance.ts';
+import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import { isLoss } from '../verdict/endings.ts';
+import { isLoss, wasRetired } from '../verdict/endings.ts';
 import { mayRestart, stopsInDrain } from '../verdict/rollouts.ts';
 import {
   isFailureKind,
@@ -16,7 +17,7 @@ import {
   type LossKind,
   type Release,
 } from './losses.ts';
-import { findingSuccessors } from './successors.ts';
+import { findingExtras, findingSuccessors } from './successors.ts';
 
 /** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
 export const shortlyMs = 600_000;
@@ -98,10 +99,13 @@ export class Timeline {
   *#endingReplaced(events: readonly RegistryEvent[]): Sliced<void> {
     const hasFailed = (id: string) => isFailureKind(this.#open.get(id)?.kind ?? null);
     const successors = yield* findingSuccessors(events, hasFailed);
+    const extras = yield* findingExtras(events);
     for (const loss of this.losses) {
       if (slice.isOver()) yield;
       const { event, removal = event, end } = loss;
-      const successor = removal && successors.get(removal);
+      const successor = removal && (successors.get(removal) ?? successors.get(event ?? removal));
+      const wasSucceeded = event && successor && wasRetired(event) && successor.revision < event.revision;
+      if (wasSucceeded || (removal && extras.has(removal))) loss.isSpare = true;
       if (!successor || (end && end.revision <= successor.revision)) continue;
       // A supervisor can start the successor before the registry notices the failure.
       loss.end =
@@ -152,7 +156,7 @@ export class Timeline {
     const instances = this.#instancesOfVersion.get(version);
     if (instances) return;
     this.#version = version;
-    if (previousVersion === undefined || previousVersion === version) return;
+    if (previousVersion === undefined || previousVersion === version || !statedVersion(version)) return;
     const release = { event, previousVersion };
     this.releases.push(release);
     const isRollback = instances === 0 && version.localeCompare(previousVersion, 'en', { numeric: true }) < 0;

@@ -91,7 +91,7 @@ function cellOf(table: string, service: string): string | undefined {
   return rows.find(([name]) => name === service)?.[1];
 }
 
-async function callTool(question: Question, name: string, input: Record<string, unknown>) {
+export async function callTool(question: ReturnType<typeof readsOf>, name: string, input: Record<string, unknown>) {
   const results = new Map<unknown, () => unknown>([
     [operations.overview, () => question.overview],
     [operations.dependencies, () => question.graph],

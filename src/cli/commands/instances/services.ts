@@ -4,7 +4,6 @@ import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { namesWith } from '../../../model/advice/advice-text.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { statedVersion } from '../../../model/nodes/instance-names.ts';
-import { standsForNodes } from '../../../model/nodes/nodes.ts';
 import { serviceFilters } from '../../../model/queries/query-parameters.ts';
 import type { InstanceFilter, ServiceSummary } from '../../../model/service.ts';
 import { servingOf } from '../../../model/verdict.ts';
@@ -24,22 +23,13 @@ const maxNamed = 10;
 
 const columns: readonly Column<ServiceSummary>[] = [
   { title: 'NAME', value: ({ name }) => name },
-  {
-    title: 'STATUS',
-    value: (service) => failedNodesText(service) ?? stateText(service),
-    colour: (service) => (failedNodesText(service) ? 'yellow' : colourOfState(service)),
-  },
+  { title: 'STATUS', value: stateText, colour: colourOfState },
   { title: 'UP', value: ({ instances_up, verdict }) => String(verdict ? servingOf(verdict) : instances_up) },
   { title: 'UNHEALTHY', value: ({ instances_unhealthy }) => String(instances_unhealthy) },
   { title: 'UNKNOWN', value: ({ instances_unknown }) => String(instances_unknown) },
   { title: 'DRAINING', value: ({ instances_draining }) => String(instances_draining) },
   { title: 'VERSIONS', value: ({ versions }) => versions.filter(statedVersion).join(',') || '-' },
 ];
-
-/** The verdict on the service that stands for the nodes leaves their failures to the reports on nodes. */
-function failedNodesText({ name, instances_unhealthy: failed }: ServiceSummary): string | null {
-  return standsForNodes(name) && failed > 0 ? `${failed} ${failed === 1 ? 'node' : 'nodes'} down` : null;
-}
 
 const minimumColumn: Column<ServiceSummary> = {
   title: 'MIN UP',
