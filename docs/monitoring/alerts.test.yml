@@ -176,11 +176,15 @@ tests:
         values: "0 0 90x3 0x5"
       - series: 'manifest_expiry_held_since_seconds{job="manifest", instance="a"}'
         values: "0 0 0 150x2 0x5"
+      - series: 'manifest_mass_silence_since_seconds{job="manifest", instance="a"}'
+        values: "0x4 290 0x5"
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
           - labels: '{alertname="ManifestLeaseClockSlow"}'
+            value: 1
+          - labels: '{alertname="ManifestMassSilence"}'
             value: 1
           - labels: '{alertname="ManifestExpiryHeld"}'
             value: 1

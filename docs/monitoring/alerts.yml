@@ -55,6 +55,13 @@ groups:
           summary: "{{ $labels.instance }} saw {{ $value | humanize }} instances removed in 5 minutes, more than a third of all"
           description: Their heartbeats stopped. If the services run, look for a firewall or a load balancer between them and the registry.
 
+      - alert: ManifestMassSilence
+        expr: max by (job, cluster) (manifest_mass_silence_since_seconds) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Most hosts have sent no heartbeats since {{ $value | humanizeTimestamp }}"
+          description: Their services may still run. Check the network to the registry, a proxy or a certificate. See docs/traffic.md.
+
       # Each member shows what the leader reports.
       - alert: ManifestLeaseClockSlow
         expr: max by (job, cluster) (manifest_lease_clock_slow_since_seconds) > 0

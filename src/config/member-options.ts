@@ -63,6 +63,7 @@ export interface MemberOptions {
   readonly heartbeatIntervalSeconds: number;
   readonly unhealthyAfterSeconds: number;
   readonly removeAfterSeconds: number;
+  readonly massSilenceGraceSeconds: number;
   readonly ttlMinSeconds: number;
   readonly ttlMaxSeconds: number;
   readonly validateDependencies: boolean;

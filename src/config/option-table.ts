@@ -231,6 +231,17 @@ export const optionTable = [
     description: 'default time without a heartbeat after which an instance is removed',
   },
   {
+    name: 'mass-silence-grace',
+    key: 'massSilenceGraceSeconds',
+    inheritance: 'inherited',
+    section: 'Health',
+    schema: schema.wholeNumber({ unit: 'seconds', minimum: 0, maximum: 86_400 }),
+    fallback: '0',
+    placeholder: 'SECONDS',
+    description:
+      'time for which instances keep their traffic when most hosts stop sending heartbeats together; 0 turns this off. Use 10m in production',
+  },
+  {
     name: 'ttl-min',
     key: 'ttlMinSeconds',
     inheritance: 'inherited',

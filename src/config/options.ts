@@ -212,6 +212,7 @@ function assemble(
     heartbeatIntervalSeconds: values['heartbeat-interval'],
     unhealthyAfterSeconds: values['unhealthy-after'],
     removeAfterSeconds: values['remove-after'],
+    massSilenceGraceSeconds: values['mass-silence-grace'],
     ttlMinSeconds: values['ttl-min'],
     ttlMaxSeconds: values['ttl-max'],
     validateDependencies: values['validate-dependencies'],

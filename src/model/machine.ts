@@ -163,8 +163,11 @@ export interface ExpiryItem {
   readonly leaseId: number;
   /** The log index of the lease's last renewal at the time when the leader decided on the expiry. */
   readonly heartbeatIndex: number;
-  /** An `unknown` instance without checks keeps its status, and is only presumed to be `unhealthy`. */
-  readonly to: 'unhealthy' | 'removed';
+  /**
+   * An `unknown` instance without checks keeps its status, and is only presumed to be `unhealthy`. With `presumed`, the
+   * instance keeps its traffic through a mass silence, but loses its leadership and its sessions.
+   */
+  readonly to: 'unhealthy' | 'removed' | 'presumed';
 }
 
 /**
@@ -204,12 +207,23 @@ export interface SlowPeriod {
   readonly slowest: string;
 }
 
+/** The beginning or the end of a mass silence. */
+export interface SilenceNote {
+  readonly lasts: boolean;
+  /** The number of hosts that sent heartbeats before the silence. */
+  readonly hosts: number;
+  readonly silentHosts: number;
+  /** For how long the silent instances keep their traffic. */
+  readonly graceMs: number;
+}
+
 /** Records what the leader has observed about the cluster itself. */
 export interface NoteClusterCommand {
   readonly type: 'note-cluster';
   /** The current members. Each difference from the members that were noted last becomes an event. */
   readonly members?: readonly NotedMember[] | undefined;
   readonly slowClock?: SlowPeriod | undefined;
+  readonly silence?: SilenceNote | undefined;
 }
 
 /** This command only records its stamp, so that the lease clock survives a change of leader in an idle cluster. */
@@ -369,7 +383,7 @@ export interface Instance {
   readonly checks?: readonly CheckState[] | undefined;
   /** The fencing token of an elected leader. Other instances lack the property, so that it takes no memory in them. */
   readonly leaderToken?: number | undefined;
-  /** The state whose traffic an `unknown` instance gets after a cold start. Other instances lack the property. */
+  /** The state whose traffic an `unknown` instance gets after a cold start or in a mass silence. Other instances lack the property. */
   readonly presumed?: Presumption | undefined;
 }
 

@@ -35,7 +35,7 @@ export type TrafficInterface = keyof TrafficRow;
  * - `warning`: the instance is `up`, and one of its checks has a warning, or its source reports one.
  *   It also applies while such an instance is presumed after a restart of the cluster.
  * - `presumed`: the instance was `up` until a restart of the cluster made it `unknown`, and its next heartbeat or result is
- *   not overdue yet.
+ *   not overdue yet. The grace of a mass silence has the same effect.
  * - `unknown`: the instance was observed before, but nothing shows that it still runs.
  * - `unchecked`: the instance is `unknown`, because one of its checks has never had a result.
  * - `unhealthy`: the instance has this status, or is presumed to be unhealthy after a restart of the cluster.

@@ -161,6 +161,12 @@ export class Member {
     return this.#context.state.position.featureLevel;
   }
 
+  /** It is 0 unless a mass silence lasts. */
+  get massSilenceSinceMs(): number {
+    const { massSilence } = this.#context.state;
+    return massSilence?.lasts ? massSilence.sinceMs : 0;
+  }
+
   /** The number of watches and long polls that this member serves. */
   get watchers(): number {
     return this.#parts.waiters.reduce((sum, { size }) => sum + size, this.#parts.watches.watchers);

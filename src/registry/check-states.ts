@@ -10,6 +10,11 @@ export interface Moment extends Stamp {
 export const noResult: CheckResult = { status: 'unknown', output: '' };
 export const heartbeatArrived: CheckResult = { status: 'passing', output: '' };
 export const heartbeatsMissing: CheckResult = { status: 'critical', output: 'TTL expired' };
+export const heartbeatsExcused: CheckResult = { status: 'unknown', output: 'TTL expired during a mass silence' };
+
+export function isExcused({ status, output }: CheckResult): boolean {
+  return status === heartbeatsExcused.status && output === heartbeatsExcused.output;
+}
 
 /** Returns the position of the registration's `ttl` check, which heartbeats keep passing, or -1 if it has none. */
 export function positionOfTtl({ checks = [] }: Registration): number {

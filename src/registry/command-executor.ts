@@ -4,6 +4,7 @@ import type {
   Command,
   CommandResult,
   ExpireCommand,
+  ExpiryItem,
   Instance,
   OpenTermCommand,
   RegistryEvent,
@@ -26,6 +27,7 @@ import {
   firstLevel,
   levelOf,
   locksLevel,
+  massSilenceLevel,
   mergedElectionsLevel,
   nodeNamesLevel,
   presumptionLevel,
@@ -161,7 +163,7 @@ export class CommandExecutor {
       case 'open-term':
         return yield* this.#openTerm(command, lastWriteMs);
       case 'note-cluster':
-        if (this.featureLevel >= causesLevel) this.cluster.noted(command, this);
+        if (this.featureLevel >= levelOf(command)) this.cluster.noted(command, this);
         return { type: 'done' };
       case 'record-audit':
         if (this.featureLevel >= auditLevel) this.audit.record(command, this.leaseMs);
@@ -196,11 +198,20 @@ export class CommandExecutor {
     yield* this.sources.expiring(items);
     for (const item of items) {
       if (this.locks.leases.get(item.leaseId)) yield* this.locks.expiring(item);
+      else if (item.to === 'presumed') this.#spare(item);
       else this.#instances.expireOne(item);
       // The loop yields after each item, because removing an instance with a thousand tags takes milliseconds.
       yield;
     }
     return { type: 'done' };
+  }
+
+  #spare(item: ExpiryItem): void {
+    if (this.featureLevel < massSilenceLevel) return;
+    this.#reason = writeReason({ kind: 'mass-silence' });
+    const spared = this.#instances.spare(item);
+    this.#reason = undefined;
+    if (spared?.leaderToken !== undefined) this.elections.deposeSilent(spared);
   }
 
   *#raiseLevel(featureLevel: number): Sliced<CommandResult> {

@@ -11,6 +11,7 @@ import type {
   OpenTermCommand,
   RecordAuditCommand,
   SetMaintenanceCommand,
+  SilenceNote,
   SlowPeriod,
 } from '../model/machine.ts';
 import type { WireOperation } from './keys/key-encoding.ts';
@@ -57,10 +58,19 @@ export interface WireBodies extends WireSourceBodies {
   };
   readonly expire?: {
     readonly term: number;
-    readonly items: readonly { readonly leaseId: number; readonly heartbeatIndex: number; readonly removed: boolean }[];
+    readonly items: readonly {
+      readonly leaseId: number;
+      readonly heartbeatIndex: number;
+      readonly removed: boolean;
+      readonly presumed?: boolean;
+    }[];
   };
   readonly openTerm?: Omit<OpenTermCommand, 'type'>;
-  readonly noteCluster?: { readonly members: readonly NotedMember[]; readonly slowClock: SlowPeriod | null };
+  readonly noteCluster?: {
+    readonly members: readonly NotedMember[];
+    readonly slowClock: SlowPeriod | null;
+    readonly silence: SilenceNote | null;
+  };
   readonly advanceClock?: Record<string, never>;
   readonly raiseLevel?: { readonly featureLevel: number };
   readonly setMaintenance?: Pick<SetMaintenanceCommand, 'name' | 'id' | 'draining' | 'weight'> & WireDrain;

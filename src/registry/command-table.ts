@@ -84,17 +84,23 @@ const table: Table = {
   expire: {
     field: 'expire',
     level: 4,
+    levelOfContent: ({ items }) => (items.some(({ to }) => to === 'presumed') ? 11 : 4),
     toWire: ({ term, items }) => ({
       term,
-      items: items.map(({ leaseId, heartbeatIndex, to }) => ({ leaseId, heartbeatIndex, removed: to === 'removed' })),
+      items: items.map(({ leaseId, heartbeatIndex, to }) => ({
+        leaseId,
+        heartbeatIndex,
+        removed: to === 'removed',
+        ...(to === 'presumed' && { presumed: true }),
+      })),
     }),
     fromWire: ({ term, items }) => ({
       type: 'expire',
       term,
-      items: items.map(({ leaseId, heartbeatIndex, removed }) => ({
+      items: items.map(({ leaseId, heartbeatIndex, removed, presumed }) => ({
         leaseId,
         heartbeatIndex,
-        to: removed ? 'removed' : 'unhealthy',
+        to: removed ? 'removed' : presumed ? 'presumed' : 'unhealthy',
       })),
     }),
     check: null,
@@ -110,11 +116,13 @@ const table: Table = {
   'note-cluster': {
     field: 'noteCluster',
     level: 9,
-    toWire: ({ members = [], slowClock = null }) => ({ members, slowClock }),
-    fromWire: ({ members, slowClock }) => ({
+    levelOfContent: ({ silence }) => (silence ? 11 : 9),
+    toWire: ({ members = [], slowClock = null, silence = null }) => ({ members, slowClock, silence }),
+    fromWire: ({ members, slowClock, silence }) => ({
       type: 'note-cluster',
       ...notedMembers(members),
       ...(slowClock && { slowClock }),
+      ...(silence && { silence }),
     }),
     check: null,
   },

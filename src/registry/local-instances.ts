@@ -20,12 +20,14 @@ import type {
 } from '../model/machine.ts';
 import type { ChangeType, Registration } from '../model/records.ts';
 import { registrationToJson } from '../model/stored/logged-registration.ts';
+import { isTakenAsUp } from '../model/traffic.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { handOut } from './catalog/listed-service.ts';
 import { type Renewal, renewed } from './catalog/renewal.ts';
 import {
   firstStates,
   heartbeatArrived,
+  heartbeatsExcused,
   heartbeatsMissing,
   type Moment,
   positionOfTtl,
@@ -42,7 +44,7 @@ import { maxClockDifferenceMs, revisionAtFounding } from './founding-numbers.ts'
 import { copiedDependenciesLevel, extendedChecksLevel } from './levels.ts';
 import type { Locks } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
-import { presumptionWith, withPresumption } from './presumptions.ts';
+import { presumptionOf, presumptionWith, withPresumption } from './presumptions.ts';
 import type { Copies } from './sources/copies.ts';
 import type { SourceTable } from './sources/source-table.ts';
 
@@ -245,6 +247,24 @@ export class LocalInstances {
       this.#replace(instance, { ...instance, status: 'unhealthy', revision: ++this.#host.revision });
     else if (instance.presumed === 'up')
       this.#replace(instance, withPresumption({ ...instance, revision: ++this.#host.revision }, 'unhealthy'));
+  }
+
+  /**
+   * Presumes that a silent instance still runs. Its lease is not renewed, so it expires as soon as the leader decides so.
+   * @returns the instance, unless a heartbeat or a failure came first
+   */
+  spare(item: ExpiryItem): Instance | undefined {
+    const before = this.#catalog.byLease(item.leaseId);
+    if (before?.lastHeartbeatIndex !== item.heartbeatIndex || before.registration.source || !isTakenAsUp(before))
+      return undefined;
+    const ofTtl = positionOfTtl(before.registration);
+    const checks = before.checks?.map((state, at) =>
+      at === ofTtl ? withResult(state, heartbeatsExcused, this.#nextMoment()) : state,
+    );
+    if (checks) this.#setStates(before, checks, presumptionOf(before));
+    else if (before.status === 'up')
+      this.#replace(before, renewed(before, before, 'unknown', ++this.#host.revision, 'up'));
+    return this.#catalog.byLease(item.leaseId);
   }
 
   /** Restarts the lease of an instance after a cold start, and forgets what heartbeats and probes have shown. */

@@ -9,7 +9,7 @@ import type { CheckState } from '../model/checks/checks.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Presumption } from '../model/records.ts';
 import { conditionOf, isUnchecked } from '../model/traffic.ts';
-import { heartbeatsMissing } from './check-states.ts';
+import { heartbeatsMissing, isExcused } from './check-states.ts';
 
 /**
  * Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first.
@@ -19,6 +19,11 @@ export function presumptionOf(instance: Instance, coversChecks = false): Presump
   const { health } = conditionOf(instance);
   if (health === 'up' || health === 'presumed') return 'up';
   return health === 'warning' || (health === 'unhealthy' && (coversChecks || !instance.checks)) ? health : undefined;
+}
+
+/** Returns whether an instance is as a mass silence leaves it: presumed, and without a leadership or a session. */
+export function isSpared({ presumed, checks, leaderToken }: Instance): boolean {
+  return presumed !== undefined && leaderToken === undefined && (checks?.some(isExcused) ?? true);
 }
 
 /** Sets or removes the presumption. Only an `unknown` instance can have one. */

@@ -18,6 +18,7 @@ import { type DecodedCommand, decodeCommand } from './commands.ts';
 import { isAttemptAfter, isProvisional } from './drains/attempts.ts';
 import type { StoredAuditEntry } from './journal/audit-journal.ts';
 import { toClusterEvents } from './journal/cluster-event-texts.ts';
+import type { MassSilence } from './journal/cluster-journal.ts';
 import { withoutFound } from './keys/key-encoding.ts';
 import type { ReadonlyKeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
@@ -158,6 +159,11 @@ export class RegistryState {
   /** Returns the events of the registry itself, oldest first. The list is the same object until the events change. */
   clusterEvents(): readonly ClusterEvent[] {
     return toClusterEvents(this.#executor.cluster.events.entries);
+  }
+
+  /** The latest mass silence, which may have ended. */
+  get massSilence(): MassSilence | null {
+    return this.#executor.cluster.massSilence;
   }
 
   get keys(): ReadonlyKeyStore {

@@ -24,6 +24,7 @@ export function optionDigestsOf(options: MemberOptions): readonly number[] {
     'heartbeat-interval': options.heartbeatIntervalSeconds,
     'unhealthy-after': options.unhealthyAfterSeconds,
     'remove-after': options.removeAfterSeconds,
+    'mass-silence-grace': options.massSilenceGraceSeconds,
     'ttl-min': options.ttlMinSeconds,
     'ttl-max': options.ttlMaxSeconds,
     'validate-dependencies': options.validateDependencies,

@@ -278,6 +278,7 @@ function gaugesOf(member: Member): Record<string, number> {
     needs_attention: member.needsAttention ? 1 : 0,
     lease_clock_speed: speed,
     lease_clock_slow_since_seconds: slowSinceMs / 1_000,
+    mass_silence_since_seconds: member.massSilenceSinceMs / 1_000,
     expiry_held_since_seconds: heldSinceMs / 1_000,
     watchers: member.watchers,
     clock_offset_seconds: member.cluster.clockOffsetMs / 1_000,

@@ -215,6 +215,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
   'note-cluster': {
     members: [{ id: 'node-1', role: 'voter', generation: 1 }],
     slowClock: { sinceMs: 1, untilMs: 2, slowest: 'node-2' },
+    silence: { lasts: true, hosts: 6, silentHosts: 5, graceMs: 600_000 },
   },
   'claim-lock': { name: 'a', environment: 'staging', claimId: 'b', owner: 'c', ttl: 2, queue: true, maxBytes: 3 },
   'release-claim': { name: 'a', claimId: 'b' },

@@ -14,6 +14,7 @@ export const memberGauges: Readonly<Record<string, string>> = {
   feature_level: 'Feature level of the cluster',
   lease_clock_speed: 'Speed of the lease clock in the last second; 1 is real time',
   lease_clock_slow_since_seconds: 'Since when the lease clock is slow, in seconds since 1970; 0 if it is not',
+  mass_silence_since_seconds: 'Since when most hosts are silent, in seconds since 1970; 0 if they are not',
   expiry_held_since_seconds: 'Since when expiry is held, in seconds since 1970; 0 if it is not',
   watchers: 'Open watches, long polls and xDS streams',
   clock_offset_seconds: 'How far the clock of this member is ahead of the others',

@@ -1,4 +1,4 @@
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import { type ClusterEvent, disturbances } from '../../model/causes/cluster-events.ts';
 import { readReason } from '../../model/causes/recorded-reasons.ts';
 import { commonDifferences } from '../../model/differences.ts';
 import { drainedNodeOf } from '../../model/drains/drained-node.ts';
@@ -55,9 +55,6 @@ export function renderHistory(
   const shown = changes.some(({ record }) => record.datacenter) ? usual.toSpliced(-1, 0, datacenterColumn) : usual;
   return `${renderTable(shown, rows, io.colour, isWide ? undefined : widthOf(io))}\n`;
 }
-
-/** These events change the status of instances, or delay such changes. */
-const disturbances: ReadonlySet<string> = new Set(['no_leader', 'restarted', 'restored', 'lease_clock_slow']);
 
 /** A change that happens more than this time after an event is not attributed to the event. */
 const aftermathMs = 120_000;

@@ -8,6 +8,7 @@
  * - `member_added`, `member_removed`, `member_changed`: the members or their roles changed.
  * - `lease_clock_slow`: leases aged slowly from `since` to `at`, so dead instances were found late.
  * - `drain_dropped`: too many removed instances had a drain, so the registry forgot the oldest of these drains.
+ * - `mass_silence`, `mass_silence_ended`: most hosts stopped sending heartbeats together, and that silence ended.
  */
 export const clusterEventTypes = [
   'leader_changed',
@@ -19,6 +20,8 @@ export const clusterEventTypes = [
   'member_changed',
   'lease_clock_slow',
   'drain_dropped',
+  'mass_silence',
+  'mass_silence_ended',
 ] as const;
 
 export type ClusterEventType = (typeof clusterEventTypes)[number];
@@ -39,4 +42,27 @@ export interface ClusterEvent {
   readonly member?: string | undefined;
   /** One sentence that describes the event for people. */
   readonly text: string;
+}
+
+/** These events change the status of instances, or delay such changes. */
+export const disturbances: ReadonlySet<string> = new Set<ClusterEventType>([
+  'no_leader',
+  'restarted',
+  'restored',
+  'lease_clock_slow',
+  'mass_silence',
+]);
+
+/** Returns the events with which the latest mass silence began and ended. A restore ends the silence of its backup. */
+export function latestSilenceIn<Event extends Pick<ClusterEvent, 'type'>>(
+  events: readonly Event[],
+): { readonly begin: Event; readonly end: Event | undefined } | undefined {
+  const position = events.findLastIndex(({ type }) => type === 'mass_silence');
+  const begin = events[position];
+  return (
+    begin && {
+      begin,
+      end: events.slice(position).find(({ type }) => type === 'mass_silence_ended' || type === 'restored'),
+    }
+  );
 }

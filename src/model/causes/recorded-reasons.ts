@@ -13,6 +13,7 @@ const leaderLosses = {
   unhealthy: 'became unhealthy',
   unknown: 'has a check without a result',
   silent: 'sent no heartbeat after the registry restarted',
+  unheard: 'sent no heartbeat during a mass silence',
   moved: 'moved to another environment',
   merged: 'was the later of two leaders in production',
   registered: 'was registered again',
@@ -33,6 +34,7 @@ interface Fields {
   /** The process was asked to end. */
   stopped: { signal: string };
   'no-heartbeat': object;
+  'mass-silence': object;
   'agent-silent': { node: string };
   'check-failed': CheckFields;
   'check-without-result': CheckFields;
@@ -99,6 +101,7 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   exception: worded(({ name }) => `exception ${name}`, /^exception (?<name>\S+)$/),
   stopped: worded(({ signal }) => `stopped by ${signal}`, /^stopped by (?<signal>SIG[A-Z0-9]+)$/),
   'no-heartbeat': fixed('no heartbeat'),
+  'mass-silence': fixed('most hosts fell silent together'),
   'agent-silent': worded(({ node }) => silenceText(node), /^the agent of (?<node>.+) stopped sending heartbeats$/),
   'check-failed': ofCheck('failed'),
   'check-without-result': ofCheck('has no result'),

@@ -296,9 +296,15 @@ export class CheckKeeper {
     if (!instance || !state) return null;
     const isDue = removalByCheck(instance, position) <= this.#context.state.position.leaseMs;
     const isHeld = this.#nowMs < this.#outageMs + Math.min(maxHoldMs, instance.registration.ttl.remove_after * 1_000);
-    const removes = mayRemove && isDue && !isHeld;
+    const removes = mayRemove && !this.#mayBeCutOff() && isDue && !isHeld;
     if (!removes && state.status === result.status && state.output === result.output) return null;
     return { leaseId, position, revision: state.revision, ...result, removes };
+  }
+
+  /** Nobody registers a probed instance again, so it must outlast a mass silence, in which the members may reach no host. */
+  #mayBeCutOff(): boolean {
+    const { massSilence, position } = this.#context.state;
+    return massSilence !== null && position.leaseMs < massSilence.untilLeaseMs + maxHoldMs;
   }
 
   async #report(): Promise<void> {

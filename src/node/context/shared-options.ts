@@ -37,6 +37,7 @@ export const sharedOptions = [
   'check-only',
   'max-keys',
   'default-environment',
+  'mass-silence-grace',
 ] as const;
 
 /** Hashes the value of each shared option. Members exchange the hashes, because some values are secret. */

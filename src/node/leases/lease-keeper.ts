@@ -11,6 +11,7 @@ import { clockEntryMs, maxTickCreditMs, ticksOf } from '../context/settings.ts';
 import { DeadlineWheel } from './deadline-wheel.ts';
 import { LeaseClockMonitor } from './lease-clock-monitor.ts';
 import type { ServedTime } from './served-time.ts';
+import { type Fate, SilenceWatch } from './silence-watch.ts';
 import { SlowPeriods } from './slow-periods.ts';
 
 /**
@@ -56,6 +57,7 @@ interface Leadership {
   sourceExpiries: readonly ExpiryItem[];
   readonly clockMonitor: LeaseClockMonitor;
   readonly slowPeriods: SlowPeriods;
+  readonly silence: SilenceWatch;
 }
 
 /**
@@ -154,6 +156,7 @@ export class LeaseKeeper {
     if (cannotServe) return;
     leadership.nowMs += servedMs;
     for (const leaseId of leadership.wheel.takeDue(leadership.nowMs)) this.#overdue.push(leaseId);
+    leadership.silence.tick(state, leadership.nowMs);
     // A new leader expires nothing in its first ticks, so that members can first report whether they lost heartbeats.
     if (++leadership.ticks > this.#maxContactAgeTicks) this.#expireOverdue(leadership, state);
     if (leadership.nowMs >= leadership.sourcesDueMs || leadership.sourceExpiries.length > 0)
@@ -178,6 +181,7 @@ export class LeaseKeeper {
     const nowMs = state.position.leaseMs;
     const inherited = state.catalog.all()[Symbol.iterator]();
     const wheel = new DeadlineWheel(nowMs);
+    const { massSilenceGraceSeconds = 0 } = this.#context.settings;
     const leadership: Leadership = {
       term,
       wheel,
@@ -190,6 +194,7 @@ export class LeaseKeeper {
       sourceExpiries: [],
       clockMonitor: new LeaseClockMonitor(),
       slowPeriods: new SlowPeriods(),
+      silence: new SilenceWatch(massSilenceGraceSeconds * 1_000, (command) => this.#propose(command)),
     };
     this.#leadership = leadership;
     this.#overdue = [];
@@ -216,18 +221,33 @@ export class LeaseKeeper {
       looks++;
       const next = deadlineIn(state, leaseId);
       if (!next) continue;
-      const { to, atLeaseMs, heartbeatIndex } = next;
+      const { atLeaseMs, heartbeatIndex } = next;
       if (atLeaseMs <= leadership.nowMs) {
+        let to: Fate | 'removed' = 'kept';
         // A lost heartbeat may have come from this instance. So it expires only after a whole lease period without any
         // loss.
-        if (next.isFinal || cleanMs >= next.leastMs) items.push({ leaseId, heartbeatIndex, to });
+        if (next.isFinal || cleanMs >= next.leastMs) to = fateOf(leadership, state, leaseId, next);
         else leadership.clockMonitor.held(secondLookMs, this.#context.environment.clock.wallMs());
-        leadership.wheel.add(leaseId, leadership.nowMs + secondLookMs);
+        if (to !== 'kept' && to !== 'undecided') items.push({ leaseId, heartbeatIndex, to });
+        leadership.wheel.add(leaseId, leadership.nowMs + (to === 'undecided' ? 0 : secondLookMs));
       } else schedule(leadership, leaseId, next);
     }
     this.#overdue.splice(0, looks);
     if (items.length > 0) this.#propose({ type: 'expire', term: leadership.term, items });
   }
+}
+
+/** Decides about a lease whose deadline has passed. A mass silence postpones no removal, and no end of a lock. */
+function fateOf(
+  { silence, nowMs }: Leadership,
+  state: RegistryState,
+  leaseId: number,
+  due: Deadline,
+): Fate | 'removed' {
+  const lease = state.bareLeases.get(leaseId);
+  if (lease?.kind === 'session') silence.noteSession(lease.session, state, nowMs);
+  const instance = state.catalog.entryOfLease(leaseId)?.instance;
+  return instance && due.to === 'unhealthy' ? silence.fateOf(instance, due.atLeaseMs, state, nowMs) : due.to;
 }
 
 /**

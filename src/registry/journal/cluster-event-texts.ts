@@ -25,12 +25,24 @@ const sentences: Readonly<Record<ClusterEventType, (event: StoredClusterEvent) =
     `${event.member} ${event.isRebuilt ? 'came back with a new data directory as' : 'became'} ${roleOf(event)}.`,
   lease_clock_slow: (event) =>
     `The lease clock was slow for ${lengthOf(event)}${event.member ? `, mostly because of ${event.member}` : ''}, so missing heartbeats were noticed late.`,
+  mass_silence: ({ hosts, silentHosts, graceMs }) =>
+    `A mass silence began: ${silentHosts} of ${hosts} hosts stopped sending heartbeats together. Check the network to the registry, a proxy or a certificate.${graceMs ? ` Their instances keep their traffic for up to ${durationOf(graceMs)}.` : ''}`,
+  mass_silence_ended: (event) => {
+    const { hosts = 0, silentHosts = 0 } = event;
+    return silentHosts < hosts / 2
+      ? `The mass silence ended after ${lengthOf(event)}, because most hosts sent heartbeats again.`
+      : `After ${lengthOf(event)} of mass silence, the registry stopped waiting for ${silentHosts} of ${hosts} hosts.`;
+  },
   drain_dropped: ({ removedMs = 0 }) =>
     `Too many removed instances have a drain, so the registry dropped the drain of the instance that was removed at ${formatTimestamp(removedMs)}. That instance gets traffic if it returns.`,
 };
 
 function lengthOf({ atMs, sinceMs = atMs }: StoredClusterEvent): string {
-  const seconds = Math.max(1, Math.round((atMs - sinceMs) / 1_000));
+  return durationOf(atMs - sinceMs);
+}
+
+function durationOf(ms: number): string {
+  const seconds = Math.max(1, Math.round(ms / 1_000));
   if (seconds < 120) return `${seconds} s`;
   return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
 }

@@ -1,5 +1,13 @@
-import type { ClusterEventType } from '../../model/causes/cluster-events.ts';
-import type { NoteClusterCommand, NotedMember, OpenTermCommand, Stamp, Tombstone } from '../../model/machine.ts';
+import { memoize } from '../../base/memoize.ts';
+import { type ClusterEventType, latestSilenceIn } from '../../model/causes/cluster-events.ts';
+import type {
+  NoteClusterCommand,
+  NotedMember,
+  OpenTermCommand,
+  SilenceNote,
+  Stamp,
+  Tombstone,
+} from '../../model/machine.ts';
 import { Journal, type JournalEntry, type JournalLimits } from './journal.ts';
 
 export const clusterJournalLimits: JournalLimits = { entriesPerType: 200, maxAgeMs: 90 * 86_400_000 };
@@ -9,7 +17,7 @@ export const clusterJournalLimits: JournalLimits = { entriesPerType: 200, maxAge
  * The event gets no revision of its own. It stores the revision of the latest change, which places it between two
  * changes in a watch and in the history.
  */
-export interface StoredClusterEvent extends JournalEntry {
+export interface StoredClusterEvent extends JournalEntry, Partial<Omit<SilenceNote, 'lasts'>> {
   readonly type: ClusterEventType;
   readonly atMs: number;
   readonly revision: number;
@@ -26,6 +34,30 @@ export interface StoredClusterEvent extends JournalEntry {
   /** When the instance whose drain was dropped had been removed. Every token reads these events, so they name no instance. */
   readonly removedMs?: number;
 }
+
+export interface MassSilence extends Omit<SilenceNote, 'silentHosts'> {
+  readonly sinceMs: number;
+  readonly fromLeaseMs: number;
+  /** It is infinite while the silence lasts. */
+  readonly untilLeaseMs: number;
+}
+
+const massSilenceIn = memoize(
+  new WeakMap<readonly StoredClusterEvent[], MassSilence | false>(),
+  (events: readonly StoredClusterEvent[]): MassSilence | false => {
+    const { begin, end } = latestSilenceIn(events) ?? {};
+    if (!begin) return false;
+    const { hosts = 0, graceMs = 0, atMs: sinceMs, atLeaseMs: fromLeaseMs } = begin;
+    return {
+      lasts: !end,
+      hosts,
+      graceMs,
+      sinceMs,
+      fromLeaseMs,
+      untilLeaseMs: end?.atLeaseMs ?? Number.POSITIVE_INFINITY,
+    };
+  },
+);
 
 type Details = Partial<Omit<StoredClusterEvent, keyof JournalEntry | 'revision'>>;
 
@@ -46,6 +78,10 @@ export class ClusterJournal {
   readonly events = new Journal<StoredClusterEvent>(clusterJournalLimits);
   /** The members as a leader last noted them; `undefined` before the first note. */
   members: readonly NotedMember[] | undefined;
+
+  get massSilence(): MassSilence | null {
+    return massSilenceIn(this.events.entries) || null;
+  }
 
   termOpened(command: OpenTermCommand, before: BeforeTerm, now: Now): void {
     if (before.origin === 'earlier-term') this.#noteOutage(command, before, now);
@@ -69,11 +105,19 @@ export class ClusterJournal {
     }
   }
 
-  noted({ members, slowClock }: NoteClusterCommand, now: Now): void {
+  noted({ members, slowClock, silence }: NoteClusterCommand, now: Now): void {
     if (members) this.#noteMembers(members, now);
+    if (silence) this.#noteSilence(silence, now);
     if (!slowClock) return;
     const { sinceMs, untilMs, slowest } = slowClock;
     this.#add('lease_clock_slow', now, { atMs: untilMs, sinceMs, ...(slowest && { member: slowest }) });
+  }
+
+  #noteSilence({ lasts, hosts, silentHosts, graceMs }: SilenceNote, now: Now): void {
+    const known = this.massSilence;
+    if (lasts && !known?.lasts) this.#add('mass_silence', now, { hosts, silentHosts, graceMs });
+    if (!lasts && known?.lasts)
+      this.#add('mass_silence_ended', now, { hosts, silentHosts, sinceMs: Math.min(known.sinceMs, now.wallMs) });
   }
 
   drainDropped({ atWallMs }: Tombstone, now: Now): void {

@@ -147,6 +147,11 @@ export class Elections {
     return { type: 'resignation', resigned: true };
   }
 
+  /** Ends the leadership of an instance that keeps its traffic, although its `unhealthy_after` has passed. */
+  deposeSilent(leader: Instance): void {
+    this.#depose(leader, 'unheard', causeOfLoss('unheard', leader), leader.registration.confirms_handover === true);
+  }
+
   /** Returns whether the command would now end a leadership or a handover. */
   wouldResign(command: ResignCommand): boolean {
     const leader = this.#leaderNamedBy(command);

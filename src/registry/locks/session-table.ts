@@ -17,6 +17,7 @@ import type { CreateSessionCommand, SessionResult } from '../../model/leases/lea
 import type { InstanceKey } from '../../model/service.ts';
 import { isUnchecked } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { isExcused } from '../check-states.ts';
 import type { KeyStore } from '../keys/key-store.ts';
 import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
 
@@ -134,6 +135,8 @@ export class SessionTable {
     const instance = this.#catalog.entry(name, id)?.instance;
     const state = instance?.checks?.[instance.registration.checks?.findIndex((each) => each.id === check) ?? -1];
     if (!instance || !state) return 'missing-check';
+    // A mass silence keeps the traffic of an instance, but not its locks.
+    if (isExcused(state)) return 'critical-check';
     // Consul's API shows a check that has never had a result as critical.
     return state.status === 'critical' || isUnchecked(state, instance) ? 'critical-check' : null;
   }

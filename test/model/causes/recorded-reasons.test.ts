@@ -26,6 +26,7 @@ const samples: { readonly [Kind in ReasonKind]: Sample<Kind> } = {
   'check-warning': ['check web has a warning: slow', { check: 'web', output: 'slow' }],
   'registry-restarted': ['the registry restarted'],
   'registry-restored': ['the registry was restored from a backup'],
+  'mass-silence': ['most hosts fell silent together'],
   'registry-leaderless': ['the registry had no leader'],
   'source-not-renewed': ['the source k8s was not renewed', { source }],
   'source-deleted': ['the source k8s was deleted', { source }],

@@ -73,6 +73,10 @@ class Keepers {
     return this.#machine.state.catalog.find('db', 'db')?.checks?.[0];
   }
 
+  noteSilence(lasts: boolean): void {
+    this.#machine.apply({ type: 'note-cluster', silence: { lasts, hosts: 6, silentHosts: 6, graceMs: 0 } }, '');
+  }
+
   get problems() {
     return [...this.#keepers.values()].map(({ probeProblem }) => probeProblem);
   }
@@ -80,6 +84,7 @@ class Keepers {
   async pass(seconds: number): Promise<void> {
     for (let passedMs = 0; passedMs < seconds * 1_000; passedMs += tickMs) {
       this.#machine.pass(tickMs);
+      if (passedMs % 1_000 === 0) this.#machine.apply({ type: 'advance-clock' }, '');
       for (const keeper of this.#keepers.values()) keeper.tick(tickMs);
       await this.#clock.pass(tickMs, tickMs);
       const status = this.check?.status ?? 'removed';
@@ -229,4 +234,16 @@ describe('thresholds', () => {
     expect(keepers.statuses).toEqual(['passing']);
     expect(await keepers.probe(refused)).toBe('critical');
   });
+});
+
+test('a probed instance is not removed during a mass silence, or in the minute after it', async () => {
+  const keepers = new Keepers({ remove_after: 20 });
+  keepers.result = silent;
+  keepers.noteSilence(true);
+  await keepers.pass(70);
+  keepers.noteSilence(false);
+  await keepers.pass(55);
+  expect(keepers.statuses).toEqual(['critical']);
+  await keepers.pass(15);
+  expect(keepers.statuses).toEqual(['critical', 'removed']);
 });

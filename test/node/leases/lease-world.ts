@@ -54,7 +54,10 @@ export class LeaseWorld {
   readonly served = new ServedTime(() => this.wallMs, { raftHeartbeatMs: 100, electionTimeoutMs: 500 });
   #log: Uint8Array[] = [];
 
-  constructor() {
+  readonly #graceSeconds: number;
+
+  constructor(massSilenceGraceSeconds = 0) {
+    this.#graceSeconds = massSilenceGraceSeconds;
     this.keeper = this.#newKeeper();
     this.lead();
   }
@@ -66,7 +69,7 @@ export class LeaseWorld {
       this.append(command);
     };
     const clock = { ...systemClock, wallMs: () => this.wallMs };
-    const settings = { tickMs, raftHeartbeatMs: tickMs };
+    const settings = { tickMs, raftHeartbeatMs: tickMs, massSilenceGraceSeconds: this.#graceSeconds };
     return new LeaseKeeper(testContext({ settings, environment: { clock }, propose }), this.served);
   }
 

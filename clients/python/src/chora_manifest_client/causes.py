@@ -71,7 +71,8 @@ class ClusterEvent(_ClusterEventBase, total=False):
     """An event of the registry itself.
 
     ``type`` is ``leader_changed``, ``no_leader``, ``restarted``, ``restored``, ``member_added``, ``member_removed``,
-    ``member_changed``, ``lease_clock_slow`` or ``drain_dropped``. A later release can add types.
+    ``member_changed``, ``lease_clock_slow``, ``drain_dropped``, ``mass_silence`` or ``mass_silence_ended``.
+    A later release can add types.
     """
 
     #: The start of the period that the event describes. It is absent for an event without a duration.

@@ -40,7 +40,8 @@ const shownMore = 200;
 /** About this many digits fit side by side on the scale above the lease bars. */
 const scaleDigits = 16;
 
-const presumptionTitle = 'The registry has restarted, and has not observed this instance since then.';
+const presumptionTitle =
+  'The registry has not observed this instance since its own restart, or since most hosts fell silent.';
 
 /**
  * Sorts the instances that may need attention first. That includes a drained instance, which somebody may have

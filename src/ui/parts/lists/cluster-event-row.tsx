@@ -1,10 +1,8 @@
 import type { ClusterEvent } from '../../../model/causes/cluster-events.ts';
+import { disturbances } from '../../../model/causes/cluster-events.ts';
 import type { PastChange } from '../../../model/history.ts';
 import { Icon } from '../icon.tsx';
 import { clockTime, exactTime } from '../time.tsx';
-
-/** During or after these events, the statuses of instances can be wrong or late, so their rows get a warning. */
-const disturbances: readonly string[] = ['no_leader', 'restarted', 'restored', 'lease_clock_slow'];
 
 /**
  * Merges the registry's own events into a list of changes. All three lists have the latest entry first. An event
@@ -23,7 +21,7 @@ export function ClusterEventRow({ event: { type, at, text } }: { readonly event:
       <time class="soft" dateTime={at} title={exactTime(at)}>
         {clockTime(at)}
       </time>
-      <Icon name={disturbances.includes(type) ? 'degraded' : 'follower'} isNamed={false} />
+      <Icon name={disturbances.has(type) ? 'degraded' : 'follower'} isNamed={false} />
       <span class="what">
         <b>Registry</b> {text}
       </span>

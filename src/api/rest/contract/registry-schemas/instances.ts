@@ -110,7 +110,7 @@ const record = {
     .enum(presumptions)
     .optional()
     .describe(
-      'After a restart of the cluster, an unknown instance gets the traffic of this state: the state from before the restart, or unhealthy if its heartbeats are overdue. Absent once the registry has a new observation.',
+      'After a restart of the cluster or in a mass silence, an unknown instance gets the traffic of this state: its earlier state, or unhealthy if its heartbeats are overdue. Absent once the registry has a new observation.',
     ),
 };
 export const instance = fieldsOf<InstanceRecord>()(record).describe('One instance.');

@@ -1,0 +1,134 @@
+import type { Session } from '../../model/keys/sessions.ts';
+import type { Command, Instance } from '../../model/machine.ts';
+import { hostOf } from '../../model/nodes/hosts.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
+import type { MassSilence } from '../../registry/journal/cluster-journal.ts';
+import { massSilenceLevel } from '../../registry/levels.ts';
+import { isSpared } from '../../registry/presumptions.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
+import { type Census, countingHosts, isMassSilence, suspectingSilence } from './host-census.ts';
+
+/** A census decides about the deadlines up to this long after its beginning. */
+const censusLastsMs = 500;
+
+/** If the hosts do not return, a mass silence ends this long after its grace, because they may be gone for good. */
+const givingUpMs = 900_000;
+
+/**
+ * What happens to an instance whose `unhealthy_after` has passed. It is `kept` if it is presumed already, and `undecided`
+ * until the hosts have been counted.
+ */
+export type Fate = 'unhealthy' | 'presumed' | 'kept' | 'undecided';
+
+/**
+ * Runs on the leader, records the beginning and the end of a mass silence, and decides which instances keep their traffic
+ * through it (docs/traffic.md). The silence and its grace are in the replicated state, so the next leader continues them.
+ * All times are on the lease clock.
+ */
+export class SilenceWatch {
+  readonly #graceMs: number;
+  readonly #propose: (command: Command) => void;
+  #census: Census = { silent: new Set(), heard: 0 };
+  /** The hosts that were silent when the latest mass silence began. */
+  #firstSilent: ReadonlySet<string> = new Set();
+  #countedMs = Number.NEGATIVE_INFINITY;
+  #counting: Generator<void, void> | null = null;
+  /** For each node, when it was last seen with a lock whose session a silence ends. */
+  readonly #lockedMs = new Map<string, number>();
+
+  constructor(graceMs: number, propose: (command: Command) => void) {
+    this.#graceMs = graceMs;
+    this.#propose = propose;
+  }
+
+  tick(state: RegistryState, nowMs: number): void {
+    if (this.#counting) this.#step();
+    else if (state.massSilence?.lasts) this.#count(state, nowMs);
+  }
+
+  /** Call this before a session expires, because the state does not remember that it had a lock. */
+  noteSession({ id, node, lifeMs, checks }: Session, state: RegistryState, nowMs: number): void {
+    const [key] = state.keys.heldBy(id);
+    if (key === undefined || (lifeMs === null && checks.length === 0)) return;
+    // The map stays in the order of time, so that its old entries come first.
+    this.#lockedMs.delete(node.toLowerCase());
+    this.#lockedMs.set(node.toLowerCase(), nowMs);
+    for (const [name, atMs] of this.#lockedMs) {
+      if (nowMs - atMs < givingUpMs) break;
+      this.#lockedMs.delete(name);
+    }
+  }
+
+  /** @param dueMs when the `unhealthy_after` of the instance passed */
+  fateOf(instance: Instance, dueMs: number, state: RegistryState, nowMs: number): Fate {
+    if (state.position.featureLevel < massSilenceLevel) return 'unhealthy';
+    this.#count(state, nowMs);
+    const silence = state.massSilence;
+    const graceMs = silence?.lasts ? silence.graceMs : this.#graceMs;
+    if (!isTakenAsUp(instance) || nowMs >= dueMs + graceMs) return 'unhealthy';
+    const hasGrace = silence !== null && nowMs < endOfGrace(silence, instance);
+    if (hasGrace && isSpared(instance)) return 'kept';
+    if (this.#countedMs + censusLastsMs < dueMs) return 'undecided';
+    if (this.#mayBeFormerPrimary(instance)) return 'unhealthy';
+    // The beginning of the silence is on its way through the log.
+    if (!silence?.lasts && isMassSilence(this.#census)) return 'undecided';
+    return hasGrace && this.#isPartOf(silence, instance) ? 'presumed' : 'unhealthy';
+  }
+
+  /** The processes of a host return one by one, so an instance can still belong to the silence when its host is back. */
+  #isPartOf({ lasts, fromLeaseMs }: MassSilence, { registration, leaseRenewedAtMs }: Instance): boolean {
+    const host = hostOf(registration);
+    if (host !== undefined && lasts && this.#census.silent.has(host)) return true;
+    return leaseRenewedAtMs <= fromLeaseMs && (host === undefined || this.#firstSilent.has(host));
+  }
+
+  #mayBeFormerPrimary({ registration, leaseRenewedAtMs }: Instance): boolean {
+    return [nodeNameOf(registration), registration.compat?.consul.agent, hostOf(registration)].some(
+      (name) => name !== undefined && (this.#lockedMs.get(name.toLowerCase()) ?? -1) >= leaseRenewedAtMs,
+    );
+  }
+
+  #count(state: RegistryState, nowMs: number): void {
+    if (this.#counting || nowMs <= this.#countedMs + censusLastsMs) return;
+    this.#counting = this.#takingCensus(state, nowMs);
+    this.#step();
+  }
+
+  #step(): void {
+    if (this.#counting?.next().done) this.#counting = null;
+  }
+
+  *#takingCensus(state: RegistryState, nowMs: number): Generator<void, void> {
+    const isNeeded = state.massSilence?.lasts || (yield* suspectingSilence(state, nowMs));
+    const census = isNeeded ? yield* countingHosts(state, nowMs) : { silent: new Set<string>(), heard: 0 };
+    for (const [count, session] of (isNeeded ? state.sessions.all() : []).entries()) {
+      if (count % 2_000 === 1_999) yield;
+      this.noteSession(session, state, nowMs);
+    }
+    this.#census = census;
+    this.#countedMs = nowMs;
+    this.#record(census, state, nowMs);
+  }
+
+  /** A lost proposal is repeated after the next census, and the state ignores a duplicate. */
+  #record(census: Census, { massSilence: known }: RegistryState, nowMs: number): void {
+    const { silent, heard } = census;
+    if (known?.lasts) {
+      const { hosts, fromLeaseMs, graceMs } = known;
+      const areBack = heard > hosts / 2 && !isMassSilence(census);
+      if (!areBack && nowMs < fromLeaseMs + graceMs + givingUpMs) return;
+      const silence = { lasts: false, hosts, silentHosts: Math.max(0, hosts - heard), graceMs };
+      this.#propose({ type: 'note-cluster', silence });
+    } else if (isMassSilence(census)) {
+      this.#firstSilent = silent;
+      const silence = { lasts: true, hosts: silent.size + heard, silentHosts: silent.size, graceMs: this.#graceMs };
+      this.#propose({ type: 'note-cluster', silence });
+    }
+  }
+}
+
+/** When most hosts are back, each of the other instances gets its usual time for a heartbeat. */
+function endOfGrace({ fromLeaseMs, untilLeaseMs, graceMs }: MassSilence, { registration }: Instance): number {
+  return Math.min(fromLeaseMs + graceMs, untilLeaseMs + registration.ttl.unhealthy_after * 1_000);
+}
