@@ -1,14 +1,16 @@
 import { once } from 'node:events';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
 import type { AddressInfo, Server } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import protobuf from 'protobufjs';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { CheckRunner, type Probe, type Result } from '../../../src/agent/services/check-runner.ts';
 import { readCheck } from '../../../src/agent/services/definitions.ts';
 import { systemProbe } from '../../../src/agent/services/probing.ts';
 import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { directoryWith } from '../config/directories.ts';
 import { ManualTime } from './manual-time.ts';
 
 const checkOf = (body: object) => readCheck({ Name: 'a', Interval: '1s', ...body }, { isFromFile: true });
@@ -35,6 +37,7 @@ test('probes HTTP and TCP on loopback', async () => {
   expect(await probed({ HTTP: `http://0.0.0.0:${port}/200` })).toEqual({ status: 'passing', output: 'HTTP 200' });
   expect(await probed({ HTTP: `http://localhost:${port}/429` })).toMatchObject({ status: 'warning' });
   expect(await probed({ HTTP: `http://127.0.0.1:${port}/500` })).toMatchObject({ status: 'critical' });
+  expect(await probed({ TCP: `[::]:${port}` })).toMatchObject({ status: 'passing' });
   expect(await probed({ TCP: `:${port}` })).toMatchObject({ status: 'passing' });
 });
 
@@ -58,6 +61,7 @@ test('sends the name of a gRPC service as protobuf does, also a long one', async
 
 test.each([
   [['sh', '-c', 'echo fine'], 'passing', /^fine/],
+  [['sh', '-ec', 'cat /dev/stdin; echo a > /dev/stdout; echo b > /dev/stderr'], 'passing', /^a\nb\n$/],
   [['sh', '-c', 'exit 1'], 'warning', /^$/],
   [['sh', '-c', 'exit 2'], 'critical', /^$/],
   [['/no/such/program'], 'critical', /did not start/],
@@ -69,6 +73,33 @@ test('a script ends at its timeout, although its child keeps the output open', a
   const result = await probed({ Args: ['sh', '-c', 'sleep 100 & wait'], Timeout: '50ms' });
   expect(result).toEqual({ status: 'critical', output: 'Timed out (0.05s) running check' });
 });
+
+test.runIf(process.platform === 'linux')(
+  'a script that cannot be killed is critical at its timeout, and runs again only after its end',
+  async () => {
+    const [directory, time, kill] = [directoryWith({ hung: '' }), new ManualTime(), process.kill.bind(process)];
+    // The shell ends, but its child survives SIGKILL, as it does on a hung mount.
+    const spy = vi
+      .spyOn(process, 'kill')
+      .mockImplementation((pid, signal) => kill(signal === 'SIGKILL' ? Math.abs(pid) : pid, signal));
+    const recover = () => rmSync(`${directory}/hung`, { force: true });
+    onTestFinished(() => spy.mockRestore());
+    onTestFinished(recover);
+    const script = 'cd "$0"; (echo run >> runs; while [ -e hung ]; do sleep 0.05; done) & wait';
+    const [probe, check] = [systemProbe(time), checkOf({ Args: ['sh', '-c', script, directory], Timeout: '3s' })];
+    const next = () => probe(check, new AbortController().signal);
+    const results: unknown[] = [];
+    void next().then((result) => results.push(result?.status));
+    await expect.poll(() => existsSync(`${directory}/runs`), { timeout: 10_000 }).toBe(true);
+    await time.pass(3_000);
+    await expect.poll(() => results).toEqual(['critical']);
+    await expect.poll(() => spy.mock.calls.length, { timeout: 10_000 }).toBeGreaterThan(1);
+    expect(await next()).toEqual({ status: 'critical', output: expect.stringContaining('cannot be killed') });
+    recover();
+    await expect.poll(next, { timeout: 10_000 }).toMatchObject({ status: 'passing' });
+    expect(readFileSync(`${directory}/runs`, 'utf8')).toBe('run\nrun\n');
+  },
+);
 
 test('the thresholds apply after the first result, also to a script without output', async () => {
   const statuses = ['passing', 'critical', 'passing', 'critical', 'critical', 'passing', 'passing'] as const;

@@ -20,6 +20,14 @@ export const agentMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A script check keeps its result while its script hangs and cannot be killed',
+    file: 'src/agent/services/probing.ts',
+    search: 'void gone.then(',
+    replacement: 'await gone.then(',
+    caughtBy: [{ test: 'test/agent/services/checks.test.ts', named: 'a script that cannot be killed' }],
+  },
+  {
+    problem: null,
     title: 'A host agent repeats a write whose outcome is unknown',
     file: 'src/agent/forward/failover.ts',
     search: "outage === 'service_unavailable' ||",
