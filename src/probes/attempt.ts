@@ -3,6 +3,7 @@ import { connect as connectTls, createSecureContext, type SecureContext } from '
 import type { Check, CheckResult } from '../model/checks/checks.ts';
 import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
 import { type Redirect, withRedirect } from './redirects.ts';
+import { trustedAuthorities } from './trusted-authorities.ts';
 
 /** All probes share one context, because creating it takes longer than a probe. */
 let secureContext: SecureContext | undefined;
@@ -85,7 +86,7 @@ export class Attempt {
   }
 
   #tlsOptions({ host }: Endpoint, protocol: string) {
-    secureContext ??= createSecureContext();
+    secureContext ??= createSecureContext({ ca: trustedAuthorities() });
     // After a redirect to another host, the certificate must be valid for that host.
     const configuredName = host === this.endpoint.host ? this.check.tls_server_name : undefined;
     const servername = configuredName ?? (isIP(host) === 0 ? host : '');
