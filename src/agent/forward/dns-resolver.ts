@@ -7,6 +7,7 @@ import type { Environment } from '../../client/calls/environment.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
 import { namesLeader, questionOf } from '../memory/questions.ts';
+import { withAliasResolved } from './dns-aliases.ts';
 import { fitted, plainQueryOf, rotated, withDomain } from './dns-messages.ts';
 import { type Failover, Outage } from './failover.ts';
 import { bearer, objectIn, type Reply } from './member-connection.ts';
@@ -52,8 +53,8 @@ export class DnsResolver {
   async resolve(packet: Buffer, isTcp: boolean, isBusy: boolean): Promise<Buffer | null> {
     const query = readQuery(packet, isTcp);
     if (!query) return null;
-    const { domain, recursors } = this.#options.settings();
-    const zone = [domain, ...memberDomains].find((each) => `.${query.labels.join('.')}`.endsWith(`.${each}`));
+    const { recursors } = this.#options.settings();
+    const zone = this.#zoneOf(query.labels.join('.'));
     let response: Buffer | ResponseCode = query.refusal ?? 'SERVFAIL';
     try {
       if (!query.refusal && !isBusy) {
@@ -67,6 +68,22 @@ export class DnsResolver {
     // The flag RA tells a resolver that it may send all its queries here.
     if (recursors.length > 0) result.writeUInt8(result.readUInt8(3) | 0x80, 3);
     return result;
+  }
+
+  #zoneOf(name: string): string | undefined {
+    return [this.#options.settings().domain, ...memberDomains].find((each) => `.${name}`.endsWith(`.${each}`));
+  }
+
+  /** Turns a member's response into the response to this query. The addresses from recursors are never remembered. */
+  async #complete(response: Buffer, query: Query): Promise<Buffer> {
+    const [{ recursors }, { type }] = [this.#options.settings(), query];
+    if (recursors.length === 0 || (type !== 'A' && type !== 'AAAA')) return fitted(response, query);
+    const resolved = await withAliasResolved(response, type, async (host, packet, isTcp) => {
+      // The members have followed the aliases in their zones, and a recursor could send such a name back here.
+      const found = this.#zoneOf(host.toLowerCase()) ? null : await this.#askRecursors(recursors, packet, isTcp);
+      return typeof found === 'string' ? null : found;
+    });
+    return fitted(resolved, query);
   }
 
   async #askRecursors(recursors: readonly Recursor[], packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
@@ -110,11 +127,11 @@ export class DnsResolver {
     } catch (error) {
       const recalled = error instanceof Outage && question && memory.recallInOutage(question);
       if (!recalled) throw error;
-      return fitted(rotated(inZone(recalled.body), query, environment.random()), query);
+      return this.#complete(rotated(inZone(recalled.body), query, environment.random()), query);
     } finally {
       ending.release();
     }
-    if (reply.status === 200) return fitted(inZone(reply.body), query);
+    if (reply.status === 200) return this.#complete(inZone(reply.body), query);
     const isTooOld = reply.status === 404;
     this.#warn(isTooOld ? 'The member is a gateway, or runs an older release.' : String(objectIn(reply.body).message));
     return reply.status === 401 || reply.status === 403 ? 'REFUSED' : 'SERVFAIL';

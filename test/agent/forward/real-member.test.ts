@@ -95,6 +95,23 @@ describe('DNS', () => {
     expect(response).toMatchObject({ id: 7, flag_ra: true, answers: [{ data: '192.0.2.1' }] });
   });
 
+  test("adds the recursor's address to the alias of a service with a host name", async () => {
+    const recursor = createSocket('udp4').on('message', (packet, from) => {
+      const answers = [{ type: 'A' as const, name: decode(packet).questions?.[0]?.name ?? '', data: '192.0.2.1' }];
+      recursor.send(dnsPacket.encode({ ...decode(packet), type: 'response', answers }), from.port, from.address);
+    });
+    await once(recursor.bind(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void recursor.close());
+    await member.register('managed', 'one', 'db.example.test:5432');
+    const { dnsPort } = await startForwarder([member], {
+      recursors: [{ host: '127.0.0.1', port: recursor.address().port }],
+    });
+    expect((await askDns(dnsPort, queryOf('managed.service.consul'))).answers).toMatchObject([
+      { type: 'CNAME', data: 'db.example.test' },
+      { type: 'A', name: 'db.example.test', data: '192.0.2.1' },
+    ]);
+  });
+
   test('over HTTP refuses what is no query', async () => {
     const { status, text } = await send(Number(new URL(member.url).port), '/v1/dns-query?dns=abc');
     expect([status, JSON.parse(text).field]).toEqual([400, 'dns']);
