@@ -1,8 +1,7 @@
 import { z } from 'zod';
 import type { ManifestClient } from '../../client/index.ts';
 import { parseService, type ServiceDefinition } from '../../model/consul/definitions.ts';
-import { nativeName, toRegistration } from '../../model/consul/mapping.ts';
-import { minUpProblem } from '../../model/drains/minimum-texts.ts';
+import { metaProblems, nativeName, toRegistration } from '../../model/consul/mapping.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';
@@ -66,7 +65,7 @@ export async function consulSteps(
       return before && after?.lease_id === before.lease_id ? { result: 'unchanged' } : { result: 'changed', changed };
     };
     const predict = (): Outcome => (isNew ? { result: 'created' } : predicted(changed, differences));
-    const warning = minUpProblem(service.definition.meta);
+    const warning = metaProblems(service.definition.meta).join(' ') || null;
     return { name, id, hasHiddenParts: hasHiddenParts(service.entry), warning, predict, write };
   });
 }

@@ -1,12 +1,14 @@
 import { createHash } from 'node:crypto';
 import semver from 'semver';
 import type { Compat } from '../compat.ts';
+import { minUpProblem } from '../drains/minimum-texts.ts';
 import { endpointText } from '../endpoints.ts';
 import type { Metadata, Registration, RegistrationBody } from '../records.ts';
 import { checkInterface } from '../validation/interfaces.ts';
 import { isTag, maxNameCharacters, metadata as metadataSchema } from '../validation/registration-schemas.ts';
 import { maxIndexedValues } from '../validation/validation.ts';
 import type { ServiceDefinition } from './definitions.ts';
+import { environmentIn } from './meta.ts';
 
 /** The native metadata gets at most this much of `Meta`, and as much again of the tags. Only Consul's clients see the rest. */
 const maxCopiedBytes = 3_000;
@@ -71,8 +73,36 @@ function interfacesOf({ address, port, meta, checks, others }: ServiceDefinition
   return { ...Object.fromEntries(named), [port > 0 && checkInterface(type, main) === null ? type : 'TCP']: main };
 }
 
-function metadataOf({ meta, tags }: ServiceDefinition): Metadata {
-  const entries = Object.entries(meta).filter(([key, value]) => metadataSchema.safeParse({ [key]: value }).success);
+/** Returns a warning for each entry of `Meta` that does not have the effect which its key has in native metadata. */
+export function metaProblems(meta: ServiceDefinition['meta']): readonly string[] {
+  const kept = metadataOf({ meta, tags: [] });
+  const problems = Object.entries(meta).flatMap(([key, value]) => {
+    if (value.trim() === '') return [];
+    if (key === 'dependencies') {
+      const isMistaken = (name: string) => /[^\w.-]/.test(name) || !kept.dependencies?.includes(nativeName(name));
+      const mistaken = value.split(',').find((name) => name.trim() !== '' && isMistaken(name.trim()));
+      if (mistaken === undefined) return [];
+      return `The dependency ${JSON.stringify(mistaken.trim())} is not the name of a service. Separate names with commas.`;
+    }
+    if (Object.hasOwn(kept, key)) return [];
+    if (key === 'environment') {
+      return `The environment ${JSON.stringify(value)} is unknown, so the service has no environment, and can get the traffic of production. Use development, staging or production.`;
+    }
+    const rule = metadataSchema.safeParse({ [key]: value }).error?.issues[0]?.message;
+    const cause = rule
+      ? `that key ${rule} in Manifest's own API. Use another key`
+      : `Manifest's own API shows only ${maxCopiedBytes} bytes of Meta. Shorten the entries`;
+    return `Only Consul's API shows the entry ${JSON.stringify(key)}, because ${cause}.`;
+  });
+  const ofMinimum = minUpProblem(meta);
+  return ofMinimum === null ? problems : [...problems, ofMinimum];
+}
+
+function metadataOf({ meta, tags }: Pick<ServiceDefinition, 'meta' | 'tags'>): Metadata {
+  const environment = environmentIn(meta);
+  const entries = Object.entries({ ...meta, ...(environment && { environment }) }).filter(
+    ([key, value]) => metadataSchema.safeParse({ [key]: value }).success,
+  );
   const valid = fitting([...new Set(tags.filter(isTag))]).slice(0, maxIndexedValues);
   // These keys decide who may change the instance and when, so they are kept however large the rest of `Meta` is.
   const guards = entries.filter(([key]) => key === 'environment' || key === 'min_up');

@@ -3,6 +3,7 @@
  * tags or their `Meta`. So those fields must lead to the same instances as a selector does.
  */
 
+import { environmentIn } from '../consul/meta.ts';
 import type { ShownService } from '../consul/shown-service.ts';
 import type { Instance } from '../machine.ts';
 import { type Elections, isForeignTag, leaderLabel } from './selector.ts';
@@ -23,8 +24,9 @@ export function withTrueLabels(service: ShownService, instance: Instance, electi
   if (isLeader && !tags.includes(leaderLabel)) tags.push(leaderLabel);
 
   let { meta } = service;
-  // A source or an update can set the environment without changing the `Meta` that was registered.
-  if (environment !== undefined && meta.environment !== environment) meta = { ...meta, environment };
+  // A source or an update can set the environment without changing the `Meta` that was registered. A name such as
+  // `qa` stays, because programs filter by it.
+  if (environment !== undefined && environmentIn(meta) !== environment) meta = { ...meta, environment };
   if (isLeader || (meta.leader !== undefined && elections(instance))) meta = { ...meta, leader: String(isLeader) };
   return { ...service, tags, meta };
 }

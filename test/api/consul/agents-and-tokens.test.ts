@@ -115,12 +115,22 @@ test('a token changes only the services of its environments', async () => {
     [`service/deregister/${id}`],
   ];
   for (const attempt of ofService('web')) expect((await staging(...attempt)).status, attempt[0]).toBe(403);
-  for (const outside of [{}, { environment: 'production' }, { environment: 'prod' }]) {
+  for (const outside of [
+    {},
+    { environment: 'production' },
+    { environment: 'prod' },
+    { environment: 'Production' },
+    { environment: 'dev' },
+  ]) {
     const refusal = { status: 403, body: expect.stringContaining('Set Meta.environment to staging') };
     for (const Name of ['shop', 'new'])
       expect(await staging('service/register', { Name, Meta: outside })).toEqual(refusal);
   }
   expect(await read('health/state/any')).toEqual(before);
+  expect((await staging('service/register', { Name: 'shop', ID: 'trial', Meta: { environment: 'QA' } })).status).toBe(
+    200,
+  );
+  expect((await staging('service/deregister/trial')).status).toBe(200);
   for (const attempt of ofService('shop')) expect((await staging(...attempt)).status, attempt[0]).toBe(200);
 });
 

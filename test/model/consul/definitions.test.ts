@@ -50,7 +50,11 @@ test('a service becomes a permanent instance, with what is valid there', () => {
       { type: 'grpc', target: 'localhost:9001/web', tls: true, interval: 1 },
     ],
   });
-  expect(registration.metadata).toEqual({ team: 'shop', tags: expect.not.arrayContaining(['rule=Host(`a`)']) });
+  expect(registration.metadata).toEqual({
+    environment: 'staging',
+    team: 'shop',
+    tags: expect.not.arrayContaining(['rule=Host(`a`)']),
+  });
 });
 
 test('null is absent, and keys have any case', () => {

@@ -2,9 +2,11 @@ import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { version } from '../../../base/runtime/version.ts';
+import { ConsulApi } from '../../../sync/consul/consul-api.ts';
 import { type Check, checksOf } from '../../cluster/checks.ts';
 import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
-import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
+import { metaChecks } from '../../cluster/meta-checks.ts';
+import { addConnectionOptions, type ConnectionFlags, caOf } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -37,7 +39,7 @@ Examples:
   $ chora-manifest doctor
   $ chora-manifest doctor --url http://10.0.0.2:8500 --bundle manifest-support.json
 
-The bundle has the names and addresses of the members, but no secrets, tokens or registrations.
+The bundle has the names and addresses of the members, and the findings, but no secrets, tokens or registrations.
 The exit code is 1 if there is a problem. Warnings do not change it.
 ${exitCodesHelp}`,
     )
@@ -52,6 +54,11 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
     await writeBundle(flags.bundle, [], given);
   const all = await survey(given, flags, timeoutMs);
   const findings = checksOf(all);
+  const asked = all.verified.find(({ status }) => status?.leader);
+  if (asked) {
+    const api = new ConsulApi([asked.address], { ...asked.options, ca: caOf(flags) }, 'use a token that may read');
+    findings.push(...(await metaChecks(api, timeoutMs)));
+  }
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
   if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...all.discovered.values()]);
   const { length } = findings.filter(({ result }) => result === 'problem');

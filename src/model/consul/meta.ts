@@ -1,0 +1,14 @@
+import type { Environment } from '../records.ts';
+import { environments } from '../validation/registration-schemas.ts';
+
+/** Consul allows any text as an environment. These common names clearly do not mean production. */
+const otherNames: Readonly<Partial<Record<Environment, readonly string[]>>> = {
+  development: ['dev', 'develop'],
+  staging: ['test', 'testing', 'qa', 'stage', 'stg', 'uat', 'preprod'],
+};
+
+/** Returns the environment that the `Meta` of a service or a node names, in any letter case. */
+export function environmentIn(meta: Readonly<Record<string, string>> = {}): Environment | undefined {
+  const name = meta.environment?.trim().toLowerCase() ?? '';
+  return environments.find((each) => each === name || otherNames[each]?.includes(name));
+}
