@@ -7,6 +7,7 @@ import { textHeaders } from '../model/consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
+import { warnOfOtherDatacenter } from './datacenter-warning.ts';
 import { DnsFront } from './forward/dns-front.ts';
 import type { HostRequest } from './forward/forwarder.ts';
 import { HttpFront } from './forward/http-front.ts';
@@ -15,6 +16,7 @@ import type { Reply } from './forward/member-connection.ts';
 import { withParameter } from './forward/request-kinds.ts';
 import { createForwarding, type Forwarding } from './forwarding.ts';
 import { listenOnAll, localUrlOf } from './listening.ts';
+import { serveMetrics } from './metrics.ts';
 import { HostServices } from './services/host-services.ts';
 import { StartError } from './start-error.ts';
 import { TakeoverStore } from './takeover/takeover.ts';
@@ -71,6 +73,7 @@ export class HostAgent {
   readonly #dns: DnsFront;
   #config: AgentConfig;
   #watches: RunningWatches | null = null;
+  #comparing: AbortController | null = null;
   #starting: Promise<void> | null = null;
   /** The start, the reloads and the stop run one after the other. This is the latest of them. */
   #latest: Promise<unknown> = Promise.resolve();
@@ -141,7 +144,8 @@ export class HostAgent {
     await this.#forwarding.start();
     this.dnsPort = await listenOnAll(this.#dns, 'dns', dnsAddresses, dnsPort);
     await this.#services.start();
-    this.#startWatches();
+    this.#runWatches();
+    this.#compareDatacenter();
   }
 
   async #serve(request: HostRequest): Promise<Reply> {
@@ -149,15 +153,9 @@ export class HostAgent {
     const { method, kind, token, body, headers, signal } = request;
     if (kind.path.startsWith('/v1/agent/')) {
       const accept = headers.accept?.toString();
-      const own = await this.#services.handle({
-        method,
-        path: kind.rawPath,
-        query: kind.query,
-        token,
-        body,
-        accept,
-        signal,
-      });
+      const asked = { method, path: kind.rawPath, query: kind.query, token, body, accept, signal };
+      const isMetrics = kind.path === '/v1/agent/metrics';
+      const own = await (isMetrics ? serveMetrics(this.#services, asked) : this.#services.handle(asked));
       if (own) return { status: own.status, headers: own.headers ?? {}, body: Buffer.from(own.body) };
     }
     return kind.createsSession ? this.#createSession(request) : this.#forwarding.http.forward(request);
@@ -185,10 +183,8 @@ export class HostAgent {
       const changed = fixed.filter((name) => !isDeepStrictEqual(old[name], read[name]));
       const settings = [...new Set(changed.map((name) => fixedSettings[name]))];
       if (settings.length > 0) log.warn({ settings }, 'these settings change only when the agent restarts');
-      if (!isDeepStrictEqual(old.watches, config.watches)) {
-        await this.#watches?.stop();
-        this.#startWatches();
-      }
+      this.#runWatches();
+      if (old.datacenter !== config.datacenter) this.#compareDatacenter();
       log.info({ files: config.files.length, services: config.services.length }, 'the configuration is reloaded');
     }).catch((error: unknown) => {
       log.error({ reason: errorText(error) }, 'cannot reload the configuration, so the earlier one stays in effect');
@@ -196,10 +192,19 @@ export class HostAgent {
     });
   }
 
-  #startWatches(): void {
+  #compareDatacenter(): void {
+    const { log, environment = systemEnvironment } = this.#options;
+    const [{ datacenter }, { link }] = [this.#config, this.#forwarding];
+    this.#comparing?.abort();
+    this.#comparing = new AbortController();
+    if (datacenter !== null) void warnOfOtherDatacenter(datacenter, { link, environment, log }, this.#comparing.signal);
+  }
+
+  #runWatches(): void {
     const { log, environment = systemEnvironment } = this.#options;
     const { watches, httpAddresses } = this.#config;
-    if (this.httpPort !== null) {
+    if (this.#watches) this.#watches.replace(watches);
+    else if (this.httpPort !== null) {
       this.#watches = startWatches(watches, localUrlOf(httpAddresses, this.httpPort), { logger: log, environment });
     } else if (watches.length > 0) log.warn({}, 'the watches do not run, because ports.http turns the API off');
   }
@@ -209,6 +214,7 @@ export class HostAgent {
     return this.#inTurn(async () => {
       if (this.#isStopped) return;
       this.#isStopped = true;
+      this.#comparing?.abort();
       await this.#watches?.stop();
       await Promise.all([this.#http.close(), this.#dns.close()]);
       await this.#services.stop();

@@ -16,7 +16,7 @@ import {
   without,
 } from '../../model/consul/file-definitions.ts';
 import { standaloneCheckFields } from '../../model/consul/known-fields.ts';
-import { minUpProblem } from '../../model/drains/minimum-texts.ts';
+import { metaProblems } from '../../model/consul/mapping.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { maxHostedChecks } from '../../model/nodes/hosted.ts';
 import type { ConfiguredCheck, ConfiguredService, Place, Remark } from './agent-config.ts';
@@ -85,8 +85,9 @@ export class Definitions {
     const place = file.placeOf(written);
     const plainBody = without(body, ['kind', 'connect', 'checks']);
     const { meta } = located(file, written, () => parseService(plainBody, '', '127.0.0.1'));
-    const ofMinimum = minUpProblem(meta);
-    if (ofMinimum) this.warnings.push({ ...place, text: `The service "${id}" has a mistake in meta. ${ofMinimum}` });
+    for (const problem of metaProblems(meta)) {
+      this.warnings.push({ ...place, text: `The service "${id}" has a mistake in meta. ${problem}` });
+    }
     const checks = checksOfService(written, file.mistake).map((check, at) =>
       this.#checkOf(file, check, body.Checks[at] ?? {}),
     );
@@ -112,6 +113,12 @@ export class Definitions {
       listIn(written, 'connect').some((block) => isObject(block) && (valueIn(block, 'sidecarservice') || !isOff(block)))
     ) {
       report('connect', `The service "${id}" is registered without connect. Manifest has no service mesh.`);
+    }
+    if (!isOff(valueIn(written, 'enabletagoverride'))) {
+      report(
+        'enable_tag_override',
+        `The service "${id}" is registered, but enable_tag_override has no effect: the members refuse to change its tags through the catalog. Change the tags at this agent instead.`,
+      );
     }
     for (const key of ['socket_path', 'locality']) {
       if (!isOff(valueIn(written, plain(key)))) report(key, `The service "${id}" is registered without ${key}.`);

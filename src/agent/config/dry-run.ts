@@ -16,7 +16,13 @@ export interface ReportOptions {
 
 /** Returns whether everything in the files works with the agent. This decides the exit code of a dry run. */
 export function worksCompletely(config: AgentConfig): boolean {
-  return config.notSupported.length === 0;
+  return config.notSupported.length === 0 && nodeNameProblems(config).length === 0;
+}
+
+/** The name can also come from `--node` or from the host name, so its problem has no place in a file. */
+function nodeNameProblems({ nodeName }: AgentConfig): readonly string[] {
+  if (!isLoopback(nodeName)) return [];
+  return [`The members refuse the node name "${nodeName}", which every machine has. Set node_name or --node.`];
 }
 
 /** Returns the report of `--dry-run`, which ends with a line break. */
@@ -53,7 +59,7 @@ export function problemLines(config: AgentConfig, { hasToken = false }: ReportOp
   }
   return [
     ...warnings.map((text) => `Warning: ${text}`),
-    ...config.notSupported.map((remark) => `Not supported: ${withPlace(remark)}`),
+    ...[...nodeNameProblems(config), ...config.notSupported.map(withPlace)].map((text) => `Not supported: ${text}`),
   ].map(printable);
 }
 

@@ -26,6 +26,12 @@ interface Takeover {
 /** Without a token of its own, a definition uses the default token. */
 const overHttp = { isFromFile: false } as const;
 
+/** Consul always has a `data_dir`, so files without it are only a part of Consul's configuration. */
+const lacksDataDir = ({ dataDir, files }: AgentConfig): boolean => dataDir === null && files.length > 0;
+
+const noDataDir =
+  "The files set no data_dir, so the agent takes over no registration and no maintenance from Consul. If Consul ran on this host, add its main file, such as /etc/consul/config.json, with --config-file, or set data_dir. The takeover happens only while the agent's own data directory is empty.";
+
 /** Until the agent has saved a state of its own, this store opens with the state of Consul's agent. */
 export class TakeoverStore extends DiskStore {
   readonly #dataDirectory: string;
@@ -42,6 +48,7 @@ export class TakeoverStore extends DiskStore {
   override async open(): Promise<Opened | null> {
     const takeover = await takeoverOf(this.#dataDirectory, this.#config);
     const opened = await super.open();
+    if (!opened && lacksDataDir(this.#config)) this.#log.warn({}, noDataDir);
     if (opened || !takeover) return opened;
     const { inventory, results, warnings } = takeover;
     for (const line of takenLines(inventory)) this.#log.info({}, line);
@@ -55,7 +62,7 @@ export class TakeoverStore extends DiskStore {
 /** Returns the lines that `--dry-run` adds to its report. */
 export async function takeoverText(dataDirectory: string, config: AgentConfig): Promise<string> {
   const takeover = await takeoverOf(dataDirectory, config);
-  if (!takeover) return '';
+  if (!takeover) return lacksDataDir(config) && !(await hasRunBefore(dataDirectory)) ? `Warning: ${noDataDir}\n` : '';
   const lines = [...takenLines(takeover.inventory), ...takeover.warnings.map((text) => `Warning: ${text}`)];
   return lines.map((line) => `${line}\n`).join('');
 }

@@ -16,7 +16,9 @@ export interface WatchOptions {
 }
 
 export interface RunningWatches {
-  /** Kills the programs that are running, with their children. Resolves when they have ended. */
+  /** Runs exactly these watches. An unchanged watch continues, and the running program of a removed watch is killed. */
+  replace(watches: readonly ConfiguredWatch[]): void;
+  /** Kills the programs that are running, with their children. */
   stop(): Promise<void>;
 }
 
@@ -35,20 +37,37 @@ interface Result {
   readonly json: string;
 }
 
-/**
- * For a reload, await `stop()` and start the new watches.
- * @param agentUrl the agent's own HTTP address, such as `http://127.0.0.1:8500`
- */
+interface Running {
+  /** A reload updates the place of the watch, which the log names. */
+  watch: ConfiguredWatch;
+  readonly stopping: AbortController;
+  ended?: Promise<void>;
+}
+
+const identityOf = ({ type, path, token, args }: ConfiguredWatch): string => JSON.stringify([type, path, token, args]);
+
+/** @param agentUrl the agent's own HTTP address, such as `http://127.0.0.1:8500` */
 export function startWatches(
   watches: readonly ConfiguredWatch[],
   agentUrl: string,
   options: WatchOptions,
 ): RunningWatches {
-  const running = watches.map((watch) => {
-    const stopping = new AbortController();
-    return { stopping, ended: follow(watch, new URL(agentUrl), options, stopping.signal) };
-  });
+  let running: readonly Running[] = [];
+  const replace = (wanted: readonly ConfiguredWatch[]) => {
+    const unused = new Set(running);
+    running = wanted.map((watch) => {
+      const same = [...unused].find((each) => identityOf(each.watch) === identityOf(watch));
+      const next: Running = same ?? { watch, stopping: new AbortController() };
+      unused.delete(next);
+      next.watch = watch;
+      next.ended ??= follow(next, new URL(agentUrl), options);
+      return next;
+    });
+    for (const { stopping } of unused) stopping.abort();
+  };
+  replace(watches);
   return {
+    replace,
     async stop() {
       for (const { stopping } of running) stopping.abort();
       await Promise.all(running.map(({ ended }) => ended));
@@ -56,9 +75,10 @@ export function startWatches(
   };
 }
 
-async function follow(watch: ConfiguredWatch, agent: URL, options: WatchOptions, signal: AbortSignal): Promise<void> {
+async function follow(running: Running, agent: URL, options: WatchOptions): Promise<void> {
   const { logger, environment = systemEnvironment } = options;
-  const fields = { file: watch.file, line: watch.line };
+  const [{ watch }, { signal }] = [running, running.stopping];
+  const place = () => ({ file: running.watch.file, line: running.watch.line });
   let handled: string | undefined;
   let index = '';
   let failures = 0;
@@ -69,7 +89,7 @@ async function follow(watch: ConfiguredWatch, agent: URL, options: WatchOptions,
       result = await read(watch, agent, index, environment, signal);
     } catch (error) {
       if (signal.aborted) return;
-      if (failures === 0) logger.warn({ ...fields, cause: errorText(error) }, 'a watch cannot read, and keeps trying');
+      if (failures === 0) logger.warn({ ...place(), cause: errorText(error) }, 'a watch cannot read, and keeps trying');
       // The cluster may return with lower indexes, so the next read must not wait for the old index.
       index = '';
       const backoffMs = Math.min(longestBackoffMs, firstBackoffMs * 2 ** failures++);
@@ -91,7 +111,7 @@ async function follow(watch: ConfiguredWatch, agent: URL, options: WatchOptions,
     });
     if (exitCode !== 0 && !signal.aborted) {
       logger.warn(
-        { ...fields, exitCode, problem, output },
+        { ...place(), exitCode, problem, output },
         'the program of a watch failed, and runs again at the next change',
       );
     }

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ const write = (method: string, path: string, body?: string) =>
 async function watching(
   watch: object,
   url = registry.url,
-  script = 'echo "$CONSUL_INDEX $(cat)" >> "$0"',
+  script = 'echo "$CONSUL_INDEX $(cat /dev/stdin)" >> "$0"',
   environment = systemEnvironment,
 ) {
   const log = join(directoryWith({}), 'log');
@@ -34,7 +34,7 @@ async function watching(
   onTestFinished(() => running.stop());
   const lines = () => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []);
   const inputs = () => lines().map((line) => JSON.parse(line.replace(/^\d+ /, '')));
-  return { running, warnings, lines, inputs };
+  return { watches, log, running, warnings, lines, inputs };
 }
 
 async function serving(listener: RequestListener): Promise<string> {
@@ -123,4 +123,20 @@ it('reads nothing while the program runs, and kills its children at the stop', a
   };
   await expect.poll(isRunning, patiently).toBe(false);
   expect(reads).toBe(1);
+});
+
+it('lets the program of an unchanged watch finish when another watch is added', async () => {
+  const script = 'echo began >> "$0"; until [ -e "$0.go" ]; do sleep 0.05; done; echo ended >> "$0"';
+  const { running, watches, log, lines } = await watching({ type: 'key', key: 'slow' }, registry.url, script);
+  await expect.poll(lines, patiently).toEqual(['began']);
+  const args = ['sh', '-c', 'echo added >> "$0"', log];
+  running.replace(
+    watches.flatMap((watch) => [
+      { ...watch, args },
+      { ...watch, line: watch.line + 1 },
+    ]),
+  );
+  await expect.poll(lines, patiently).toContain('added');
+  writeFileSync(`${log}.go`, '');
+  await expect.poll(lines, patiently).toEqual(['began', 'added', 'ended']);
 });
