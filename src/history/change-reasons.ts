@@ -1,8 +1,9 @@
 import { writeReason } from '../model/causes/recorded-reasons.ts';
 import type { CheckState } from '../model/checks/checks.ts';
+import { heartbeatsMissing } from '../model/checks/checks.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { agentCheckId, isSilence, nodeNameOf } from '../model/nodes/nodes.ts';
-import { heartbeatsMissing, noResult } from '../registry/check-states.ts';
+import { noResult } from '../registry/check-states.ts';
 
 const noHeartbeat = writeReason({ kind: 'no-heartbeat' });
 const registryRestarted = writeReason({ kind: 'registry-restarted' });

@@ -9,7 +9,6 @@ export interface Moment extends Stamp {
 
 export const noResult: CheckResult = { status: 'unknown', output: '' };
 export const heartbeatArrived: CheckResult = { status: 'passing', output: '' };
-export const heartbeatsMissing: CheckResult = { status: 'critical', output: 'TTL expired' };
 export const heartbeatsExcused: CheckResult = { status: 'unknown', output: 'TTL expired during a mass silence' };
 
 export function isExcused({ status, output }: CheckResult): boolean {

@@ -2,6 +2,7 @@ import type { Sliced } from '../base/slices.ts';
 import {
   type CheckResult,
   type CheckState,
+  heartbeatsMissing,
   isProbed,
   needsHeartbeats,
   statusOfChecks,
@@ -28,7 +29,6 @@ import {
   firstStates,
   heartbeatArrived,
   heartbeatsExcused,
-  heartbeatsMissing,
   type Moment,
   positionOfTtl,
   registeredAgain,

@@ -6,10 +6,11 @@
  */
 
 import type { CheckState } from '../model/checks/checks.ts';
+import { heartbeatsMissing } from '../model/checks/checks.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Presumption } from '../model/records.ts';
 import { conditionOf, isUnchecked } from '../model/traffic.ts';
-import { heartbeatsMissing, isExcused } from './check-states.ts';
+import { isExcused } from './check-states.ts';
 
 /**
  * Returns what a cold start presumes about an instance. A second cold start keeps the presumption of the first.

@@ -2,6 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { systemEnvironment } from '../../src/client/calls/environment.ts';
+import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { type ClientSettings, ManifestClient } from '../../src/client/index.ts';
@@ -139,7 +141,11 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
 });
 
 test('after a loss of data, an instance of staging does not replace the last known instances of production', () => {
-  const contents = new ViewContents({}, undefined, () => {}, { environment: 'production', hasHidden: () => false });
+  const awaited = new AwaitedInstances(systemEnvironment, 0, () => {});
+  const contents = new ViewContents({}, undefined, () => {}, awaited, {
+    environment: 'production',
+    hasHidden: () => false,
+  });
   for (const environment of ['production', 'staging'] as const) {
     contents.beginState(true);
     contents.addToState({ ...record('web', environment, 1), metadata: { environment } });

@@ -2,6 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { systemEnvironment } from '../../src/client/calls/environment.ts';
+import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
 import { nearestRecords } from '../../src/model/regions/nearest.ts';
@@ -24,10 +26,16 @@ const cases: readonly { title: string; status?: 'up'; steps: readonly Step[] }[]
 
 test.for(cases)('a view of the nearest region $title', ({ status, steps }) => {
   const reported = new Map<string, InstanceRecord>();
-  const contents = new ViewContents({ datacenter: 'nearest', status }, undefined, ({ before, after }) => {
-    if (after) reported.set(after.id, after);
-    else if (before) reported.delete(before.id);
-  });
+  const awaited = new AwaitedInstances(systemEnvironment, 0, () => {});
+  const contents = new ViewContents(
+    { datacenter: 'nearest', status },
+    undefined,
+    ({ before, after }) => {
+      if (after) reported.set(after.id, after);
+      else if (before) reported.delete(before.id);
+    },
+    awaited,
+  );
   for (const [revision, { state, lost = false, put, remove, shows }] of steps.entries()) {
     const whole = (given: Given) => ({ ...record('web', '', revision), ...given });
     if (state) {
@@ -35,8 +43,8 @@ test.for(cases)('a view of the nearest region $title', ({ status, steps }) => {
       for (const given of state) contents.addToState(whole(given));
       contents.completeState({ confirmedAtMs: 0, untilMs: 0 });
     }
-    if (put) contents.change(whole(put));
-    if (remove) contents.change({ ...whole(remove), status: 'down' });
+    if (put) contents.change({ type: 'registered', revision, record: whole(put) });
+    if (remove) contents.change({ type: 'expired', revision, record: { ...whole(remove), status: 'down' } });
     const shown = contents.shown.get('web');
     expect(shown.map(({ id }) => id)).toEqual(shows);
     expect(shown).toEqual(nearestRecords(contents.held.get('web')));

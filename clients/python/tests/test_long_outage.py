@@ -48,6 +48,51 @@ class LongOutage(Base):
         self.await_watches()
         self.assertEqual((self.ids(), self.cache.age("s")), (["s-1"], 0))
 
+    def lose_instances_during_a_cut(self, seconds: float) -> None:
+        self.registry.state.ttl.update(unhealthy_after=30, remove_after=60)
+        for each in ("expired", "failed", "silent"):
+            self.registry.list_instance("s", each, leader=each == "silent")
+        self.ids(status="up")
+        if self.cache._may_watch:
+            self.await_watches()
+        self.begin_outage()
+        self.registry.await_that(lambda: not any(view._has_delivered for view in self.cache._views.values()))
+        self.time.now += seconds
+        self.ids(status="up")
+        self.registry.list_instance("s", "silent", "unhealthy")
+        self.registry.list_instance("s", "failed", "unhealthy", checks=[{"type": "ttl", "status": "critical", "output": "full"}])
+        self.registry.remove_instance("s", "expired", "expired")
+
+    def test_waits_for_the_instances_that_fell_silent_during_its_own_cut(self) -> None:
+        self.lose_instances_during_a_cut(2 * MINUTE)
+        self.registry.remove_instance("s", "s-1")
+        self.registry.instead = None
+        self.await_watches()
+        self.assertEqual(self.ids(status="up"), ["expired", "silent"])
+        self.assertFalse(any(each.get("leader") for each in self.cache.get_instances("s", status="up")))
+        self.assertEqual(self.cache.age("s", status="up"), 2 * MINUTE)
+        self.time.now += 29
+        self.registry.list_instance("s", "expired")
+        self.await_watches()
+        self.assertEqual(self.ids(status="up"), ["expired", "silent"])
+        self.time.now += 1
+        self.assertEqual(self.ids(status="up"), ["expired"])
+
+    def test_waits_for_silent_instances_without_a_watch(self) -> None:
+        self.use_cache(watch=False)
+        self.lose_instances_during_a_cut(2 * MINUTE)
+        self.registry.instead = None
+        self.time.now += MINUTE
+        self.assertEqual(self.ids(status="up"), ["expired", "s-1", "silent"])
+        self.time.now += 30
+        self.assertEqual(self.ids(status="up"), ["s-1"])
+
+    def test_waits_for_nobody_after_a_short_interruption(self) -> None:
+        self.lose_instances_during_a_cut(1)
+        self.registry.instead = None
+        self.await_watches()
+        self.assertEqual(self.ids(status="up"), ["s-1"])
+
     def test_a_rare_read_does_not_wait_for_the_registry_again(self) -> None:
         self.watched_ids()
         self.begin_outage()

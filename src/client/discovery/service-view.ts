@@ -8,6 +8,7 @@ import { allowManyListeners, Ending } from '../calls/ending.ts';
 import { sleep } from '../calls/environment.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
+import { AwaitedInstances } from './awaited-instances.ts';
 import { ChangeFeed, type Difference, type ViewChange } from './change-feed.ts';
 import { CopyTimes } from './copy-times.ts';
 import { ownFilterOf } from './own-environment.ts';
@@ -58,7 +59,8 @@ export interface FollowOptions {
 /**
  * - `starting`: no response yet
  * - `live`: the watch is open, and the view changes with the registry
- * - `stale`: the watch broke, or the registry lost its data: some instances are the last known ones
+ * - `stale`: some instances are the last known ones, because the watch broke, the registry lost its data, or the view waits
+ *   for instances that fell silent while it was cut off itself
  * - `failed`: the registry rejected the filter
  * - `closed`
  */
@@ -79,6 +81,7 @@ export type ViewState = 'starting' | 'live' | 'stale' | 'failed' | 'closed';
 export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   readonly #calls: RegistryCalls;
   readonly #contents: ViewContents;
+  readonly #awaited: AwaitedInstances;
   /** Reads return the last known state for this many milliseconds while no member can be reached. */
   readonly keepMs: number;
   readonly #graceMs: number;
@@ -122,7 +125,9 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     const unfiltered = own ? new ServiceView(calls, own, { ...options, signal: this.#end.signal }) : undefined;
     const hasHidden = (name: string) => (unfiltered ? unfiltered.#contents.held.has(name) : false);
     const scope = environment && { environment, hasHidden };
-    this.#contents = new ViewContents(filter, options.exceptSource, (difference) => this.#report(difference), scope);
+    this.#awaited = new AwaitedInstances(calls.environment, keepMs, () => this.#dropOutdated());
+    const report = (difference: Difference) => this.#report(difference);
+    this.#contents = new ViewContents(filter, options.exceptSource, report, this.#awaited, scope);
     this.#unfiltered = unfiltered;
     if (unfiltered) unfiltered.#onChange = (name) => this.#contents.review(name);
     this.keepMs = keepMs;
@@ -335,6 +340,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#failure = failure;
     this.#staleSinceMs ??= this.#calls.environment.monotonicMs();
     this.#end.abort();
+    this.#awaited.stopTimer();
     for (const each of this.#signals) each.removeEventListener('abort', this.#close);
     for (const feed of this.#feeds) feed.end(failure);
     this.#notify();
@@ -407,6 +413,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     // again.
     if (this.#outdatedSinceMs !== null) this.#broken();
     this.#lastEventAtMs = this.#calls.environment.monotonicMs();
+    if (this.#state === 'stale' && this.#staleSinceMs !== null)
+      this.#awaited.returned({ fromMs: this.#staleSinceMs, untilMs: this.#lastEventAtMs });
     switch (event.type) {
       case 'compacted':
         this.#contents.beginState(event.new_cluster === true);
@@ -424,7 +432,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
         this.#level(event.revision);
         return;
       default:
-        this.#contents.change(event.record);
+        this.#contents.change(event);
         this.#level(event.revision);
     }
   }
@@ -441,6 +449,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 
   #dropOutdated(): void {
     if (this.#contents.unconfirmedSinceMs === null) return;
+    // A view that is cut off again cannot know whether the instances have returned.
+    if (this.#outdatedSinceMs === null) this.#contents.dropOverdue();
     this.#contents.dropExpired(this.#calls.environment.monotonicMs());
   }
 

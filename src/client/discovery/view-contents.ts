@@ -1,9 +1,10 @@
 import { RegistryError } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
-import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
+import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import type { AwaitedInstances } from './awaited-instances.ts';
 import type { Difference } from './change-feed.ts';
 import { EnvironmentTable, type ViewScope } from './environment-table.ts';
 import { InstanceTable } from './instance-table.ts';
@@ -39,6 +40,7 @@ export class ViewContents {
   readonly #exceptSource: string | undefined;
   readonly #report: (difference: Difference) => void;
   readonly #scope: ViewScope | undefined;
+  readonly #awaited: AwaitedInstances;
   #held = new InstanceTable();
   /** It is `undefined` unless the view has an environment. The nearest region is chosen among its instances. */
   #inEnvironment: EnvironmentTable | undefined;
@@ -46,6 +48,8 @@ export class ViewContents {
   #nearest: NearestTable | null = null;
   /** Collects a full state while the watch delivers it. It replaces `#held` only when it is complete. */
   #arriving = new InstanceTable();
+  /** The records of the arriving state that the view does not hold, such as unhealthy ones in a view of `up` instances. */
+  #excluded = new InstanceTable();
   /** True if the arriving state comes from a registry that has lost its data or was restored. */
   #isNewCluster = false;
   /** The keys come from `keyOf`. The oldest entry comes first. */
@@ -56,8 +60,10 @@ export class ViewContents {
     filter: InstanceFilter,
     exceptSource: string | undefined,
     report: (difference: Difference) => void,
+    awaited: AwaitedInstances,
     scope?: ViewScope,
   ) {
+    this.#awaited = awaited;
     this.#status = filter.status;
     this.#exceptSource = exceptSource;
     this.#report = report;
@@ -95,33 +101,37 @@ export class ViewContents {
     this.#changed(name, []);
   }
 
-  /** When the oldest instances from before a loss of data were last listed; `null` if there are no such instances. */
+  /** When the oldest instances from before a loss of data or a cut were last listed; `null` if there are no such instances. */
   get unconfirmedSinceMs(): number | null {
     const [oldest] = this.#unconfirmed.values();
-    return oldest?.confirmedAtMs ?? null;
+    return oldest?.confirmedAtMs ?? this.#awaited.sinceMs;
   }
 
   /** Works like `unconfirmedSinceMs`, but only for these instances. */
   unconfirmedSinceMsOf(records: readonly InstanceRecord[]): number | null {
-    if (this.#unconfirmed.size === 0) return null;
+    if (this.unconfirmedSinceMs === null) return null;
     const keys = new Set(records.map(keyOf));
     const times = [...keys].flatMap((key) => this.#unconfirmed.get(key)?.confirmedAtMs ?? []);
+    times.push(...new Set(records.flatMap((record) => this.#awaited.sinceMsOf(record) ?? [])));
     return times.length === 0 ? null : Math.min(...times);
   }
 
   beginState(isNewCluster: boolean): void {
     this.#isNewCluster = isNewCluster;
     this.#arriving = new InstanceTable();
+    this.#excluded = new InstanceTable();
   }
 
   addToState(record: InstanceRecord): void {
     if (this.#includes(record)) this.#arriving.set(record);
+    else if (this.#held.find(record.name, record.id)) this.#excluded.set(record);
   }
 
   /** @param times apply to the instances that are kept, if the state comes from a new cluster */
   completeState(times: KeptTimes): void {
     const [whole, earlier] = [this.#arriving, this.shown];
     this.#arriving = new InstanceTable();
+    this.#keepAwaited(whole);
     this.#keepUnconfirmed(whole, times);
     this.#held = whole;
     this.#inEnvironment = this.#scope && new EnvironmentTable(whole, this.#scope);
@@ -130,11 +140,28 @@ export class ViewContents {
     for (const before of earlier) if (!shown.find(before.name, before.id)) this.#report({ before, after: null });
     for (const after of shown) {
       const before = earlier.find(after.name, after.id);
-      if (before?.revision !== after.revision || before.lease_id !== after.lease_id) this.#report({ before, after });
+      if (
+        before?.revision !== after.revision ||
+        before.lease_id !== after.lease_id ||
+        before.leader !== after.leader ||
+        before.status !== after.status
+      )
+        this.#report({ before, after });
     }
   }
 
-  change({ changed: _, matches, status, ...facts }: WatchedRecord): void {
+  change(event: ChangeEvent): void {
+    const { record } = event;
+    const before = this.#unconfirmed.has(keyOf(record)) ? null : this.#held.find(record.name, record.id);
+    this.#apply(this.#awaited.standIn(before, event) ?? record);
+  }
+
+  /** Applies the losses of the instances that have not returned in time after the view's own cut. */
+  dropOverdue(): void {
+    for (const record of this.#awaited.takeDue()) this.#apply(record);
+  }
+
+  #apply({ changed: _, matches, status, ...facts }: WatchedRecord): void {
     const { name, id } = facts;
     const before = this.#held.find(name, id);
     const match = status === 'down' || matches === false ? null : { ...facts, status };
@@ -165,6 +192,23 @@ export class ViewContents {
     if (this.#scope && !isUsed(record, this.#scope.environment, false)) return false;
     if (this.#status !== 'up' || isTakenAsUp(record)) return true;
     return status === 'unknown' && presumed !== 'unhealthy' && this.#held.find(name, id) !== null;
+  }
+
+  /** Adds the instances that a state of the same cluster has lost through silence during the view's own cut. */
+  #keepAwaited(whole: InstanceTable): void {
+    for (const before of this.#held) {
+      if (this.#isNewCluster || this.#unconfirmed.has(keyOf(before))) {
+        this.#awaited.forget(before);
+        continue;
+      }
+      const record = whole.find(before.name, before.id) ?? this.#excluded.find(before.name, before.id);
+      const standIn = record
+        ? this.#awaited.standIn(before, { type: 'status', record })
+        : this.#awaited.standInForMissing(before);
+      if (standIn && this.#includes(standIn)) whole.set(standIn);
+      else this.#awaited.forget(before);
+    }
+    this.#excluded = new InstanceTable();
   }
 
   /** Adds the last known instances of each service and region that the new cluster does not list yet. */

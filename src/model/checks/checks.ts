@@ -127,3 +127,6 @@ export function asOutput(text: string): string {
   const bytes = new Uint8Array(maxOutputBytes);
   return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written));
 }
+
+/** The result of a `ttl` check whose heartbeats are overdue. */
+export const heartbeatsMissing: CheckResult = { status: 'critical', output: 'TTL expired' };

@@ -6,7 +6,18 @@ import { type FollowOptions, RegistryError } from '../../../src/client/index.ts'
 import type { InstanceRecord, WatchEvent } from '../../../src/model/records.ts';
 import type { InstanceFilter } from '../../../src/model/service.ts';
 import { clientOf, member, protocols, speak } from '../members.ts';
-import { current, lost, progress, record, registered, ScriptedWatch, synced } from '../scripted-watch.ts';
+import {
+  compacted,
+  current,
+  gone,
+  lost,
+  progress,
+  record,
+  registered,
+  ScriptedWatch,
+  synced,
+  turned,
+} from '../scripted-watch.ts';
 
 const [minuteMs, hourMs] = [60_000, 3_600_000];
 const web = record('web', 'one');
@@ -69,6 +80,56 @@ describe.each(protocols)('a view over %s', (protocol) => {
     expect(ids).toThrow(expect.objectContaining({ code: 'service_unavailable' }));
     await recover(2, progress(2));
     expect([ids(), view.ageMsOf('web')]).toEqual([['one'], 0]);
+  });
+
+  describe('after its own cut', () => {
+    const [expired, failed, stopped] = [record('web', 'expired'), record('web', 'failed'), record('web', 'stopped')];
+    const check = { id: 'a', type: 'ttl', target: '', interval: 0, timeout: 0, since: web.registered_at } as const;
+    const silent = { ...record('web', 'silent', 2, 'unhealthy'), candidate: true };
+    const failure: InstanceRecord = {
+      ...record('web', 'failed', 3, 'unhealthy'),
+      checks: [{ ...check, status: 'critical', output: 'disk full' }],
+    };
+    const before = [
+      ...current(expired, failed, { ...silent, status: 'up', leader: true }, { ...stopped, permanent: true }),
+      synced(1),
+    ];
+    const stop: WatchEvent = { type: 'deregistered', revision: 5, record: { ...stopped, status: 'down', revision: 5 } };
+    const changes = [turned(silent), turned(failure), gone(expired, 4), stop];
+
+    test.each([
+      ['the missed changes', changes],
+      ['a whole state', [compacted(5), ...current(silent, failure), synced(5)]],
+    ])('waits only for the silent instances in %s', async (_, events) => {
+      const { registry, clock, view, ids, minutesOf, fail, recover } = await follow(before, { status: 'up' });
+      await fail();
+      clock.skippedMs = 2 * minuteMs;
+      await recover(5, ...events);
+      expect([ids(), view.leader('web'), view.state, minutesOf('web')]).toEqual([
+        ['expired', 'silent'],
+        null,
+        'stale',
+        2,
+      ]);
+      for (const revision of [6, 7, 8]) {
+        expect(ids()).toEqual(['expired', 'silent']);
+        clock.skippedMs += 10_000;
+        registry.say(registered({ ...expired, revision }));
+        await until(() => view.revision === revision);
+      }
+      expect([ids(), view.state]).toEqual([['expired'], 'live']);
+    });
+
+    test.each([
+      ['the interruption was short', 0, {}],
+      ['keepMs is over', 2 * minuteMs, { keepMs: minuteMs }],
+    ])('waits for nobody if %s', async (_, cutMs, options) => {
+      const { clock, ids, fail, recover } = await follow(before, { status: 'up' }, options);
+      await fail();
+      clock.skippedMs = cutMs;
+      await recover(5, ...changes);
+      expect(ids()).toEqual([]);
+    });
   });
 
   test('gives services 5 minutes to register again if a long outage ends with a loss of data', async () => {

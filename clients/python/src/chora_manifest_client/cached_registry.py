@@ -57,6 +57,7 @@ class CachedRegistry:
     - Without a working watch, instances are requested again after ``cache_ttl`` seconds.
     - If no member can be reached, reads return the last known instances for up to 24 hours. Then they raise
       ``UnavailableError``. Only the first of these reads waits for the registry. ``age`` returns how old a result is.
+    - After such an outage, instances that were lost only through silence stay for one more ``unhealthy_after``.
     - If the registry lost its data, the last known instances of a service stay until one instance is registered, for up to
       5 minutes.
     - With ``datacenter="nearest"``, the watch covers all regions. So reads fail over, and return, without a request.
@@ -282,6 +283,7 @@ class CachedRegistry:
             found = self._client._request_instances(name, view.query)
         except ManifestError as error:
             if _is_outage(error):
+                view.note_outage(name)
                 self._outage = error
                 self._failed_at = self._monotonic()
                 self._pause_until = self._failed_at + _PAUSE_SECONDS

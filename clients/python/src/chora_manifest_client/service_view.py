@@ -11,6 +11,7 @@ from . import fork_safety
 from .keep_times import KeepTimes
 from .member import Query
 from .nearest import LOCAL, region_of
+from .own_cut import OwnCut
 from .own_environment import NEAREST, is_usable, widened
 from .read_only import read_only
 from .records import ServiceRecord
@@ -22,7 +23,10 @@ from .watch_events import WatchEvent
 
 _logger = logging.getLogger("chora_manifest_client")
 
-#: Members send an event every 15 s. The instances count as up to date for a little longer.
+#: Members send an event at least this often.
+_PROGRESS_SECONDS = 15.0
+
+#: The instances count as up to date for a little longer.
 LIVE_SECONDS = 20.0
 
 #: Services that one request names. Their names must fit into a URL.
@@ -75,10 +79,13 @@ class ServiceView:
         self.query: Query = tuple(each for each in widened(filters) if not self._has_only_up or each[0] != "status")
         self._has_all = services is None
         self._keep = keep
+        self._cut = OwnCut(keep.outage)
+        #: Whether the watch has delivered an event since it was last interrupted.
+        self._has_delivered = False
         self._on_change = on_change
         self._monotonic = calls.environment.monotonic
         self._services: Dict[str, ViewedService] = {
-            name: ViewedService(self._is_nearest, environment) for name in services or ()
+            name: ViewedService(self._is_nearest, environment, self._cut) for name in services or ()
         }
         self._lock = threading.RLock()
         self._watch: Optional[Watch] = None
@@ -179,6 +186,12 @@ class ServiceView:
         if service is not None:
             service.read_at = now
 
+    def note_outage(self, name: Optional[str]) -> None:
+        """Notes that no member has responded to a request for this service, or for all."""
+        with self._lock:
+            if not self.is_live and self.confirmed_at(name) > float("-inf"):
+                self._cut.note_failure(self.confirmed_at(name))
+
     def get(self, name: str) -> Records:
         """The instances of one service: healthy ones first, then by id."""
         service = self._services.get(name)
@@ -206,8 +219,9 @@ class ServiceView:
     ) -> None:
         """Takes the response to a request for one service, or for all. The watch continues from there."""
         with self._lock:
+            self._cut.note_contact(self._monotonic())
             if name is not None and name not in self._services:
-                self._services[name] = ViewedService(self._is_nearest, self._environment, requested_at)
+                self._services[name] = ViewedService(self._is_nearest, self._environment, self._cut, requested_at)
                 self._grow(requested_at)
             if self._latest_revision >= 0 and abs(revision - self._latest_revision) > _MAX_CHANGES:
                 self._is_mixed = True
@@ -246,13 +260,14 @@ class ServiceView:
         known = self._revision_of(name) if self._has_all else self._services[name].revision
         if revision < known and not is_new_cluster:
             return  # a later response or event has arrived
-        service = self._services.setdefault(name, ViewedService(self._is_nearest, self._environment))
+        service = self._services.setdefault(name, ViewedService(self._is_nearest, self._environment, self._cut))
         # A service that registers again is up, so a view of another status would not notice.
         is_lost = is_new_cluster and dict(self._filters).get("status", "up") == "up"
         if known >= 0 and is_lost:
             # Instances that a restored backup lists and the view does not have ended since. The others are soon `up` again.
             found = [record for record in found if record["status"] != "unknown" or record in service]
-        found = [record for record in found if self._includes(record, service)]
+        included = [record for record in found if self._includes(record, service)]
+        found = included if is_new_cluster else service.with_awaited(found, included, self._monotonic())
         kept = self._keep.after_loss(self.confirmed_at(name), self._monotonic())
         service.replace(found, revision, kept if is_lost else None)
         if self._has_all and not service:
@@ -320,11 +335,19 @@ class ServiceView:
 
     def _interrupted(self, problem: Exception) -> None:
         self.problem = problem
+        with self._lock:
+            # Further failures of the watch prove no cut, because requests may work meanwhile.
+            if self._has_delivered:
+                now = self._monotonic()
+                self._cut.note_failure(self._event_at if now - self._event_at > _PROGRESS_SECONDS else now)
+            self._has_delivered = False
         self._on_change()
 
     def _take(self, event: WatchEvent, names: FrozenSet[str]) -> None:
         is_covered = self._has_all or event.name in names
         with self._lock:
+            self._has_delivered = True
+            self._cut.note_contact(self._monotonic())
             if event.type == "current":
                 if is_covered:
                     self._arriving.append(_listed(event))
@@ -356,11 +379,16 @@ class ServiceView:
         if service is None:
             if not self._has_all:
                 return  # not read any more
-            service = self._services[name] = ViewedService(self._is_nearest, self._environment)
+            service = self._services[name] = ViewedService(self._is_nearest, self._environment, self._cut)
         # A watch that began before the latest request repeats what that showed.
         if revision > service.revision:
             record = _listed(event)
-            service.change(record, event.matches and self._includes(record, service), revision)
+            matches = event.matches and self._includes(record, service)
+            has_left = event.type == "deregistered" or (event.record is not None and event.record.get("matches") is False)
+            if has_left or not service.put_off(record, matches, revision, self._monotonic()):
+                service.change(record, matches, revision)
+        elif event.type == "deregistered":
+            service.stop_awaiting(_listed(event))
         if self._has_all and not service:
             del self._services[name]
 

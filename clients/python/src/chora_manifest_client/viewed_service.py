@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Dict, Iterable, Optional, Sequence, Tuple
+from typing import Dict, Iterable, List, Optional, Sequence, Tuple
 
+from .awaited_instances import AwaitedInstances
 from .keep_times import Kept
 from .nearest import region_of
+from .own_cut import OwnCut
 from .own_environment import used_records
 from .records import ServiceRecord
 from .rotation import list_order
@@ -20,15 +22,16 @@ class ViewedService:
     Copies usually return before local instances register again, and would otherwise draw all traffic to another region.
     """
 
-    def __init__(self, is_nearest: bool, environment: Optional[str], read_at: float = float("-inf")) -> None:
+    def __init__(self, is_nearest: bool, environment: Optional[str], cut: OwnCut, read_at: float = float("-inf")) -> None:
         self._environment = environment
         self._is_nearest = is_nearest
         self._instances: Dict[str, ServiceRecord] = {}
+        self._awaited = AwaitedInstances(cut)
         self._version = 0
         self._sorted: Tuple[int, Records] = (0, ())
         #: The regions whose instances are from before a loss of data.
         self._missing: Dict[str, Kept] = {}
-        #: When the first of those regions must be removed; infinity if no region is missing.
+        #: When the first of those regions, or the first awaited instance, must be removed; infinity if there is none.
         self.drop_at = float("inf")
         #: When the copy of each region last equalled that region, according to the latest response for this service.
         self.copied_at: Dict[str, float] = {}
@@ -50,6 +53,8 @@ class ViewedService:
         Args:
             lost: the times for the known instances, if the registry has lost its data since it listed them.
         """
+        if lost is not None:
+            self._awaited.losses.clear()
         listed = set(map(region_of, records))
         missing: Dict[str, Kept] = {}
         for region in set(map(region_of, self._instances.values())) - listed:
@@ -60,7 +65,41 @@ class ViewedService:
         self._set((*kept, *records), missing)
         self.revision = revision
 
+    def with_awaited(self, found: Sequence[ServiceRecord], included: Sequence[ServiceRecord], now: float) -> List[ServiceRecord]:
+        """Returns the included records of a whole state, with the instances that fell silent during the view's own cut."""
+        latest = {record["id"]: record for record in found}
+        shown = {record["id"]: record for record in included}
+        for key in self._instances:
+            stand_in = self._stand_in(key, latest.get(key), key in shown, now)
+            if stand_in is not None:
+                shown[key] = stand_in
+        return list(shown.values())
+
+    def put_off(self, record: ServiceRecord, matches: bool, revision: int, now: float) -> bool:
+        """Keeps the instance if it fell silent during the view's own cut. Returns whether the change is put off."""
+        stand_in = self._stand_in(record["id"], record, matches, now)
+        if stand_in is None:
+            return False
+        self._instances[record["id"]] = stand_in
+        self._version += 1
+        self.revision = revision
+        self.drop_at = min(self.drop_at, self._awaited.due_at)
+        return True
+
+    def _stand_in(self, key: str, latest: Optional[ServiceRecord], matches: bool, now: float) -> Optional[ServiceRecord]:
+        before = self._instances.get(key)
+        if before is None or region_of(before) in self._missing:
+            return None
+        return self._awaited.stand_in(before, latest, matches, now)
+
+    def stop_awaiting(self, deregistered: ServiceRecord) -> None:
+        """Removes an instance that a whole state lacked, once the watch has shown that the instance did not expire."""
+        loss = self._awaited.losses.get(deregistered["id"])
+        if loss is not None and loss.record.get("lease_id") == deregistered.get("lease_id"):
+            self.change(deregistered, False, self.revision)
+
     def change(self, record: ServiceRecord, matches: bool, revision: int) -> None:
+        self._awaited.losses.pop(record["id"], None)
         if not matches:
             self._instances.pop(record["id"], None)
         elif region_of(record) in self._missing:
@@ -71,12 +110,15 @@ class ViewedService:
         self.revision = revision
 
     def listed_at(self, region: str) -> float:
-        """When the instances of a region were last listed, if they are from before a loss of data; otherwise infinity."""
+        """When the instances of a region were last listed, if they are from before a loss of data or a cut; otherwise infinity."""
         times = self._missing.get(region)
-        return float("inf") if times is None else times.confirmed_at
+        awaited = (loss.since for loss in self._awaited.losses.values() if region_of(loss.record) == region)
+        return min(awaited, default=float("inf")) if times is None else times.confirmed_at
 
     def drop_missing(self, now: float) -> None:
-        """Removes the instances from before a loss of data that have been kept long enough."""
+        """Removes the instances from before a loss of data or a cut that have been kept long enough."""
+        for loss in self._awaited.take_due(now):
+            self.change(loss.record, loss.matches, self.revision)
         self._drop([region for region, times in self._missing.items() if now >= times.until])
 
     def _drop(self, regions: Sequence[str], *added: ServiceRecord) -> None:
@@ -88,7 +130,7 @@ class ViewedService:
         self._instances = {record["id"]: record for record in records}
         self._version += 1
         self._missing = missing
-        self.drop_at = min((times.until for times in missing.values()), default=float("inf"))
+        self.drop_at = min([self._awaited.due_at, *(times.until for times in missing.values())])
 
     def records(self) -> Records:
         """Healthy instances first and draining ones last, then by id. Sorted once after each change, when they are read."""

@@ -1,0 +1,79 @@
+"""A cache that could not reach the registry must assume that its services could not either.
+
+So when the cache returns, it keeps the instances that were lost only through silence, until those have had time to return
+too. ``src/model/own-cut.ts`` has the same rule for TypeScript.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Mapping, Optional
+
+from .read_only import read_only
+from .records import ServiceRecord
+from .rotation import is_taken_as_up
+
+#: A shorter interruption is an election or a move to another member, and must not delay the news of a failure.
+_SHORTEST_SECONDS = 5.0
+
+_HEALTH = ("status", "presumed", "checks")
+_LEADERSHIP = ("leader", "leader_token")
+
+
+class OwnCut:
+    """The latest time in which a view did not reach the registry."""
+
+    def __init__(self, keep_seconds: float) -> None:
+        self._keep_seconds = keep_seconds
+        self._failing_since: Optional[float] = None
+        self.began_at = self._ended_at = float("-inf")
+
+    @property
+    def is_failing(self) -> bool:
+        return self._failing_since is not None
+
+    def note_failure(self, since: float) -> None:
+        if self._failing_since is None:
+            self._failing_since = since
+
+    def note_contact(self, now: float) -> None:
+        since, self._failing_since = self._failing_since, None
+        if since is not None and now - since >= _SHORTEST_SECONDS:
+            self.began_at, self._ended_at = since, now
+
+    def awaited_until(self, record: ServiceRecord, since: float) -> float:
+        """Returns until when the view waits for a silent instance that the registry last confirmed at ``since``."""
+        return min(self._ended_at + _ttl(record, "unhealthy_after"), since + self._keep_seconds)
+
+
+def is_silent(record: ServiceRecord) -> bool:
+    """Returns whether an instance is out of traffic, although nothing has shown that it has failed."""
+    checks = record.get("checks", ())
+    # A source reports the failures of its instances, and a restart of the registry erases the output of a failed check.
+    if ("source" in record and record["status"] == "unhealthy") or (checks and record.get("presumed") == "unhealthy"):
+        return False
+    return not is_taken_as_up(record) and not any(map(_shows_failure, checks))
+
+
+def can_expire(record: ServiceRecord, silent_seconds: float) -> bool:
+    return not record.get("permanent") and silent_seconds >= _ttl(record, "remove_after") - _ttl(record, "heartbeat_interval")
+
+
+def stand_in(before: ServiceRecord, latest: ServiceRecord) -> ServiceRecord:
+    """Only the health is from before the cut. A silent instance has lost its leadership for certain."""
+    fields = {name: value for name, value in latest.items() if name not in _HEALTH + _LEADERSHIP}
+    fields.update((name, value) for name, value in before.items() if name in _HEALTH)
+    record: ServiceRecord = read_only(fields)
+    return record
+
+
+def _shows_failure(check: Mapping[str, Any]) -> bool:
+    if check["status"] != "critical":
+        return False
+    output = str(check["output"])
+    if check["type"] == "ttl":
+        return output != "TTL expired"
+    return check["type"] == "reported" or not output.startswith(("No connection within", "No route to"))
+
+
+def _ttl(record: Mapping[str, Any], name: str) -> float:
+    return float(record.get("ttl", {}).get(name, 0))

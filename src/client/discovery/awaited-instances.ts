@@ -1,0 +1,111 @@
+import { awaitedUntilMs, isSilentAfter, type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
+import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
+import type { Environment } from '../calls/environment.ts';
+
+type Named = Pick<InstanceRecord, 'name' | 'id'>;
+
+/** Puts off the changes by which a view would lose silent instances after its own cut (see `model/own-cut.ts`). */
+export class AwaitedInstances {
+  readonly #environment: Environment;
+  readonly #keepMs: number;
+  readonly #onDue: () => void;
+  /** What the registry says about each instance that the view still shows as up, and since when the view may be wrong. */
+  readonly #awaited = new Map<string, { readonly record: WatchedRecord; readonly sinceMs: number }>();
+  #cut: OwnCut = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
+  #dueAtMs = Number.POSITIVE_INFINITY;
+  #cancelTimer: (() => void) | undefined;
+
+  /** @param onDue is called when `takeDue` may have a result */
+  constructor(environment: Environment, keepMs: number, onDue: () => void) {
+    this.#environment = environment;
+    this.#keepMs = keepMs;
+    this.#onDue = onDue;
+  }
+
+  /** Notes that the watch works again. */
+  returned(cut: OwnCut): void {
+    if (cut.untilMs - cut.fromMs >= shortestCutMs) this.#cut = cut;
+  }
+
+  /** When the registry last confirmed the oldest awaited instance; `null` if none is awaited. */
+  get sinceMs(): number | null {
+    const [oldest] = this.#awaited.values();
+    return oldest?.sinceMs ?? null;
+  }
+
+  sinceMsOf(record: Named): number | undefined {
+    return this.#awaited.get(keyOf(record))?.sinceMs;
+  }
+
+  /** Returns the record that the view shows in place of the changed one, or `null` if the change applies at once. */
+  standIn(before: InstanceRecord | null, change: Pick<ChangeEvent, 'type' | 'record'>): InstanceRecord | null {
+    const { record } = change;
+    const sinceMs = this.sinceMsOf(record) ?? this.#cut.fromMs;
+    const untilMs = this.#untilMs(record, sinceMs);
+    if (!before || !isTakenAsUp(before) || !(untilMs > this.#environment.monotonicMs()) || !isSilentAfter(change)) {
+      this.forget(record);
+      return null;
+    }
+    this.#awaited.set(keyOf(record), { record, sinceMs });
+    this.#wakeAt(untilMs);
+    // Only the health is from before the cut. A silent instance has lost its leadership for certain.
+    const { changed: _, leader: _leader, leader_token: _token, presumed: _presumed, ...facts } = record;
+    const { status, presumed, checks } = before;
+    return { ...facts, status, ...(presumed && { presumed }), ...(checks && { checks }) };
+  }
+
+  /** A whole state does not say why it lacks an instance. The instance counts as expired if the cut was long enough. */
+  standInForMissing(before: InstanceRecord): InstanceRecord | null {
+    const { remove_after, heartbeat_interval } = before.ttl;
+    const silentMs = this.#environment.monotonicMs() - (this.sinceMsOf(before) ?? this.#cut.fromMs);
+    const canExpire = !before.permanent && silentMs >= (remove_after - heartbeat_interval) * 1_000;
+    return this.standIn(before, {
+      type: canExpire ? 'expired' : 'deregistered',
+      record: { ...before, status: 'down' },
+    });
+  }
+
+  forget(record: Named): void {
+    this.#awaited.delete(keyOf(record));
+  }
+
+  /** Returns the changes that have been put off long enough. */
+  takeDue(): readonly WatchedRecord[] {
+    const nowMs = this.#environment.monotonicMs();
+    if (nowMs < this.#dueAtMs) return [];
+    this.stopTimer();
+    const due: WatchedRecord[] = [];
+    for (const { record, sinceMs } of this.#awaited.values()) {
+      const untilMs = this.#untilMs(record, sinceMs);
+      if (untilMs > nowMs) this.#wakeAt(untilMs);
+      else due.push(record);
+    }
+    for (const record of due) this.forget(record);
+    return due;
+  }
+
+  stopTimer(): void {
+    this.#cancelTimer?.();
+    this.#dueAtMs = Number.POSITIVE_INFINITY;
+  }
+
+  #untilMs(record: WatchedRecord, sinceMs: number): number {
+    return Math.min(awaitedUntilMs(this.#cut, record), sinceMs + this.#keepMs);
+  }
+
+  #wakeAt(atMs: number): void {
+    if (atMs >= this.#dueAtMs) return;
+    this.#cancelTimer?.();
+    this.#dueAtMs = atMs;
+    this.#cancelTimer = this.#environment.after(Math.ceil(atMs - this.#environment.monotonicMs()), () => {
+      // A timer can fire a little early. `takeDue` then sets another one.
+      this.#dueAtMs = Number.NEGATIVE_INFINITY;
+      this.#onDue();
+    });
+  }
+}
+
+function keyOf({ name, id }: Named): string {
+  return `${name}/${id}`;
+}

@@ -1,0 +1,43 @@
+/**
+ * A caller that could not reach the registry must assume that its services could not either. So when the caller returns, it
+ * keeps the instances that were lost only through silence, until those have had time to return too. The views of the client
+ * and the host agent follow this rule, and `own_cut.py` repeats it for Python.
+ */
+
+import { type CheckRecord, heartbeatsMissing, isProbed } from './checks/checks.ts';
+import type { ChangeEvent, InstanceRecord } from './records.ts';
+import { isTakenAsUp } from './traffic.ts';
+
+/** A time in which a caller did not reach the registry, on the caller's monotonic clock. */
+export interface OwnCut {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+/** A shorter interruption is an election or a move to another member, and must not delay the news of a failure. */
+export const shortestCutMs = 5_000;
+
+/** The outputs of a member's probe that did not reach the host. */
+const unreached = /^No (?:connection within|route to)/;
+
+/** Returns whether an instance is out of traffic after this change, although nothing has shown that it has failed. */
+export function isSilentAfter({ type, record }: Pick<ChangeEvent, 'type' | 'record'>): boolean {
+  if (type === 'deregistered' || record.matches === false || isTakenAsUp(record)) return false;
+  // A source reports the failures of its instances. Its own silence makes them `unknown`.
+  if (record.source !== undefined && record.status === 'unhealthy') return false;
+  // A restart of the registry erases the output of a failed check.
+  if (record.checks && record.presumed === 'unhealthy') return false;
+  return !record.checks?.some(showsFailure);
+}
+
+function showsFailure(check: CheckRecord): boolean {
+  if (check.status !== 'critical') return false;
+  return isProbed(check)
+    ? !unreached.test(check.output)
+    : check.type !== 'ttl' || check.output !== heartbeatsMissing.output;
+}
+
+/** Returns until when the caller waits for a silent instance. */
+export function awaitedUntilMs({ untilMs }: OwnCut, { ttl }: Pick<InstanceRecord, 'ttl'>): number {
+  return untilMs + ttl.unhealthy_after * 1_000;
+}
