@@ -45,7 +45,7 @@ export function createForwarding(options: ForwardingOptions): Forwarding {
   const file = new FoundMembersFile(join(dataDirectory, 'members.json'), urls, log);
   const pool = new MemberPool({ urls, ca, token: agentToken, environment, log, onFound: (found) => file.save(found) });
   const failover = new Failover(pool, environment);
-  const memory = new AnswerMemory(environment, wallMs, log, defaultToken);
+  const memory = new AnswerMemory(environment, wallMs, log, defaultToken, () => failover.cuts.latest);
   const shared = { pool, failover, memory, defaultToken, environment, log };
   const keeper = new MemoryKeeper({ ...shared, file: join(dataDirectory, 'answers') });
   return {

@@ -6,7 +6,7 @@
 import dnsPacket from 'dns-packet';
 import type { Query } from '../../api/dns/packets.ts';
 
-const headerBytes = 12;
+export const headerBytes = 12;
 
 /** The type, class, TTL and length of a record come between its name and its data. */
 const bytesBeforeData = 10;

@@ -7,6 +7,7 @@ import { Lane } from './lane.ts';
 import { type LaneName, laneSizes } from './limits.ts';
 import { ConnectionError, type MemberConnection, type Outgoing, objectIn, type Reply } from './member-connection.ts';
 import type { Finding, MemberPool, PoolMember } from './member-pool.ts';
+import { OwnCuts } from './own-cuts.ts';
 
 /** How one request is sent. */
 export interface Plan {
@@ -44,16 +45,20 @@ const establishedMs = 10_000;
 /** A member that fails this many probes in a row loses all its requests. */
 const mostSilences = 3;
 
+const ownLanes: ReadonlySet<LaneName> = new Set(['heartbeat', 'recovery', 'own']);
+
 const pauseMs = { first: 100, longest: 2_000 };
 
 /** Sends requests to the members, and moves each request to another member if that is safe. */
 export class Failover {
+  readonly cuts: OwnCuts;
   readonly #pool: MemberPool;
   readonly #environment: Environment;
   readonly #lanes = new Map<LaneName, Lane>();
   readonly #closing = new AbortController();
 
   constructor(pool: MemberPool, environment: Environment) {
+    this.cuts = new OwnCuts(environment);
     this.#pool = pool;
     this.#environment = environment;
   }
@@ -72,6 +77,7 @@ export class Failover {
         const sentAtMs = this.#environment.monotonicMs();
         const limitMs = plan.attemptMs({ round, isLast: asked.size >= this.#pool.count });
         const outcome = await this.#attempt(known, plan, limitMs);
+        if (ownLanes.has(plan.lane)) this.cuts.note(!(outcome instanceof ConnectionError));
         if (outcome instanceof ConnectionError) {
           reasons.set(known, `${known.address}: ${outcome.message.replace(/\.?$/, '.')}`);
           mayHaveHappened ||= outcome.wasSent;

@@ -153,10 +153,13 @@ export class Forwarder {
       const ending = new Ending([request.signal], isKnown ? leftMs * 1.07 + limitMs : undefined, environment);
       try {
         const patience = isKnown ? Math.min(leftMs, patienceMs) : patienceMs;
-        return await memory.learn(
+        const reply = await memory.learn(
           question,
           await failover.send({ ...plan, patienceMs: patience, signal: ending.signal }),
         );
+        // The members do not know when the wait for silent instances ends, so a blocking query waits here.
+        const isSeen = reply.status === 200 && memory.isAwaiting(question) && !isNewerThan(reply, query);
+        if (!isSeen || !(await this.#pause(endsAtMs, request.signal))) return reply;
       } catch (error) {
         const recalled = error instanceof Outage && !request.signal.aborted && memory.recallInOutage(question);
         if (!recalled) throw error;

@@ -1,11 +1,14 @@
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import type { Environment } from '../../client/calls/environment.ts';
+import type { OwnCut } from '../../model/own-cut.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';
 import type { MemberConnection, Reply } from '../forward/member-connection.ts';
 import { copyOf, type SavedAnswer } from './answer-file.ts';
+import { AwaitedParts } from './awaited-parts.ts';
 import { fromMemory, type Recalled } from './http-answers.ts';
-import { askAgainIfKnown } from './known-service.ts';
+import { askAgainIfKnown, readerAt } from './known-service.ts';
+import { withoutLeader } from './no-leader.ts';
 import { type Answer, isEmpty, type Question, savedQuestionOf, withOldResult } from './questions.ts';
 
 const mebibyte = 1024 * 1024;
@@ -47,7 +50,10 @@ interface Entry extends SavedAnswer {
   /** It is `null` after a restart until a program has asked the question again with its token. */
   question: Question | null;
   readonly isEmpty: boolean;
-  /** This time is on the monotonic clock. */
+  /** Whether the answer has silent instances from before the agent's own cut. */
+  readonly isAwaiting: boolean;
+  /** When a member last gave the whole answer. This time and the next one are on the monotonic clock. */
+  readonly confirmedAtMs: number;
   refreshAtMs: number;
 }
 
@@ -59,6 +65,7 @@ export class AnswerMemory {
   readonly #wallMs: () => number;
   readonly #log: Pick<AgentLog, 'warn'>;
   readonly #defaultToken: () => string | undefined;
+  readonly #awaited: AwaitedParts;
   /** The entries in the order in which they were last asked for. */
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
@@ -76,7 +83,9 @@ export class AnswerMemory {
     wallMs: () => number,
     log: Pick<AgentLog, 'warn'>,
     defaultToken: () => string | undefined,
+    latestCut: () => OwnCut | null,
   ) {
+    this.#awaited = new AwaitedParts(environment, wallMs, latestCut);
     this.#environment = environment;
     this.#wallMs = wallMs;
     this.#log = log;
@@ -88,8 +97,9 @@ export class AnswerMemory {
       const target = saved.key.slice(saved.key.indexOf(' ') + 1);
       const refreshAtMs = this.#environment.monotonicMs() + memoryLimits.refreshMs * this.#environment.random();
       const question = savedQuestionOf(saved.key);
+      const times = { refreshAtMs, confirmedAtMs: Number.NEGATIVE_INFINITY };
       if (!this.#entries.has(saved.key))
-        this.#put({ ...saved, question, isEmpty: isEmpty(target, saved), refreshAtMs });
+        this.#put({ ...saved, question, isEmpty: isEmpty(target, saved), isAwaiting: false, ...times });
     }
   }
 
@@ -112,11 +122,18 @@ export class AnswerMemory {
   /** Recalls the answer for a caller whom no member has served, and logs the first such answer of an outage. */
   recallInOutage(question: Question): Recalled | undefined {
     const recalled = this.recall(question);
-    if (recalled && !this.#isOutageLogged) {
+    if (!recalled) return undefined;
+    if (!this.#isOutageLogged) {
       this.#isOutageLogged = true;
       this.#log.warn({}, 'no member can serve lookups, so the agent serves remembered answers');
     }
-    return recalled;
+    const shown = withoutLeader(recalled);
+    return { ...shown, hidesLeader: shown !== recalled };
+  }
+
+  /** Whether the last answer to the question has silent instances from before the agent's own cut. */
+  isAwaiting({ key }: Question): boolean {
+    return this.#entries.get(key)?.isAwaiting ?? false;
   }
 
   #usable(entry: Entry): Recalled | undefined {
@@ -127,7 +144,8 @@ export class AnswerMemory {
 
   /**
    * Remembers a member's response.
-   * @returns the response for the caller, which differs from the member's only while a new cluster is still empty
+   * @returns the response for the caller, which differs from the member's only while a new cluster is still empty, or
+   *   while the agent waits for silent instances after its own cut
    */
   learn(question: Question, reply: MemberReply): Promise<Reply> {
     this.#isOutageLogged = false;
@@ -152,11 +170,35 @@ export class AnswerMemory {
         const again = await askAgainIfKnown({ target, token }, member, this.#environment, memoryLimits.answerBytes);
         if (again && answerIn(target, again)) return this.#learn(question, { ...again, member }, true);
         this.#logNewCluster();
-        return fromMemory({ ...completed, ageMs: recalled.ageMs });
+        return fromMemory({ ...completed, body: withoutLeader(completed).body, ageMs: recalled.ageMs });
       }
       // Another response has replaced the entry during the wait, and that response is at least as new.
-      if (this.#entries.get(key) !== old) return reply;
+      if (this.#entries.get(key) !== old && !this.#awaited.cutSince(old.confirmedAtMs)) return reply;
     }
+    const cut = old && !isServiceKnown && this.#usable(old) && this.#awaited.cutSince(old.confirmedAtMs);
+    if (cut) return this.#learnAfterCut(cut, question, old, answer, reply);
+    this.#remember(question, answer, reply, false);
+    return reply;
+  }
+
+  async #learnAfterCut(cut: OwnCut, question: Question, old: Entry, first: Answer, reply: MemberReply): Promise<Reply> {
+    const { key, target, token = this.#defaultToken() } = question;
+    const get = readerAt(reply.member, token, this.#environment);
+    let latest: Reply = reply;
+    const askAgain = async () => {
+      const again = await get(target, memoryLimits.answerBytes);
+      const answer = again && answerIn(target, again);
+      if (answer) latest = again;
+      return answer;
+    };
+    const { answer, isAwaiting } = await this.#awaited.complete(cut, target, old, first, { token, get, askAgain });
+    if (this.#entries.get(key) === old) this.#remember(question, answer, reply, isAwaiting);
+    return isAwaiting ? fromMemory({ ...answer, ageMs: this.#environment.monotonicMs() - cut.fromMs }) : latest;
+  }
+
+  #remember(question: Question, answer: Answer, reply: MemberReply, isAwaiting: boolean): void {
+    const { key, target } = question;
+    const old = this.#entries.get(key);
     const entry: Entry = {
       ...answer,
       body: old?.body.equals(answer.body) ? old.body : copyOf(answer.body),
@@ -164,6 +206,8 @@ export class AnswerMemory {
       question,
       identity: this.#cluster?.identity ?? null,
       isEmpty: isEmpty(target, answer),
+      isAwaiting,
+      confirmedAtMs: old && isAwaiting ? old.confirmedAtMs : this.#environment.monotonicMs(),
       answeredAtMs: this.#wallMs(),
       askedAtMs: old?.askedAtMs ?? this.#wallMs(),
       refreshAtMs: this.#nextRefreshMs(),
@@ -173,7 +217,6 @@ export class AnswerMemory {
     void reply.member.identity(false).then((identity) => {
       entry.identity = this.#see(identity) ?? entry.identity;
     });
-    return reply;
   }
 
   async #isNewCluster(old: Entry, { member }: MemberReply): Promise<boolean> {

@@ -5,6 +5,8 @@ import { type Answer, namesLeader, type Question, questionOf } from './questions
 export interface Recalled extends Answer {
   /** The time since a member gave the answer. */
   readonly ageMs: number;
+  /** Whether the member's answer named a leader, which this one does not. */
+  readonly hidesLeader?: boolean;
 }
 
 const consulReads = /^\/v1\/(?:health|catalog)\/./;
@@ -28,8 +30,13 @@ export function httpQuestionOf(method: string, kind: RequestKind, token: string 
 }
 
 /** Whether the caller of a blocking query has not seen this answer yet. */
-export function isNewerThan({ headers }: Answer, query: URLSearchParams): boolean {
-  return Number(headers['x-consul-index'] ?? headers['x-manifest-index']) > Number(query.get('index'));
+export function isNewerThan(
+  { headers, hidesLeader }: Pick<Reply, 'headers'> & Pick<Recalled, 'hidesLeader'>,
+  query: URLSearchParams,
+): boolean {
+  const [index, seen] = [Number(headers['x-consul-index'] ?? headers['x-manifest-index']), Number(query.get('index'))];
+  // A caller with a higher index still has the answer that names the leader.
+  return hidesLeader ? index !== seen : index > seen;
 }
 
 /** Returns the response with the headers by which each API says that a result is old. */

@@ -3,6 +3,7 @@
  * any instance of the service, whatever the tags, the environment and the health of that instance.
  */
 
+import querystring from 'node:querystring';
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import { parseName } from '../../api/dns/names.ts';
 import { readQuery } from '../../api/dns/packets.ts';
@@ -28,29 +29,41 @@ export async function askAgainIfKnown(
   environment: Environment,
   bufferBytes: number,
 ): Promise<Reply | null> {
-  const ending = new Ending([], timeoutMs, environment);
-  const get = async (target: string) => {
-    const reply = await member.send({ method: 'GET', target, headers: bearer(token), bufferBytes }, ending.signal);
-    reply.rest?.destroy();
-    return reply;
-  };
-  try {
-    const asked = serviceOf(target);
-    if (!asked) return null;
-    const { service, datacenter } = asked;
-    const search = new URLSearchParams({ consistency: 'stale', ...(datacenter && { datacenter }) });
-    const list = `/v1/services/${encodeURIComponent(nativeName(service))}/instances?${search}`;
-    const { status, body } = await get(list);
-    return status === 200 && !isEmpty(list, { status, headers: {}, body }) ? await get(target) : null;
-  } catch {
-    return null;
-  } finally {
-    ending.release();
-  }
+  const asked = serviceOf(target);
+  if (!asked) return null;
+  const get = readerAt(member, token, environment);
+  const { service, datacenter } = asked;
+  const search = new URLSearchParams({ consistency: 'stale', ...(datacenter && { datacenter }) });
+  const list = `/v1/services/${encodeURIComponent(nativeName(service))}/instances?${search}`;
+  const listed = await get(list, bufferBytes);
+  return listed?.status === 200 && !isEmpty(list, { ...listed, headers: {} }) ? get(target, bufferBytes) : null;
 }
 
-/** @throws URIError if the path is malformed */
-function serviceOf(target: string): { readonly service: string; readonly datacenter?: string | undefined } | null {
+/** Returns a function for further reads before the agent answers. They share one time limit, and a failed read gives `null`. */
+export function readerAt(
+  member: Pick<MemberConnection, 'send'>,
+  token: string | undefined,
+  environment: Environment,
+): (target: string, bufferBytes: number) => Promise<Reply | null> {
+  const endsAtMs = environment.monotonicMs() + timeoutMs;
+  return async (target, bufferBytes) => {
+    const ending = new Ending([], Math.max(1, endsAtMs - environment.monotonicMs()), environment);
+    try {
+      const reply = await member.send({ method: 'GET', target, headers: bearer(token), bufferBytes }, ending.signal);
+      reply.rest?.destroy();
+      return reply;
+    } catch {
+      return null;
+    } finally {
+      ending.release();
+    }
+  };
+}
+
+/** Returns `null` if the question is not about one service. */
+export function serviceOf(
+  target: string,
+): { readonly service: string; readonly datacenter?: string | undefined } | null {
   const { pathname, searchParams } = new URL(target, 'http://member');
   if (pathname === dnsQueryPath) {
     const query = readQuery(Buffer.from(searchParams.get('dns') ?? '', 'base64url'), true);
@@ -60,5 +73,5 @@ function serviceOf(target: string): { readonly service: string; readonly datacen
   }
   const [, service] = servicePath.exec(pathname) ?? [];
   const datacenter = searchParams.get('dc') ?? searchParams.get('datacenter') ?? undefined;
-  return service === undefined ? null : { service: decodeURIComponent(service), datacenter };
+  return service === undefined ? null : { service: querystring.unescape(service), datacenter };
 }

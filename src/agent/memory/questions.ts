@@ -48,8 +48,33 @@ export function withOldResult(target: string, fresh: Answer, old: Answer): Answe
   // The new index lets the caller's next blocking query wait at the new cluster.
   const headers = { ...old.headers, ...fresh.headers };
   if (isEmpty(target, fresh)) return { ...old, headers };
-  if (!/^\/v1\/catalog\/services(\?|$)/.test(target)) return null;
+  if (!listsNames(target)) return null;
   const [names, oldNames] = [objectIn(fresh.body), objectIn(old.body)];
   if (Object.keys(oldNames).every((name) => Object.hasOwn(names, name))) return null;
   return { ...old, headers, body: Buffer.from(JSON.stringify({ ...oldNames, ...names })) };
+}
+
+export function listsNames(target: string): boolean {
+  return /^\/v1\/catalog\/services(\?|$)/.test(target);
+}
+
+/** Returns `undefined` if the body is no JSON. */
+export function jsonIn(body: Buffer): unknown {
+  try {
+    return JSON.parse(String(body));
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Lowers the index of an answer that the agent has altered. With the member's index, the caller's next blocking query would
+ * wait for a further change, and so would not get the member's own answer.
+ */
+export function provisional<T extends Answer>(answer: T): T {
+  const headers = { ...answer.headers };
+  for (const name of ['x-consul-index', 'x-manifest-index']) {
+    if (Number(headers[name]) > 1) headers[name] = String(Number(headers[name]) - 1);
+  }
+  return { ...answer, headers };
 }

@@ -181,6 +181,7 @@ test('the memory keeps its limits, drops empty answers first, and forgets what n
     () => time.nowMs,
     { warn() {} },
     () => undefined,
+    () => null,
   );
   const member = { identity: async () => 'first', send: () => Promise.reject(new Error('not expected')) };
   const learn = (name: string, body: string) =>

@@ -99,7 +99,7 @@ export class AgentMachine {
       async close() {},
     };
     const failover = new Failover(pool, environment);
-    const memory = new AnswerMemory(environment, process.clock.wallMs, silent, token);
+    const memory = new AnswerMemory(environment, process.clock.wallMs, silent, token, () => failover.cuts.latest);
     const settings = () => ({ domain: 'consul', recursors: [] });
     const dns = new DnsResolver({ pool, failover, memory, environment, log: silent, defaultToken: token, settings });
     const services = new HostServices({

@@ -50,6 +50,10 @@ function resultOf(member: Member, method: string, target: string, body: unknown)
   const { pathname, searchParams } = new URL(target, 'http://member');
   const [name, id = ''] = pathname.split('/').slice(-2).map(decodeURIComponent);
   if (pathname === dnsQueryPath) return resolveAt(member, Buffer.from(searchParams.get('dns') ?? '', 'base64url'));
+  if (pathname === '/v1/history') {
+    const query = { services: searchParams.getAll('service'), limit: Number(searchParams.get('limit')) };
+    return registry.history(query, { consistency: 'stale' }).then(({ value }) => value);
+  }
   if (pathname.startsWith('/v1/agent/service/deregister/'))
     return agentOf(searchParams.get(hostedParameter) ?? '').deregister(id);
   if (method === 'DELETE') return registry.deregister({ name, id });

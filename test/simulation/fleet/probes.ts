@@ -9,6 +9,10 @@ export interface Probed {
 }
 
 const timeout: Probed = { afterMs: checkPace.timeout * 1_000, result: { status: 'critical', output: 'timed out' } };
+const unreached: Probed = {
+  ...timeout,
+  result: { status: 'critical', output: `No connection within ${checkPace.timeout} s` },
+};
 
 const atOnce = (status: Probed['result']['status'], output: string): Probed => ({
   afterMs: 1,
@@ -24,5 +28,5 @@ export function probeOnHost(place: Place | undefined): Probed {
 
 export function probeFromMember(truth: Truth, address: string): Probed {
   const { place, leftMs } = truth.at(address);
-  return leftMs < Infinity || place?.has('cut', 'power') ? timeout : probeOnHost(place);
+  return leftMs < Infinity || place?.has('cut', 'power') ? unreached : probeOnHost(place);
 }

@@ -1,0 +1,33 @@
+import type { Environment } from '../../client/calls/environment.ts';
+import { type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
+
+/**
+ * Finds the times in which the agent's heartbeats and registrations did not reach the registry. Lookups cannot show that,
+ * because a member that is cut off together with the agent still serves them.
+ */
+export class OwnCuts {
+  readonly #environment: Environment;
+  #servedAtMs: number;
+  #isFailing = false;
+  #ended: OwnCut | null = null;
+
+  constructor(environment: Environment) {
+    this.#environment = environment;
+    this.#servedAtMs = environment.monotonicMs();
+  }
+
+  /** The latest cut. If it still lasts, its end is the present. */
+  get latest(): OwnCut | null {
+    const [fromMs, untilMs] = [this.#servedAtMs, this.#environment.monotonicMs()];
+    return this.#isFailing && untilMs - fromMs >= shortestCutMs ? { fromMs, untilMs } : this.#ended;
+  }
+
+  /** Notes the outcome of one attempt. */
+  note(isServed: boolean): void {
+    if (isServed) {
+      this.#ended = this.latest;
+      this.#servedAtMs = this.#environment.monotonicMs();
+    }
+    this.#isFailing = !isServed;
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * After its own cut, the agent keeps silent instances in its answers for a while (see `model/own-cut.ts`). An answer does not
+ * say why it lacks an instance, so the agent reads that in the history.
+ */
+
+import type { Environment } from '../../client/calls/environment.ts';
+import { nativeName } from '../../model/consul/mapping.ts';
+import type { HistoryPage, PastChange } from '../../model/history.ts';
+import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
+import { awaitedUntilMs, isSilentAfter, type OwnCut } from '../../model/own-cut.ts';
+import type { WatchedRecord } from '../../model/records.ts';
+import { objectIn, type Reply } from '../forward/member-connection.ts';
+import { joined, type Part, partsOf } from './answer-parts.ts';
+import { serviceOf } from './known-service.ts';
+import { type Answer, provisional } from './questions.ts';
+
+/** The agent waits no longer than this, whatever the `unhealthy_after` of an instance is. */
+const longestWaitMs = 5 * 60_000;
+
+/** Within this time, the lookups that lack the same parts share one read of the history. */
+const sharedMs = 1_000;
+
+/** The history is read from this long before the cut, because the clocks of the host and the members can differ. */
+const clockMarginMs = 10 * 60_000;
+
+const historyBytes = 4 * 1024 * 1024;
+
+/** Reads from the member that has given the fresh answer, with the token of the question. */
+export interface Reader {
+  readonly token: string | undefined;
+  /** Returns `null` if the request fails. */
+  get(target: string, bufferBytes: number): Promise<Reply | null>;
+  askAgain(): Promise<Answer | null>;
+}
+
+/** It is `null` if the member has not told which instances are silent. */
+type Silent = readonly WatchedRecord[] | null;
+
+export class AwaitedParts {
+  readonly #environment: Environment;
+  readonly #wallMs: () => number;
+  readonly #latestCut: () => OwnCut | null;
+  readonly #shared = new Map<string, Promise<Silent>>();
+
+  constructor(environment: Environment, wallMs: () => number, latestCut: () => OwnCut | null) {
+    this.#environment = environment;
+    this.#wallMs = wallMs;
+    this.#latestCut = latestCut;
+  }
+
+  /** Returns the cut through which an answer may have lost instances since a member last confirmed all of it. */
+  cutSince(confirmedAtMs: number): OwnCut | null {
+    const cut = this.#latestCut();
+    if (!cut || this.#environment.monotonicMs() >= cut.untilMs + longestWaitMs) return null;
+    return confirmedAtMs < agentsDueAtMs(cut) ? cut : null;
+  }
+
+  /** Returns the answer for the caller, and whether that answer has parts of the old one. */
+  async complete(
+    cut: OwnCut,
+    target: string,
+    old: Answer,
+    first: Answer,
+    reader: Reader,
+  ): Promise<{ readonly answer: Answer; readonly isAwaiting: boolean }> {
+    const oldParts = partsOf(target, old);
+    const lost = lostOf(oldParts, partsOf(target, first));
+    if (lost.length === 0) return { answer: first, isAwaiting: false };
+    const silent = await this.#silent(cut, target, lost, reader);
+    // An instance that has returned since the first answer is neither in that answer nor silent.
+    const fresh = (silent && (await reader.askAgain())) ?? first;
+    const freshParts = partsOf(target, fresh);
+    const nowMs = this.#environment.monotonicMs();
+    const awaited = silent?.filter((record) => nowMs < awaitedUntilMs(cut, record));
+    const kept = lostOf(oldParts, freshParts).filter(({ isOf }) => awaited?.some(isOf) ?? nowMs < agentsDueAtMs(cut));
+    if (kept.length === 0) return { answer: fresh, isAwaiting: false };
+    const body = joined(target, old, kept, freshParts);
+    const { 'x-total-count': _, ...headers } = { ...old.headers, ...fresh.headers };
+    return { answer: provisional({ status: old.status, headers, body }), isAwaiting: true };
+  }
+
+  #silent(cut: OwnCut, target: string, lost: readonly Part[], reader: Reader): Promise<Silent> {
+    const asked = serviceOf(target);
+    const search = new URLSearchParams({ consistency: 'stale', limit: '1000' });
+    if (asked) search.set('service', nativeName(asked.service));
+    const key = `${search} ${reader.token ?? ''} ${lost.map((part) => part.key).sort()}`;
+    const shared = this.#shared.get(key);
+    if (shared) return shared;
+    const agoMs = this.#environment.monotonicMs() - cut.fromMs + clockMarginMs;
+    search.set('since', new Date(this.#wallMs() - agoMs).toISOString());
+    const reading = reader.get(`/v1/history?${search}`, historyBytes).then(silentIn);
+    this.#shared.set(key, reading);
+    this.#environment.after(sharedMs, () => this.#shared.delete(key));
+    return reading;
+  }
+}
+
+/** Returns when the agents of the other hosts have had their time to return. */
+function agentsDueAtMs({ untilMs }: OwnCut): number {
+  return untilMs + nodeCriticalSeconds * 1_000;
+}
+
+/** Returns the old parts that are missing or different. */
+function lostOf(old: readonly Part[], fresh: readonly Part[]): Part[] {
+  const texts = new Map(fresh.map(({ key, content }) => [key, JSON.stringify(content)]));
+  // If the answer has only other instances, those have taken over. A former primary must not appear beside its successor.
+  if (fresh.length > 0 && !old.some(({ key }) => texts.has(key))) return [];
+  return old.filter(({ key, content }) => texts.get(key) !== JSON.stringify(content));
+}
+
+function silentIn(reply: Reply | null): Silent {
+  const { changes }: Partial<HistoryPage> = reply?.status === 200 ? objectIn(reply.body) : {};
+  if (!changes) return null;
+  const latest = new Map<string, PastChange>();
+  for (const change of changes.toReversed()) latest.set(`${change.record.name}/${change.record.id}`, change);
+  return [...latest.values()]
+    .filter((change) => isSilentAfter(change) && !change.record.draining)
+    .map(({ record }) => record);
+}

@@ -1,0 +1,106 @@
+import { request } from 'node:http';
+import { expect, onTestFinished, test } from 'vitest';
+import { queryOf, startMember } from '../../api/dns/dns-member.ts';
+import { askDns, scriptedMember, startForwarder } from '../forward/bench.ts';
+
+const passing = '/v1/health/service/web?passing';
+const lists = [
+  passing,
+  '/v1/health/service/web',
+  '/v1/health/checks/web',
+  '/v1/catalog/service/web',
+  '/v1/services/web/instances?consistency=stale',
+  '/v1/services?consistency=stale',
+  '/v1/sd/prometheus?consistency=stale',
+];
+const mortal = { permanent: false, ttl: { heartbeat_interval: 1, unhealthy_after: 20, remove_after: 21 } };
+
+/** An agent that reaches a real member through a path that the test can cut. */
+async function start() {
+  const real = await startMember();
+  onTestFinished(real.stop);
+  const path = { isCut: false };
+  const relay = await scriptedMember((incoming, response) => {
+    if (path.isCut) return void response.destroy();
+    const sent = request(real.url + incoming.url, { agent: false }, (reply) =>
+      reply.pipe(response.writeHead(reply.statusCode ?? 0, reply.headers)),
+    );
+    sent.on('error', () => {}).end();
+    response.on('close', () => sent.destroy());
+  });
+  const agent = await startForwarder([relay]);
+  const report = () => agent.link.call({ method: 'GET', path: '/v1/health', isUrgent: true }).catch(() => null);
+  return {
+    ...agent,
+    real,
+    path,
+    async cutUntilExpiry(cutMs: number) {
+      path.isCut = true;
+      await report();
+      for (let step = 0; step < 120; step++) await real.clock.advance(250);
+      agent.time.nowMs += cutMs;
+      path.isCut = false;
+      await report();
+    },
+    /** Returns the last digits of the addresses or ids in each kind of answer. */
+    async seen() {
+      const texts: string[] = [];
+      for (const list of lists) texts.push((await agent.send(list)).text);
+      for (const type of ['A', 'SRV'])
+        texts.push(JSON.stringify(await askDns(agent.dnsPort, queryOf('web.service.consul', type))));
+      return new Set(texts.map((text) => [...new Set(text.match(/(?<=10\.0\.0\.|web-)\d/g))].sort().join('')));
+    },
+  };
+}
+
+test('after its own cut, the agent waits for silent instances, and applies all other changes', async () => {
+  const { real, time, send, seen, cutUntilExpiry } = await start();
+  await real.register('web', 'web-1', '10.0.0.1:80', { ...mortal, candidate: true });
+  for (const at of [2, 3]) await real.register('web', `web-${at}`, `10.0.0.${at}:80`);
+  expect(await seen()).toEqual(new Set(['123']));
+  await real.member.registry.deregister({ name: 'web', id: 'web-2' });
+  await real.register('web', 'web-4', '10.0.0.4:80');
+  await cutUntilExpiry(30_000);
+  expect(await seen()).toEqual(new Set(['134']));
+
+  const { headers, text } = await send(passing);
+  expect(JSON.parse(text)[0].Service).toMatchObject({ ID: 'web-1', Tags: [] });
+  const watched = await time.until(send(`${passing}&index=${headers['x-consul-index']}`));
+  expect(watched.text).not.toContain('web-1');
+  expect(time.nowMs).toBeGreaterThanOrEqual(45_000);
+  expect(time.nowMs).toBeLessThan(60_000);
+  time.nowMs = 60_000;
+  expect(await seen()).toEqual(new Set(['34']));
+});
+
+test.each([
+  ['stays after a cut', 30_000, false, '1'],
+  ['leaves after a short interruption', 1_000, false, ''],
+  ['does not appear beside its successor', 30_000, true, '2'],
+])('a silent sole instance %s', async (_, cutMs, hasSuccessor, expected) => {
+  const { real, seen, cutUntilExpiry } = await start();
+  await real.register('web', 'web-1', '10.0.0.1:80', mortal);
+  await seen();
+  if (hasSuccessor) await real.register('web', 'web-2', '10.0.0.2:80');
+  await cutUntilExpiry(cutMs);
+  expect(await seen()).toEqual(new Set([expected]));
+});
+
+test('no remembered answer names a leader, and a watch learns of that and of the return', async () => {
+  const { real, path, time, send } = await start();
+  const leadership = /"leader"[,\]]|leader":"?true|leader_token/;
+  await real.register('web', 'web-1', '10.0.0.1:80', { ...mortal, candidate: true });
+  const all = [...lists, '/v1/services/web?consistency=stale', '/v1/catalog/node/10.0.0.1'];
+  for (const each of all) expect((await send(each)).text, each).toMatch(leadership);
+  const before = await send(passing);
+  path.isCut = true;
+  for (const each of all) {
+    const { text } = await time.until(send(each));
+    expect([text.includes('web-1'), leadership.test(text)], each).toEqual([true, false]);
+  }
+  const beganMs = time.nowMs;
+  const during = await time.until(send(`${passing}&index=${before.headers['x-consul-index']}`));
+  expect([leadership.test(during.text), time.nowMs - beganMs < 10_000]).toEqual([false, true]);
+  path.isCut = false;
+  expect((await send(`${passing}&index=${during.headers['x-consul-index']}`)).text).toMatch(leadership);
+});
