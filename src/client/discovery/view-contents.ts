@@ -48,8 +48,8 @@ export class ViewContents {
   #nearest: NearestTable | null = null;
   /** Collects a full state while the watch delivers it. It replaces `#held` only when it is complete. */
   #arriving = new InstanceTable();
-  /** The records of the arriving state that the view does not hold, such as unhealthy ones in a view of `up` instances. */
-  #excluded = new InstanceTable();
+  /** What the arriving state says about the held instances, including those that the view no longer includes. */
+  #stillListed = new InstanceTable();
   /** True if the arriving state comes from a registry that has lost its data or was restored. */
   #isNewCluster = false;
   /** The keys come from `keyOf`. The oldest entry comes first. */
@@ -119,12 +119,12 @@ export class ViewContents {
   beginState(isNewCluster: boolean): void {
     this.#isNewCluster = isNewCluster;
     this.#arriving = new InstanceTable();
-    this.#excluded = new InstanceTable();
+    this.#stillListed = new InstanceTable();
   }
 
   addToState(record: InstanceRecord): void {
     if (this.#includes(record)) this.#arriving.set(record);
-    else if (this.#held.find(record.name, record.id)) this.#excluded.set(record);
+    if (this.#held.find(record.name, record.id)) this.#stillListed.set(record);
   }
 
   /** @param times apply to the instances that are kept, if the state comes from a new cluster */
@@ -201,14 +201,14 @@ export class ViewContents {
         this.#awaited.forget(before);
         continue;
       }
-      const record = whole.find(before.name, before.id) ?? this.#excluded.find(before.name, before.id);
+      const record = this.#stillListed.find(before.name, before.id);
       const standIn = record
         ? this.#awaited.standIn(before, { type: 'status', record })
         : this.#awaited.standInForMissing(before);
       if (standIn && this.#includes(standIn)) whole.set(standIn);
       else this.#awaited.forget(before);
     }
-    this.#excluded = new InstanceTable();
+    this.#stillListed = new InstanceTable();
   }
 
   /** Adds the last known instances of each service and region that the new cluster does not list yet. */
