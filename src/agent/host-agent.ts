@@ -6,6 +6,7 @@ import type { CaSource } from '../client/calls/member.ts';
 import { textHeaders } from '../model/consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
 import type { AgentLog } from './agent-log.ts';
+import { addressFinder, systemNetwork } from './config/address-finder.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { warnOfOtherDatacenter } from './datacenter-warning.ts';
 import { DnsFront } from './forward/dns-front.ts';
@@ -104,6 +105,7 @@ export class HostAgent {
     const store = new TakeoverStore(dataDirectory, config, log);
     this.#services = new HostServices({
       store,
+      findAddress: config.addressRule && addressFinder(config.addressRule, systemNetwork(urls)),
       link,
       environment,
       log,
@@ -115,6 +117,10 @@ export class HostAgent {
     });
     this.#http = new HttpFront({ serve: (request) => this.#serve(request), allowedHosts, limits: agentLimits, log });
     this.#dns = new DnsFront(this.#forwarding.dns, agentLimits);
+  }
+
+  get address(): string {
+    return this.#services.address;
   }
 
   /** It does not wait for a member. @throws if the agent cannot start; nothing is left running then */
@@ -180,7 +186,9 @@ export class HostAgent {
       const config: AgentConfig = { ...read, ...Object.fromEntries(fixed.map((name) => [name, old[name]])) };
       await this.#services.reload(config);
       this.#config = config;
-      const changed = fixed.filter((name) => !isDeepStrictEqual(old[name], read[name]));
+      const isFollowed = (name: string) =>
+        name === 'address' && old.addressRule && read.address === this.#services.address;
+      const changed = fixed.filter((name) => !isFollowed(name) && !isDeepStrictEqual(old[name], read[name]));
       const settings = [...new Set(changed.map((name) => fixedSettings[name]))];
       if (settings.length > 0) log.warn({ settings }, 'these settings change only when the agent restarts');
       this.#runWatches();

@@ -1,31 +1,14 @@
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { hostname, networkInterfaces } from 'node:os';
 import { inNetworks } from '../../base/networks.ts';
 import type { AgentConfig, Place, Remark } from './agent-config.ts';
 import { errorAt } from './config-file.ts';
+import type { AddressRule, Machine } from './machine.ts';
 import type { ReadSetting } from './setting-table.ts';
 import type { Settings } from './settings.ts';
 
 /** Turns the settings with addresses into IP addresses. Each function throws `ConfigError`. */
 
-/** What the defaults and the address templates need to know about the machine. */
-export interface Machine {
-  readonly hostname: string;
-  /** The addresses of the interface with the default route come first. */
-  readonly addresses: readonly { readonly interface: string; readonly address: string }[];
-}
-
-export async function thisMachine(): Promise<Machine> {
-  const routes = await readFile('/proc/net/route', 'utf8').catch(() => '');
-  const byDefault = /^(\S+)\t00000000\t/m.exec(routes)?.[1];
-  const addresses = Object.entries(networkInterfaces())
-    .flatMap(([name, all = []]) => all.map(({ address }) => ({ interface: name, address })))
-    .sort((a, b) => Number(b.interface === byDefault) - Number(a.interface === byDefault));
-  return { hostname: hostname(), addresses };
-}
-
-const isPrivate = inNetworks([
+export const isPrivate = inNetworks([
   '10.0.0.0/8',
   '172.16.0.0/12',
   '192.168.0.0/16',
@@ -41,6 +24,23 @@ const isWildcard = (address: string): boolean => address === '0.0.0.0' || addres
 
 /** Returns the address at which other machines reach this one. */
 export function advertisedAddress(settings: Settings, machine: Machine): string {
+  return configuredAddress(settings, machine) ?? guessedAddress(machine);
+}
+
+/** Returns `undefined` if the files name the address itself. The machine need not have that address, as behind NAT. */
+export function addressRuleOf(settings: Settings, atStart: Machine): AddressRule | undefined {
+  if (!configuredAddress(settings, atStart)) return 'detected';
+  if (!(settings.text('advertise_addr') || settings.text('bind_addr'))?.includes('{{')) return undefined;
+  return (machine) => {
+    try {
+      return advertisedAddress(settings, machine);
+    } catch {
+      return null;
+    }
+  };
+}
+
+function configuredAddress(settings: Settings, machine: Machine): string | undefined {
   for (const name of ['advertise_addr', 'bind_addr'] as const) {
     const [address, second] = ipAddresses(settings, name, machine);
     if (second) throw settings.error(name, `${name} has several addresses. Keep only one.`);
@@ -52,6 +52,10 @@ export function advertisedAddress(settings: Settings, machine: Machine): string 
       );
     }
   }
+  return undefined;
+}
+
+export function guessedAddress(machine: Machine): string {
   const usable = usableAddresses(machine).filter((address) => !isLoopbackAddress(address));
   return usable.find(isPrivate) ?? usable[0] ?? '127.0.0.1';
 }

@@ -1,5 +1,7 @@
 /** What the host agent takes from the configuration files of a Consul agent. */
 
+import type { AddressRule } from './machine.ts';
+
 export interface AgentConfig {
   /** The files that were read, in the order in which they were merged. */
   readonly files: readonly string[];
@@ -11,6 +13,7 @@ export interface AgentConfig {
    * machine. It is 127.0.0.1 if the machine has no other address.
    */
   readonly address: string;
+  readonly addressRule?: AddressRule | undefined;
   /** The IP addresses on which HTTP listens: `addresses.http`, `client_addr` or 127.0.0.1. */
   readonly httpAddresses: readonly string[];
   /** The IP addresses on which DNS listens: `addresses.dns`, `client_addr` or 127.0.0.1. */

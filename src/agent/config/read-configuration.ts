@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
-import { advertisedAddress, listenAddresses, type Machine, recursorsOf, thisMachine } from './addresses.ts';
+import { addressRuleOf, advertisedAddress, listenAddresses, recursorsOf } from './addresses.ts';
 import type { AgentConfig, Remark } from './agent-config.ts';
 import { type ConfigFile, errorAt, parseConfigFile } from './config-file.ts';
 import { Definitions, isToken, tokenRule } from './definitions.ts';
+import { type Machine, thisMachine } from './machine.ts';
 import { filesAt, textOfFile } from './saved-files.ts';
 import type { ReadSetting } from './setting-table.ts';
 import { Settings } from './settings.ts';
@@ -64,6 +65,7 @@ function merged(files: readonly ConfigFile[], machine: Machine): Omit<AgentConfi
       ) ?? machine.hostname,
     nodeMeta: nodeMetaOf(settings),
     address: advertisedAddress(settings, machine),
+    addressRule: addressRuleOf(settings, machine),
     httpAddresses,
     dnsAddresses,
     httpPort: httpAddresses.length > 0 ? settings.port('ports.http', 8500) : null,

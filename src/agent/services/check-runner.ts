@@ -15,7 +15,12 @@ export type Probe = (check: OwnedCheck, signal: AbortSignal) => Promise<Result |
 export interface SavedResult extends Result {
   /** The result of `subjectOf`. */
   readonly subject: string;
+  /** The part of a TTL that has passed. */
+  readonly ageMs?: number | undefined;
 }
+
+/** Replaces a result that is too old. The first new result ends it, whatever the thresholds are. */
+export const noCurrentResult: Result = { status: 'critical', output: 'No result since the agent was stopped' };
 
 export interface CheckEvents {
   /** The check has its first result, or another status. A change of the output alone is no event. */
@@ -30,6 +35,7 @@ interface Running {
   /** It is absent while the check has only its initial status. */
   result: Result | undefined;
   readonly ending: AbortController;
+  ttlBeganAtMs?: number;
   cancelExpiry?: (() => void) | undefined;
   cancelRemoval?: (() => void) | undefined;
 }
@@ -52,10 +58,7 @@ export class CheckRunner {
     this.#events = events;
   }
 
-  /**
-   * Runs exactly these checks. A check keeps its result while it has the same target. A restored TTL check gets its whole
-   * TTL again, because its program could not report while the agent was down.
-   */
+  /** Runs exactly these checks. A check keeps its result while it has the same target. */
   run(checks: readonly OwnedCheck[], saved: readonly SavedResult[] = []): void {
     const ids = new Set(checks.map(({ id }) => id));
     for (const [id, running] of this.#running) {
@@ -63,7 +66,7 @@ export class CheckRunner {
       end(running);
       this.#running.delete(id);
     }
-    const restored = new Map(saved.map(({ subject, ...result }) => [subject, result]));
+    const restored = new Map(saved.map(({ subject, ageMs, ...result }) => [subject, { result, ageMs }]));
     for (const check of checks) {
       const before = this.#running.get(check.id);
       if (before?.check === check) continue;
@@ -74,8 +77,8 @@ export class CheckRunner {
         continue;
       }
       if (before) end(before);
-      const result = isSameSubject ? before.result : restored.get(subject);
-      this.#begin({ check, subject, result, ending: new AbortController() });
+      const result = isSameSubject ? before.result : restored.get(subject)?.result;
+      this.#begin({ check, subject, result, ending: new AbortController() }, restored.get(subject)?.ageMs);
     }
   }
 
@@ -95,7 +98,12 @@ export class CheckRunner {
   }
 
   get saved(): readonly SavedResult[] {
-    return [...this.#running.values()].flatMap(({ subject, result }) => (result ? [{ subject, ...result }] : []));
+    return [...this.#running.values()].flatMap(({ check, subject, result, ttlBeganAtMs }) => {
+      const ageMs = ttlBeganAtMs === undefined ? undefined : this.#environment.monotonicMs() - ttlBeganAtMs;
+      // The first status of a TTL check expires like a result.
+      const counts = result || (check.kind === 'ttl' && check.initialStatus !== 'critical');
+      return counts ? [{ subject, ageMs, ...this.resultOf(check) }] : [];
+    });
   }
 
   /** Kills the running scripts. The results stay readable. */
@@ -103,10 +111,10 @@ export class CheckRunner {
     for (const running of this.#running.values()) end(running);
   }
 
-  #begin(running: Running): void {
+  #begin(running: Running, ageMs?: number): void {
     this.#running.set(running.check.id, running);
     this.#removeIfOverdue(running);
-    if (running.check.kind === 'ttl') this.#expireLater(running);
+    if (running.check.kind === 'ttl') this.#expireLater(running, ageMs);
     else void this.#repeat(running);
   }
 
@@ -122,16 +130,17 @@ export class CheckRunner {
       const probed = await probing;
       if (signal.aborted) return;
       // The thresholds protect only a real result, which `Streak` knows by its output. A script need not print anything.
-      const stored = { status: this.resultOf(running.check).status, output: running.result ? 'probed' : '' };
+      const stored = { status: this.resultOf(running.check).status, output: hasResult(running) ? 'probed' : '' };
       const next = probed && streak.add(options, probed, stored);
       if (next) this.#set(running, next as Result);
       await sleep(this.#environment, options.interval * 1_000, signal);
     }
   }
 
-  #expireLater(running: Running): void {
+  #expireLater(running: Running, ageMs = 0): void {
+    running.ttlBeganAtMs = this.#environment.monotonicMs() - ageMs;
     running.cancelExpiry?.();
-    running.cancelExpiry = this.#environment.after(running.check.options.timeout * 1_000, () => {
+    running.cancelExpiry = this.#environment.after(running.check.options.timeout * 1_000 - ageMs, () => {
       const last = running.result?.output;
       const output = last && !last.startsWith('TTL expired') ? ` (last output before timeout follows): ${last}` : '';
       this.#set(running, { status: 'critical', output: `TTL expired${output}` });
@@ -139,7 +148,7 @@ export class CheckRunner {
   }
 
   #set(running: Running, { status, output }: Result): void {
-    const hasChanged = running.result?.status !== status;
+    const hasChanged = !hasResult(running) || running.result?.status !== status;
     running.result = { status, output: asOutput(output) };
     if (!hasChanged) return;
     this.#removeIfOverdue(running);
@@ -156,6 +165,10 @@ export class CheckRunner {
       running.cancelRemoval ??= this.#environment.after(options.remove_after * 1_000, remove);
     }
   }
+}
+
+function hasResult({ result }: Running): boolean {
+  return result !== undefined && result.output !== noCurrentResult.output;
 }
 
 function end({ ending, cancelExpiry, cancelRemoval }: Running): void {

@@ -53,9 +53,21 @@ export class Heartbeats {
     this.#ending.abort();
   }
 
+  /** Ends the batches that are still trying to reach a member, because they name an instance that is outdated now. */
+  recall(): void {
+    if (this.#ending.signal.aborted) return;
+    this.#ending.abort();
+    this.#ending = new AbortController();
+    if (this.#pending.size > 0) this.#sendAll();
+  }
+
   #beat(intervals: number): void {
     this.#cancel = this.#environment.after(intervals * nodeHeartbeatSeconds * 1_000, () => this.#beat(1));
     this.#events.onBeat();
+    this.#sendAll();
+  }
+
+  #sendAll(): void {
     const batches = new Map<string | undefined, HeartbeatTarget[]>();
     for (const { token, target } of this.#events.leases()) batches.set(token, [...(batches.get(token) ?? []), target]);
     for (const [token, targets] of batches) void this.#send(token, targets);

@@ -28,6 +28,7 @@ export interface HostServicesOptions {
   /** Ends the process. It is called after `leave` has succeeded for a caller of `agent/leave`. */
   readonly onLeave: () => void;
   readonly token?: HostParts['token'];
+  readonly findAddress?: HostParts['findAddress'];
   /** The simulator replaces the data directory and the targets of the checks. */
   readonly store?: Store;
   readonly probe?: Probe;
@@ -41,10 +42,10 @@ export class HostServices {
   readonly #endpoints: readonly Endpoint[];
 
   constructor(options: HostServicesOptions) {
-    const { link, environment, log, dataDirectory, config, token, onReload, onLeave } = options;
+    const { link, environment, log, dataDirectory, config, token, findAddress, onReload, onLeave } = options;
     const { store = new DiskStore(dataDirectory, log), probe = systemProbe(environment) } = options;
     const members = new MemberCalls(link, environment);
-    const host = new Host({ members, environment, log, store, probe, token }, config);
+    const host = new Host({ members, environment, log, store, probe, token, findAddress }, config);
     this.#host = host;
     this.#endpoints = [
       ...writeEndpoints(host),
@@ -52,6 +53,9 @@ export class HostServices {
       write('reload', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
         await onReload().catch((error) => Promise.reject(new Refusal(500, errorText(error))));
+        const refused = host.refusedFiles.join(' ');
+        if (refused)
+          throw new Refusal(500, `The configuration is reloaded, but not all of it is in effect. ${refused}`);
       }),
       write('leave', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
@@ -59,6 +63,10 @@ export class HostServices {
         onLeave();
       }),
     ];
+  }
+
+  get address(): string {
+    return this.#host.node.address;
   }
 
   get claimId(): string {

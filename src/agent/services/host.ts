@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/environment.ts';
 import { unknown } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
@@ -17,8 +17,10 @@ import { Drains } from './drains.ts';
 import { Inventory } from './inventory.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
 import { FormerNode } from './node/former-node.ts';
+import { type FindAddress, NodeAddress } from './node/node-address.ts';
 import { type Log, Problems } from './problems.ts';
 import { nodeSlot, type Outcome, Registrar } from './registrar.ts';
+import { canBeClone, currentResults } from './saved-state.ts';
 import type { Saved, Store } from './store.ts';
 
 /** The most changes that may wait for a member at once. Results of TTL checks do not count, and are never refused. */
@@ -26,6 +28,11 @@ export const maxWaitingChanges = 1_000;
 
 /** Results and leases are saved after this delay, so that a flapping check cannot keep the disk busy. */
 const saveDelayMs = 200;
+
+/** A report that only renews a TTL is saved if the last save is this old. */
+const saveRenewalMs = 60_000;
+
+const confirmMs = 1_000;
 
 export type HostConfig = Pick<
   AgentConfig,
@@ -39,6 +46,8 @@ export interface HostParts {
   readonly log: Log;
   readonly store: Store;
   readonly probe: Probe;
+  /** Without this function, the node keeps the address of its configuration. */
+  readonly findAddress?: FindAddress | undefined;
   /** Returns the token from the agent's options, which has priority over the tokens in the files. */
   readonly token?: (() => string | undefined) | undefined;
 }
@@ -55,6 +64,8 @@ export class Host {
   readonly cluster: ClusterFacts;
   readonly drains: Drains;
   readonly #former: FormerNode;
+  readonly #address: NodeAddress;
+  readonly #stopping = new AbortController();
   readonly #parts: HostParts;
   readonly #problems: Problems;
   readonly #callers: Callers;
@@ -65,6 +76,7 @@ export class Host {
     async () => {},
   );
   #cancelSave: (() => void) | undefined;
+  #savedAtMs = 0;
   #waitingChanges = 0;
   /** The requests for a maintenance of the node on which the members are deciding. */
   readonly #nodeDrains = new Set<object>();
@@ -77,6 +89,7 @@ export class Host {
     this.cluster = new ClusterFacts(members, environment);
     this.drains = new Drains(members, environment, () => this.node);
     this.#former = new FormerNode(members, environment, () => this.#saveSoon());
+    this.#address = new NodeAddress(config.address, parts.findAddress, log);
     this.#parts = parts;
     this.#problems = new Problems(log);
     this.#callers = new Callers(members, environment);
@@ -96,6 +109,7 @@ export class Host {
     });
     this.#registrar = new Registrar(members, environment, this.#problems, {
       node: () => this.node,
+      hasAddress: () => !this.#address.isLost,
       instanceOf: (key) => this.#instanceIn(this.inventory, key),
       tokenFor: (key, stored) => this.#tokenOfOwner(key, stored),
       onChange: () => this.#saveSoon(),
@@ -107,12 +121,20 @@ export class Host {
   }
 
   get node(): HostNode {
-    const { nodeName: name, address, nodeMeta: meta } = this.config;
-    return { name, address, meta, version };
+    const { nodeName: name, nodeMeta: meta } = this.config;
+    return { name, address: this.#address.value, meta, version };
   }
 
   get nodeRefusal(): Refusal | null {
     return this.#registrar.nodeRefusal;
+  }
+
+  /** Says for each service from a file that the members refuse why they do. */
+  get refusedFiles(): readonly string[] {
+    return this.inventory.record.services.flatMap(({ id, name, isFromFile }) => {
+      const cause = isFromFile && this.#registrar.refusalOf(id);
+      return cause ? [`The members refuse the service ${JSON.stringify(name)}: ${cause}`] : [];
+    });
   }
 
   resultOf(check: OwnedCheck): Result {
@@ -120,11 +142,16 @@ export class Host {
   }
 
   async start(): Promise<void> {
-    const { store } = this.#parts;
-    const { saved, isSameBoot = false } = (await store.open()) ?? {};
+    const { store, environment } = this.#parts;
+    const opened = await store.open();
+    const saved = opened?.saved;
+    await this.#address.start(opened?.isCopy && opened.isSameBoot ? undefined : saved?.node.address);
+    const isSameBoot = !!opened?.isSameBoot && !canBeClone(opened, this.node);
+    // A mere suspicion of a clone must not drop what running programs have registered.
+    const keepsPrograms = isSameBoot || (opened?.isSameBoot && !opened.isCopy);
     const before = new Inventory(saved?.inventory);
     try {
-      this.inventory = (isSameBoot ? before : before.afterReboot()).withFiles(this.config);
+      this.inventory = (keepsPrograms ? before : before.afterReboot()).withFiles(this.config);
     } catch (error) {
       await store.close();
       throw error;
@@ -132,11 +159,11 @@ export class Host {
     this.#isOpen = true;
     this.#isRunning = true;
     this.cluster.datacenter = saved?.datacenter ?? null;
-    this.#checks.run(this.inventory.checks, isSameBoot ? saved?.results : []);
+    this.#checks.run(this.inventory.checks, opened && isSameBoot ? currentResults(opened, this.inventory.checks) : []);
     // The id needs no disk, so an agent that has lost its file, or cannot write it, still keeps its name through a restart.
     const id = createHash('sha256').update(`${store.origin()} ${this.node.address}`).digest('hex').slice(0, 32);
     // A clone of the machine has its data directory too, but another address.
-    const previous = saved?.node.address === this.node.address ? saved.claim?.id : undefined;
+    const previous = saved?.node.address === this.node.address && !this.#address.isLost ? saved.claim?.id : undefined;
     this.claim = (isSameBoot && saved?.claim) || { id, previous };
     // A heartbeat would revive the old results after a reboot, and would keep the old address after a move.
     const keepsLeases = isSameBoot && saved?.node.name === this.node.name && saved.node.address === this.node.address;
@@ -147,10 +174,24 @@ export class Host {
       instances.set(key, { ...instances.get(key), key, token });
     this.#registrar.start([...instances.values()]);
     if (saved && isSameBoot) this.#removeFormer(saved);
+    void this.#address.follow(environment, this.#stopping.signal, () => {
+      // A machine that has booted without an address shows only now that it is no clone.
+      if (!isSameBoot && saved?.node.address === this.node.address) this.claim = { id, previous: saved.claim?.id };
+      this.#registrar.move();
+      this.#saveSoon();
+    });
+    void this.#keepConfirming();
     // The datacenter must be known before an outage, because a program that starts in the outage needs it.
     void this.cluster.refresh().then(() => this.#saveSoon());
     // A full disk must not take the services of the files out of the registry.
     await this.#saving.result().catch(() => {});
+  }
+
+  async #keepConfirming(): Promise<void> {
+    while (this.#isRunning) {
+      this.#parts.store.confirm();
+      await sleep(this.#parts.environment, confirmMs, this.#stopping.signal);
+    }
   }
 
   /** This runs only on the same boot, because a clone with a name of its own must not remove its original. */
@@ -161,7 +202,7 @@ export class Host {
     this.#former.start([...former, ...left].filter((each) => each.node !== this.node.name.toLowerCase()));
   }
 
-  /** The name and the address of the node change only with a restart. @throws ConfigError */
+  /** A reload changes neither the name nor the address of the node. @throws ConfigError */
   async reload(config: HostConfig): Promise<void> {
     this.#requireRunning();
     const before = this.inventory;
@@ -177,6 +218,7 @@ export class Host {
   async stop(): Promise<void> {
     if (!this.#isRunning) return;
     this.#isRunning = false;
+    this.#stopping.abort();
     this.#checks.stop();
     this.#registrar.stop();
     this.#former.stop();
@@ -291,6 +333,7 @@ export class Host {
     if (this.inventory.check(id)?.serviceId !== check.serviceId) throw unknown('check', id);
     const before = this.resultOf(check).status;
     this.#checks.report(id, result);
+    if (this.#parts.environment.monotonicMs() - this.#savedAtMs > saveRenewalMs) this.#saveSoon();
     // A program can then read its new status from the members, as in Consul.
     if (before !== result.status) await this.#forCaller(this.#update(check.serviceId));
   }
@@ -400,6 +443,7 @@ export class Host {
 
   async #write(): Promise<void> {
     if (!this.#isOpen) return;
+    this.#savedAtMs = this.#parts.environment.monotonicMs();
     const { name, address } = this.node;
     const state = { inventory: this.inventory.record, results: this.#checks.saved, instances: this.#registrar.saved };
     try {

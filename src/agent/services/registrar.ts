@@ -1,13 +1,11 @@
 /**
  * The registrar keeps the members' copy of a host equal to the agent's. Each instance has a slot, which sends one write at
  * a time and retries by itself, so a slow or refused instance delays no other. A slot's key is the id of its service, and
- * is empty for the node's own instance.
+ * is empty for the node's own instance. `slot.ts` has the diagram of a slot's states.
  */
 
-import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
-import { hashOf } from '../../model/consul/mapping.ts';
 import { type HostedInstance, type HostedResult, hostedPath } from '../../model/nodes/hosted.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
@@ -16,6 +14,7 @@ import { Heartbeats } from './heartbeats.ts';
 import { type MemberCalls, Refusal, untilAborted } from './member-calls.ts';
 import { lastingRefusalOfNode } from './node/node-refusals.ts';
 import type { Problems } from './problems.ts';
+import { definitionOf, type SavedInstance, Slot } from './slot.ts';
 import { agentParameter, findStrays } from './strays.ts';
 
 export const nodeSlot = '';
@@ -35,18 +34,11 @@ const longestNodeRetryMs = 5_000;
 /** The agent asks this often whether a stored maintenance that the members have refused can begin now. */
 const refusedDrainMs = 10_000;
 
-export interface SavedInstance {
-  readonly key: string;
-  /** The token of the instance's last owner. It is needed to remove the instance after the agent has forgotten it. */
-  readonly token?: string | undefined;
-  readonly target?: HeartbeatTarget | undefined;
-  /** The hash of the service's definition that a member has last accepted. */
-  readonly accepted?: string | undefined;
-}
-
 /** What the registrar needs to know of the host. */
 export interface Registered {
   node(): HostNode;
+  /** Whether the machine has the address of the node. */
+  hasAddress(): boolean;
   /** Returns how the instance should be now, or `null` if it should not exist. */
   instanceOf(key: string): HostedInstance | null;
   /** Returns the token to send for the token that a slot has stored. */
@@ -71,40 +63,6 @@ export interface Outcome {
   readonly drainRefusal?: string | undefined;
 }
 
-class Slot {
-  readonly key: string;
-  readonly lane = new OneAtATime();
-  token: string | undefined;
-  target: HeartbeatTarget | undefined;
-  accepted: string | undefined;
-  /** The members refuse the owner's token, so the heartbeats use the agent's. */
-  isOwnerRefused = false;
-  /** The token for which the members have refused the last write of the agent's own. */
-  refused: { readonly token: string | undefined } | undefined;
-  /** Why the members refused the maintenance in the last write. This is no failure, so results are still sent at once. */
-  drainRefusal: string | undefined;
-  /** Whether the members may have the instance, even if its lease is unknown. */
-  wasWritten = false;
-  /** A heartbeat has shown that the members need the instance again, as they do after a restart of the cluster. */
-  isLost = false;
-  /** A write is in progress that can be waiting behind the writes of programs. */
-  canBeQueued = false;
-  /** The number of tasks that wait or run in the lane. */
-  users = 0;
-  failures = 0;
-  /** The instance has changed since the latest attempt read it, and no write waits in the lane for that change. */
-  isBehind = false;
-  /** The write of the agent's own that waits in the lane. Further changes need no further write. */
-  next: Promise<void> | undefined;
-  /** The write of the agent's own that is in progress. */
-  attempt: AbortController | undefined;
-  cancelTimer = () => {};
-
-  constructor(key: string) {
-    this.key = key;
-  }
-}
-
 export class Registrar {
   readonly #members: MemberCalls;
   readonly #environment: Environment;
@@ -126,9 +84,11 @@ export class Registrar {
     this.#host = host;
     this.#heartbeats = new Heartbeats(members, environment, problems, {
       leases: () =>
-        [...this.#slots.values()].flatMap(({ key, token, target, isOwnerRefused }) =>
-          target ? [{ target, token: isOwnerRefused ? undefined : host.tokenFor(key, token) }] : [],
-        ),
+        [...this.#slots.values()]
+          .filter((slot) => this.#vouchesFor(slot))
+          .flatMap(({ key, token, target, isOwnerRefused }) =>
+            target ? [{ target, token: isOwnerRefused ? undefined : host.tokenFor(key, token) }] : [],
+          ),
       onBeat: () => this.#retryWithNewTokens(),
       onLost: (target) => this.#onLost(target),
       onRefused: (target) => this.#onRefused(target),
@@ -140,12 +100,13 @@ export class Registrar {
     });
   }
 
-  /** The saved leases get their heartbeats at once, before any instance is written. */
+  /** The saved leases of serving instances get their heartbeats at once, before any instance is written. */
   start(instances: readonly SavedInstance[]): void {
     this.#isRunning = true;
     this.#name = 'unconfirmed';
-    for (const { key, token, target, accepted } of instances)
-      Object.assign(this.#slot(key), { token, target, accepted, wasWritten: true });
+    const { address } = this.#host.node();
+    for (const { key, token, target, accepted, service } of instances)
+      Object.assign(this.#slot(key), { token, target, accepted, service, address, wasWritten: true });
     this.#heartbeats.start();
     void this.#confirmName();
     for (const slot of this.#slots.values()) if (slot.key !== nodeSlot) void this.#sync(slot);
@@ -161,7 +122,21 @@ export class Registrar {
   }
 
   get saved(): readonly SavedInstance[] {
-    return [...this.#slots.values()].map(({ key, token, target, accepted }) => ({ key, token, target, accepted }));
+    return [...this.#slots.values()].map((slot) => slot.saved);
+  }
+
+  /** Why the members refuse the current definition of a service, if they do. */
+  refusalOf(key: string): string | undefined {
+    return this.#slots.get(key)?.refusal;
+  }
+
+  /** Sends every instance with the node's new address. A write in progress may wait on a connection from the old one. */
+  move(): void {
+    this.#heartbeats.recall();
+    for (const slot of this.#slots.values()) {
+      if (!slot.next) slot.attempt?.abort();
+      void this.#sync(slot);
+    }
   }
 
   /** Sets the token that the heartbeats and writes of an instance use from now on. */
@@ -186,7 +161,8 @@ export class Registrar {
   /** Sends an instance that has changed, unless its slot waits for a retry. Resolves after the attempt, even if it failed. */
   async update(key: string): Promise<void> {
     const slot = this.#slot(key);
-    if (slot.failures === 0) await this.#sync(slot);
+    if (this.#members.isCutOff && !this.#vouchesFor(slot)) this.#heartbeats.recall();
+    if (slot.failures === 0 || slot.refusal) await this.#sync(slot);
     else slot.isBehind = true;
   }
 
@@ -247,6 +223,10 @@ export class Registrar {
     }
   }
 
+  #vouchesFor(slot: Slot): boolean {
+    return this.#host.hasAddress() && (slot.key === nodeSlot || !slot.isOutdated(this.#host.instanceOf(slot.key)));
+  }
+
   #slot(key: string): Slot {
     const slot = this.#slots.get(key) ?? new Slot(key);
     this.#slots.set(key, slot);
@@ -283,7 +263,10 @@ export class Registrar {
         this.#succeed(slot);
         if (key === nodeSlot) void this.#removeStrays();
       } catch (error) {
-        if (instance || !(error instanceof Refusal && error.isLasting)) return this.#retry(slot, error);
+        const isRefused = error instanceof Refusal && error.isLasting;
+        slot.refusal = isRefused && instance?.service ? error.message : undefined;
+        if (instance && isRefused) await this.#writeWithoutEdit(slot, instance, attempt.signal);
+        if (instance || !isRefused) return this.#retry(slot, error);
         // The instance gets no more heartbeats, so it becomes critical. `#removeStrays` tries again with the agent's token.
         this.#problems.begin(`write ${key}`, 'the members refuse to remove a service', {
           id: key,
@@ -325,6 +308,14 @@ export class Registrar {
     }
   }
 
+  /** The instance that the members have accepted earlier stays in lookups, so it needs the current results. */
+  async #writeWithoutEdit(slot: Slot, edited: HostedInstance, signal: AbortSignal): Promise<void> {
+    const [accepted, { refused }] = [slot.withoutEdit(edited), slot];
+    // After a failure, the retry of the edit comes here again.
+    if (accepted) await this.#writeForOwner(slot, accepted, signal).catch(() => {});
+    slot.refused = refused;
+  }
+
   async #write(slot: Slot, instance: HostedInstance | null, token: string | undefined, signal?: AbortSignal) {
     const isNode = slot.key === nodeSlot;
     if (!isNode && this.#name !== 'ours') throw new NoMemberError('The node is not registered yet.');
@@ -334,10 +325,12 @@ export class Registrar {
       if (!isNode) await this.#members.send({ method: 'PUT', path, token, signal });
       else if (slot.target)
         await this.#members.send({ method: 'DELETE', path: `/v1/services/${name}/${id}`, token }).catch(unlessMissing);
-      slot.accepted = undefined;
+      slot.noteAccepted(null);
       slot.drainRefusal = undefined;
       return this.#setTarget(slot, undefined);
     }
+    if (!this.#host.hasAddress()) throw new NoMemberError('The machine has no address that other machines can reach.');
+    slot.noteSent(instance);
     const isRecovery = slot.isLost || (isNode && this.#name !== 'ours');
     slot.canBeQueued = !isRecovery;
     try {
@@ -345,7 +338,7 @@ export class Registrar {
       const { name, id, lease_id, drain_refusal } = await this.#members.send<HostedResult>(request);
       slot.drainRefusal = drain_refusal;
       slot.wasWritten = true;
-      slot.accepted = definitionOf(instance);
+      slot.noteAccepted(instance);
       if (isNode) this.nodeRefusal = null;
       slot.isLost = false;
       this.#setTarget(slot, { name, id, lease_id });
@@ -405,6 +398,7 @@ export class Registrar {
 
   #succeed(slot: Slot): void {
     slot.failures = 0;
+    slot.refusal = undefined;
     const message =
       slot.key === nodeSlot ? 'the node is registered' : 'the members have the current state of a service';
     this.#problems.end(`write ${slot.key}`, message, slot.key === nodeSlot ? {} : { id: slot.key });
@@ -469,10 +463,6 @@ export class Registrar {
     const strays = await findStrays(this.#members, this.#host.node(), isKnown).catch(() => []);
     if (this.#isRunning) for (const id of strays) void this.#sync(this.#slot(id));
   }
-}
-
-function definitionOf({ service }: HostedInstance): string {
-  return hashOf(JSON.stringify(service));
 }
 
 function unlessMissing(error: unknown): void {

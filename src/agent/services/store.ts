@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { mkdir, open, readFile, rename } from 'node:fs/promises';
+import { mkdir, open, readFile, rename, stat, utimes } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { join, resolve } from 'node:path';
 import { errorText } from '../../base/text/error-text.ts';
@@ -9,7 +9,7 @@ import { lockDirectory } from './directory-lock.ts';
 import type { InventoryRecord } from './inventory.ts';
 import type { FormerInstance } from './node/former-node.ts';
 import type { Log } from './problems.ts';
-import type { SavedInstance } from './registrar.ts';
+import type { SavedInstance } from './slot.ts';
 
 /** What an agent keeps through a restart. */
 export interface Saved {
@@ -27,6 +27,12 @@ export interface Opened {
   readonly saved: Saved;
   /** Whether the machine has not been rebooted since the state was saved. */
   readonly isSameBoot: boolean;
+  /** Whether the state was saved in another directory. Release 0.3 did not record its directory. */
+  readonly isCopy?: boolean | undefined;
+  /** The time since the last `save`, within one boot. */
+  readonly ageMs?: number;
+  /** The time since the last `save` or `confirm`. */
+  readonly stoppedMs?: number;
 }
 
 export interface Store {
@@ -36,6 +42,8 @@ export interface Store {
   open(): Promise<Opened | null>;
   /** The caller starts a save only after the previous save has ended. */
   save(saved: Saved): Promise<void>;
+  /** Notes that the saved state is still current, so that even a killed agent learns how long it was stopped. */
+  confirm(): void;
   close(): Promise<void>;
 }
 
@@ -43,6 +51,8 @@ interface Boot {
   /** Only Linux has a boot id. On other systems it is empty, and a lower uptime shows a reboot. */
   readonly id: string;
   readonly uptimeSeconds: number;
+  /** The device and the inode of the data directory. */
+  readonly directory?: string;
 }
 
 const format = 1;
@@ -54,6 +64,10 @@ export class DiskStore implements Store {
   readonly #log: Log;
   readonly #bootIdPath: string;
   #bootId = '';
+  #directoryId = '';
+  /** It is false until the latest save has succeeded. */
+  #canConfirm = false;
+  #isConfirming = false;
   #unlock: (() => Promise<void>) | undefined;
 
   constructor(directory: string, log: Log, bootIdPath = '/proc/sys/kernel/random/boot_id') {
@@ -72,6 +86,8 @@ export class DiskStore implements Store {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
       this.#unlock = await lockDirectory(this.#directory);
       this.#bootId = (await readFile(this.#bootIdPath, 'utf8').catch(() => '')).trim();
+      const { dev, ino } = await stat(this.#directory, { bigint: true });
+      this.#directoryId = `${dev} ${ino}`;
       return await this.#read();
     } catch (error) {
       await this.close();
@@ -99,11 +115,31 @@ export class DiskStore implements Store {
     }
     if (content.format !== format) throw new Error('a newer release of the agent has written it');
     const { boot, saved } = content;
-    return { saved, isSameBoot: boot.id === this.#bootId && (boot.id !== '' || boot.uptimeSeconds <= uptime()) };
+    // If the clock was set back, the stop counts as long.
+    const stoppedMs = Math.abs(Date.now() - (await stat(this.#path)).mtimeMs);
+    return {
+      saved,
+      isSameBoot: boot.id === this.#bootId && (boot.id !== '' || boot.uptimeSeconds <= uptime()),
+      isCopy: boot.directory === undefined ? undefined : boot.directory !== this.#directoryId,
+      ageMs: Math.max(stoppedMs, (uptime() - boot.uptimeSeconds) * 1_000),
+      stoppedMs,
+    };
+  }
+
+  confirm(): void {
+    if (!this.#canConfirm || this.#isConfirming) return;
+    this.#isConfirming = true;
+    const done = () => {
+      this.#isConfirming = false;
+    };
+    // A failure only makes the next start wait for new results.
+    utimes(this.#path, new Date(), new Date()).then(done, done);
   }
 
   async save(saved: Saved): Promise<void> {
-    const content = JSON.stringify({ format, boot: { id: this.#bootId, uptimeSeconds: uptime() }, saved });
+    this.#canConfirm = false;
+    const boot: Boot = { id: this.#bootId, uptimeSeconds: uptime(), directory: this.#directoryId };
+    const content = JSON.stringify({ format, boot, saved });
     const temporary = `${this.#path}.new`;
     const file = await open(temporary, 'w', 0o600);
     try {
@@ -113,6 +149,7 @@ export class DiskStore implements Store {
       await file.close();
     }
     await rename(temporary, this.#path);
+    this.#canConfirm = true;
     if (process.platform === 'win32') return;
     const directory = await open(this.#directory, 'r');
     await directory.sync().finally(() => directory.close());

@@ -79,7 +79,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   await agent.start().catch((error: unknown) => {
     throw new CommandError(errorText(error), exitCodes.failure, error instanceof StartError ? error.hint : null);
   });
-  log.info({ address: config.address, http: agent.httpPort, dns: agent.dnsPort }, 'the agent is ready');
+  log.info({ address: agent.address, http: agent.httpPort, dns: agent.dnsPort }, 'the agent is ready');
   const reason = await Promise.race([signals.first, terminalClosed, agent.left.then(() => null)]);
   if (reason === null) log.info('stopping; the node has left');
   else log.info({ reason }, 'stopping; the services stay registered');

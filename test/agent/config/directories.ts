@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import type { Machine } from '../../../src/agent/config/addresses.ts';
+import type { Machine } from '../../../src/agent/config/machine.ts';
 import type { AgentConfig } from '../../../src/agent/config/agent-config.ts';
 import { readConfiguration } from '../../../src/agent/config/read-configuration.ts';
 

@@ -32,9 +32,9 @@ async function withSavedState() {
 test('keeps the state in a private file, and notices a reboot', async () => {
   const { file, bootId, reopen } = await withSavedState();
   expect(statSync(file).mode & 0o777).toBe(0o600);
-  expect(await reopen()).toEqual({ saved, isSameBoot: true });
+  expect(await reopen()).toMatchObject({ saved, isSameBoot: true });
   writeFileSync(bootId, 'second');
-  expect(await reopen()).toEqual({ saved, isSameBoot: false });
+  expect(await reopen()).toMatchObject({ saved, isSameBoot: false });
 });
 
 test.each([

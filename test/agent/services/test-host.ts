@@ -30,6 +30,8 @@ export class TestHost {
   /** The members respond as those of a release without host agents. */
   isUnsupported = false;
   isRebooted = false;
+  /** The address of the machine, if it is not that of the configuration. `null` stands for none. */
+  address: string | null | undefined;
   services!: HostServices;
 
   constructor(member: Secured | null, config: Partial<HostConfig> = {}) {
@@ -57,11 +59,13 @@ export class TestHost {
       ...{ link: this.#link, environment: this.time, log, dataDirectory: this.directory.path, config: this.config },
       onReload: () => this.services.reload(this.config),
       onLeave() {},
+      findAddress: async () => (this.address === undefined ? this.config.address : this.address),
       store: {
         origin: () => `${disk.origin()} ${this.isRebooted}`,
         open: () =>
           disk.open().then((opened) => (opened && this.isRebooted ? { ...opened, isSameBoot: false } : opened)),
         save: (saved) => disk.save(saved),
+        confirm: () => disk.confirm(),
         close: () => disk.close(),
       },
     });

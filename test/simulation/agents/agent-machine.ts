@@ -49,6 +49,7 @@ export class AgentMachine {
   /** While this is set, the packets between the agent and all members are lost. */
   isCut = false;
   probe: Probe = async () => ({ status: 'passing', output: 'Connected' });
+  findAddress: () => string = () => this.#config.address;
   /** A member takes this long for each request other than a heartbeat or a probe, as it does under load. */
   slownessMs = 0;
   /** While this is set, every member refuses the agent's connections. */
@@ -61,6 +62,8 @@ export class AgentMachine {
   #config: HostConfig;
   #boot = 0;
   #savedInBoot = 0;
+  #savedAtMs = 0;
+  #confirmedAtMs = 0;
   #saved: Saved | null = null;
   #running: RunningAgent | null = null;
 
@@ -90,11 +93,23 @@ export class AgentMachine {
     const pool = new MemberPool({ urls: [...byUrl.keys()], token, environment, log: silent, connect });
     const store: Store = {
       origin: () => `boot ${this.#boot}`,
-      open: async () => this.#saved && { saved: this.#saved, isSameBoot: this.#savedInBoot === this.#boot },
+      open: async () =>
+        this.#saved && {
+          saved: this.#saved,
+          isSameBoot: this.#savedInBoot === this.#boot,
+          isCopy: false,
+          ageMs: this.#world.nowMs - this.#savedAtMs,
+          stoppedMs: this.#world.nowMs - this.#confirmedAtMs,
+        },
       save: async (saved) => {
         if (!process.isAlive) return;
         this.#saved = saved;
         this.#savedInBoot = this.#boot;
+        this.#savedAtMs = this.#world.nowMs;
+        store.confirm();
+      },
+      confirm: () => {
+        if (process.isAlive) this.#confirmedAtMs = this.#world.nowMs;
       },
       async close() {},
     };
@@ -106,6 +121,7 @@ export class AgentMachine {
       ...{ link: ownLink(failover, token), environment, log: silent, config: this.#config },
       ...{ store, dataDirectory: '', async onReload() {}, onLeave() {} },
       probe: this.probe,
+      findAddress: async () => this.findAddress(),
     });
     this.#world.trace('the agent starts');
     this.#running = { process, services, dns };

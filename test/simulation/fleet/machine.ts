@@ -11,6 +11,9 @@ import { serviceFileOf } from './registrations.ts';
 import type { Period } from './truth.ts';
 import type { Unit } from './unit.ts';
 
+/** A running agent must know the new address of its host after this time. */
+const followsWithinMs = 2_000;
+
 /** A process that has a client of the registry. */
 export interface ClientProcess {
   readonly process: SimulatedProcess;
@@ -41,6 +44,7 @@ export class Machine {
     this.#link = new HostLink(fleet.world, this.#random);
     this.#takeAddress();
     this.agent = new AgentMachine(fleet.world, this.#random, fleet.members.hosts, this.#config());
+    this.agent.findAddress = () => this.address;
     this.agent.probe = async ({ serviceId }) => {
       const unit = this.units.find(({ place }) => place.service.label === serviceId);
       const { afterMs, result } = probeOnHost(unit?.place);
@@ -102,6 +106,11 @@ export class Machine {
     this.#takeAddress();
     for (const unit of this.units) if (unit.place.service.health !== 'agent' && unit.runs) void unit.restart();
     this.tellTruth();
+    const { address } = this;
+    this.#fleet.world.after(followsWithinMs, () => {
+      if (this.agentRuns && address === this.address) this.#addressOfAgent = address;
+      this.tellTruth();
+    });
   }
 
   /** Cuts the host from the members. Callers still reach its processes. */

@@ -1,0 +1,35 @@
+/** Decides which parts of its saved state an agent can still trust when it starts. */
+
+import { nodeCriticalSeconds, nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
+import type { HostNode } from '../../model/nodes/nodes.ts';
+import { noCurrentResult, type SavedResult, subjectOf } from './check-runner.ts';
+import type { OwnedCheck } from './definitions.ts';
+import type { Opened } from './store.ts';
+
+/** After a stop of this length, the members may have taken the node's services out of lookups. */
+const longStopMs = (nodeCriticalSeconds - nodeHeartbeatSeconds) * 1_000;
+
+/** Containers share the boot id of their kernel, so an equal boot id does not show that this machine saved the state. */
+export function canBeClone({ saved, isCopy }: Opened, { name, address }: HostNode): boolean {
+  // The state that is taken over from Consul has no instances.
+  if (saved.instances.length === 0) return false;
+  return saved.node.address === address ? isCopy === true && saved.node.name !== name : isCopy !== false;
+}
+
+/**
+ * After a short stop, all results count, and each TTL begins again because its program could not report. After a long
+ * stop, only failures count, and the reports whose TTL has not expired.
+ */
+export function currentResults(opened: Opened, checks: readonly OwnedCheck[]): readonly SavedResult[] {
+  const { saved, stoppedMs = 0, ageMs: sinceSaveMs = 0 } = opened;
+  if (stoppedMs < longStopMs) return saved.results.map((result) => ({ ...result, ageMs: 0 }));
+  const results = new Map(saved.results.map((result) => [result.subject, result]));
+  return checks.flatMap((check): SavedResult[] => {
+    const subject = subjectOf(check);
+    const result = results.get(subject);
+    if ((result?.status ?? check.initialStatus) === 'critical') return result ? [{ ...result, ageMs: 0 }] : [];
+    const ageMs = (result?.ageMs ?? 0) + sinceSaveMs;
+    const isCurrent = result && check.kind === 'ttl' && ageMs < check.options.timeout * 1_000;
+    return [isCurrent ? { ...result, ageMs } : { subject, ...noCurrentResult }];
+  });
+}

@@ -1,0 +1,120 @@
+/**
+ * A slot has what the agent knows of the members' copy of one instance. A heartbeat vouches for that copy, so the state of
+ * the slot decides whether a service gets heartbeats:
+ *
+ *                  a write is accepted              the service fails, moves,
+ *   UNREGISTERED ----------------------> VOUCHED -- is removed or begins a maintenance --> OUTDATED
+ *   no heartbeats <-------------------- heartbeats <------ a write is accepted ---------- no heartbeats
+ *                  another machine has the node's name
+ *
+ * A write that fails or is refused leaves the state as it is, and is repeated. The node's own instance is never outdated
+ * while the machine has an address, because the sessions of the host depend on its heartbeats.
+ */
+
+import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
+import { parseService } from '../../model/consul/definitions.ts';
+import { hashOf } from '../../model/consul/mapping.ts';
+import type { HostedInstance } from '../../model/nodes/hosted.ts';
+import type { HeartbeatTarget } from '../../model/records.ts';
+
+type Service = HostedInstance['service'];
+type Condition = 'serving' | 'failing' | 'maintenance';
+
+export interface SavedInstance {
+  readonly key: string;
+  /** The token of the instance's last owner. It is needed to remove the instance after the agent has forgotten it. */
+  readonly token?: string | undefined;
+  readonly target?: HeartbeatTarget | undefined;
+  /** The hash of the service's definition that a member has last accepted. */
+  readonly accepted?: string | undefined;
+  /** That definition itself. The files of release 0.3 have only its hash. */
+  readonly service?: Service | undefined;
+}
+
+export class Slot {
+  readonly key: string;
+  readonly lane = new OneAtATime();
+  token: string | undefined;
+  target: HeartbeatTarget | undefined;
+  accepted: string | undefined;
+  service: Service | undefined;
+  /** The node's address in the members' copy. */
+  address: string | undefined;
+  /** The condition of the members' copy, if it is certain. */
+  #condition: Condition | undefined;
+  /** Why the members refuse the current definition of the service. */
+  refusal: string | undefined;
+  /** The members refuse the owner's token, so the heartbeats use the agent's. */
+  isOwnerRefused = false;
+  /** The token for which the members have refused the last write of the agent's own. */
+  refused: { readonly token: string | undefined } | undefined;
+  /** Why the members refused the maintenance in the last write. This is no failure, so results are still sent at once. */
+  drainRefusal: string | undefined;
+  /** Whether the members may have the instance, even if its lease is unknown. */
+  wasWritten = false;
+  /** A heartbeat has shown that the members need the instance again, as they do after a restart of the cluster. */
+  isLost = false;
+  /** A write is in progress that can be waiting behind the writes of programs. */
+  canBeQueued = false;
+  /** The number of tasks that wait or run in the lane. */
+  users = 0;
+  failures = 0;
+  /** The instance has changed since the latest attempt read it, and no write waits in the lane for that change. */
+  isBehind = false;
+  /** The write of the agent's own that waits in the lane. Further changes need no further write. */
+  next: Promise<void> | undefined;
+  /** The write of the agent's own that is in progress. */
+  attempt: AbortController | undefined;
+  cancelTimer = () => {};
+
+  constructor(key: string) {
+    this.key = key;
+  }
+
+  get saved(): SavedInstance {
+    const { key, token, target, accepted, service } = this;
+    return { key, token, target, accepted, service };
+  }
+
+  /** A write can take effect although its response is lost. */
+  noteSent(instance: HostedInstance): void {
+    if (this.#condition !== conditionOf(instance)) this.#condition = undefined;
+  }
+
+  noteAccepted(instance: HostedInstance | null): void {
+    this.accepted = instance ? definitionOf(instance) : undefined;
+    this.service = instance?.service;
+    this.address = instance?.node.address;
+    this.#condition = instance ? conditionOf(instance) : undefined;
+  }
+
+  /** Whether the members' copy could attract traffic that the service, as it is now, cannot take. */
+  isOutdated(now: HostedInstance | null): boolean {
+    if (!now || now.node.address !== this.address || this.#hasOtherEndpoint(now)) return true;
+    return conditionOf(now) !== 'serving' && conditionOf(now) !== this.#condition;
+  }
+
+  /** Returns the accepted definition with the results of an edited one, if those results apply to it. */
+  withoutEdit(edited: HostedInstance): HostedInstance | null {
+    if (!this.service || this.accepted === definitionOf(edited) || this.#hasOtherEndpoint(edited)) return null;
+    return { ...edited, service: this.service };
+  }
+
+  #hasOtherEndpoint({ service }: HostedInstance): boolean {
+    return !!this.service && this.service !== service && endpointOf(this.service) !== endpointOf(service);
+  }
+}
+
+export function definitionOf({ service }: HostedInstance): string {
+  return hashOf(JSON.stringify(service));
+}
+
+function conditionOf({ checks, maintenance }: HostedInstance): Condition {
+  if (checks.some(({ status }) => status === 'critical')) return 'failing';
+  return typeof maintenance === 'string' ? 'maintenance' : 'serving';
+}
+
+function endpointOf(service: Service): string {
+  const { address, port } = parseService(service, '', '');
+  return `${address} ${port}`;
+}

@@ -1,0 +1,122 @@
+import { cpSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { hostedPath } from '../../../src/model/nodes/hosted.ts';
+import { type Secured, startSecured } from '../../server/security/secured.ts';
+import { inFile, TestHost } from './test-host.ts';
+
+let member: Secured;
+
+beforeAll(async () => {
+  member = await startSecured();
+});
+
+afterAll(() => member.stop());
+
+const web = { ID: 'web', Name: 'web', Port: 80, Check: { TTL: '1h', Status: 'passing' } };
+const started = (config = {}) => new TestHost(member, { services: [inFile(web)], ...config }).start();
+const nodeOf = (host: TestHost) => host.atMember(`catalog/node/${host.config.nodeName}`);
+const fileOf = (host: TestHost) => join(host.directory.path, 'services.json');
+
+/** Returns the services that the next round of heartbeats renews. */
+async function renewed(host: TestHost): Promise<string[]> {
+  host.sent.length = 0;
+  await host.pass(3);
+  const beats = host.sent.filter(({ path }) => path === '/v1/heartbeats');
+  return beats.flatMap(({ body }) => Object(body).instances.map(({ name }: { name: string }) => name)).sort();
+}
+
+test('the services follow the address of the machine, and get no heartbeats at a lost address', async () => {
+  const host = await started();
+  host.address = null;
+  await host.pass(1);
+  expect(await renewed(host)).toEqual([]);
+  host.address = '10.0.0.51';
+  await host.pass(1);
+  expect(await nodeOf(host)).toMatchObject({ Node: { Address: '10.0.0.51' } });
+  expect(JSON.stringify(await nodeOf(host))).not.toContain('10.0.0.7');
+  expect(await renewed(host)).toEqual(['manifest-agent', 'web']);
+});
+
+test('an agent registers nothing before its machine has an address', async () => {
+  const host = new TestHost(member, { address: '127.0.0.1', services: [inFile(web)] });
+  host.address = null;
+  await host.start();
+  await host.pass(10);
+  expect(await nodeOf(host)).toBeNull();
+  host.address = '10.0.0.52';
+  await host.pass(1);
+  expect(await nodeOf(host)).toMatchObject({ Node: { Address: '10.0.0.52' }, Services: { web: {} } });
+});
+
+test.each([
+  [5, 'passing'],
+  [25, 'critical'],
+])('after a stop of %i s, old results are %s, and a TTL that has not expired passes', async (seconds, status) => {
+  const probed = { TCP: `127.0.0.1:${member.restPort}`, Interval: '5s', Status: 'passing' };
+  const others = [inFile({ Name: 'pg', Check: probed }), inFile({ Name: 'worker', Check: { TTL: '10s' } })];
+  const host = await started({ services: [inFile(web), ...others] });
+  await host.put('check/pass/service:worker');
+  await host.services.stop();
+  const stoppedAt = new Date(Date.now() - seconds * 1_000);
+  utimesSync(fileOf(host), stoppedAt, stoppedAt);
+  await host.start();
+  const expected = { 'service:pg': status, 'service:worker': status, 'service:web': 'passing' };
+  expect(await host.statuses()).toMatchObject(expected);
+  await host.restart();
+  expect(await host.statuses()).toMatchObject(expected);
+});
+
+test.each(['check/fail/service:web', 'service/maintenance/web?enable=true', 'service/deregister/web'])(
+  'after a cut, no heartbeat revives a service before the members know of %s',
+  async (change) => {
+    const host = await started({ services: [inFile(web), inFile({ Name: 'pg' })] });
+    host.member = null;
+    await host.put(change);
+    await host.pass(20);
+    host.member = member;
+    host.hangs = ({ path }) => path === hostedPath || path.includes('deregister');
+    expect(await renewed(host)).toEqual(['manifest-agent', 'pg']);
+  },
+);
+
+async function afterRefusedEdit(edit: { Name: string; Port?: number }): Promise<TestHost> {
+  const host = await started({
+    tokens: { default: await member.create(edit.Name, { write: ['manifest-agent', 'web'] }) },
+  });
+  host.config = { ...host.config, services: [inFile({ ...web, ...edit })] };
+  expect(await host.send('PUT', 'reload')).toMatchObject({ status: 500, body: expect.stringContaining(edit.Name) });
+  return host;
+}
+
+test('after a refused edit, results and maintenance reach the accepted instance', async () => {
+  const host = await afterRefusedEdit({ Name: 'website' });
+  await host.put('check/fail/service:web');
+  expect(await host.statuses()).toMatchObject({ 'service:web': 'critical' });
+  await host.restart();
+  await host.put('check/pass/service:web');
+  expect(await host.statuses()).toMatchObject({ 'service:web': 'passing' });
+  await host.put('maintenance?enable=true');
+  expect(await host.statuses()).toHaveProperty(['_service_maintenance:web']);
+  host.config = { ...host.config, services: [inFile(web)] };
+  expect(await host.put('reload')).toBe(200);
+});
+
+test('after a refused edit of the port, the old port gets no heartbeats', async () => {
+  expect(await renewed(await afterRefusedEdit({ Name: 'moved', Port: 81 }))).toEqual(['manifest-agent']);
+});
+
+test.each(['the same', 'its own'])(
+  'a clone on the same kernel with %s name leaves its original alone',
+  async (name) => {
+    const original = await started();
+    await original.restart();
+    const before = await nodeOf(original);
+    const nodeName = name === 'its own' ? 'clone' : original.config.nodeName;
+    const clone = new TestHost(member, { ...original.config, nodeName, address: '10.0.0.8' });
+    cpSync(fileOf(original), fileOf(clone));
+    await clone.start();
+    await clone.pass(5);
+    expect(await nodeOf(original)).toEqual(before);
+  },
+);
