@@ -56,6 +56,8 @@ export interface ApiOptions {
    * read.
    */
   readonly memberAddresses?: (() => readonly string[]) | undefined;
+  /** Whether the member listens on an address that other machines can reach. */
+  readonly hasRemoteCallers?: boolean | undefined;
   /** Runs the administrative operations, such as backups and changes of membership. A gateway has no such service. */
   readonly operator?: OperatorService | undefined;
   readonly logger: Logger;

@@ -140,13 +140,13 @@ export const watchAnyEvents = watch(({ registry }, query: ClusterWatchQuery, opt
  * validates the inputs of writes. The protocol validates the inputs of reads, because it knows their parameters' names.
  */
 export const operations = {
-  register: write(async ({ registry }, input: unknown, options) => {
+  register: write(async ({ registry, hasRemoteCallers }, input: unknown, options) => {
     const result = await registry.register(input, options);
-    return { result, warnings: warningsFor(input as RegistrationBody, options.client ?? '') };
+    return { result, warnings: warningsFor(input as RegistrationBody, options.client ?? '', hasRemoteCallers) };
   }),
-  update: write(async ({ registry }, input: unknown, options) => {
+  update: write(async ({ registry, hasRemoteCallers }, input: unknown, options) => {
     const instance = await registry.update(input, options);
-    return { instance, warnings: warningsForUpdate(input as InstanceUpdate, options.client ?? '') };
+    return { instance, warnings: warningsForUpdate(input as InstanceUpdate, options.client ?? '', hasRemoteCallers) };
   }),
   setMaintenance: write(({ registry }, input: unknown, options) => registry.setMaintenance(input, options)),
   setNodeMaintenance: write(setNodeMaintenance),

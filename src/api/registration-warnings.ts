@@ -2,7 +2,7 @@ import { objectOf } from '../base/sparse-objects.ts';
 import { nearestName } from '../base/text/nearest-name.ts';
 import { minUpProblem } from '../model/drains/minimum-texts.ts';
 import type { InstanceUpdate, Metadata, RegistrationBody, RegistrationWarning } from '../model/records.ts';
-import { addressProblems } from '../model/validation/address-problems.ts';
+import { type AddressUse, addressProblems } from '../model/validation/address-problems.ts';
 import { hasSecret } from '../model/validation/secret-in-address.ts';
 import { callPolicyKeys, callPolicyProblem } from '../model/xds/call-policy.ts';
 import { xdsObstacleOf } from '../model/xds/endpoint.ts';
@@ -46,11 +46,12 @@ const secretInTarget =
 export function warningsFor(
   { interfaces, metadata = {}, checks }: Pick<RegistrationBody, 'interfaces' | 'metadata' | 'checks'>,
   client: string,
+  hasRemoteCallers = false,
 ): readonly RegistrationWarning[] {
   const isRemote = !/^(127\.|0:0:0:0::)/.test(client);
   const warnings: RegistrationWarning[] = [];
   for (const type in interfaces) {
-    for (const message of interfaceProblems(type, interfaces[type] ?? '', isRemote)) {
+    for (const message of interfaceProblems(type, interfaces[type] ?? '', { isRemote, hasRemoteCallers })) {
       warnings.push({ field: `interfaces.${type}`, message });
     }
   }
@@ -81,14 +82,19 @@ function callPolicyWarnings(metadata: Readonly<Record<string, unknown>>): Regist
 export function warningsForUpdate(
   { interfaces, metadata }: InstanceUpdate,
   client: string,
+  hasRemoteCallers = false,
 ): readonly RegistrationWarning[] {
   const changed = Object.entries(interfaces ?? {}).filter((entry): entry is [string, string] => entry[1] !== null);
   // In an update, `null` removes the minimum.
   const minimum = minimumWarnings({ min_up: metadata?.min_up ?? undefined });
-  return [...warningsFor({ interfaces: objectOf(changed) }, client), ...callPolicyWarnings(metadata ?? {}), ...minimum];
+  return [
+    ...warningsFor({ interfaces: objectOf(changed) }, client, hasRemoteCallers),
+    ...callPolicyWarnings(metadata ?? {}),
+    ...minimum,
+  ];
 }
 
-function interfaceProblems(type: string, address: string, isRemote: boolean): string[] {
+function interfaceProblems(type: string, address: string, use: Omit<AddressUse, 'isEndpoint'>): string[] {
   const problems: string[] = [];
   const usual = interfaceTypes.find((each) => each.toLowerCase() === type.toLowerCase());
   if (usual !== undefined && usual !== type) {
@@ -102,7 +108,7 @@ function interfaceProblems(type: string, address: string, isRemote: boolean): st
   if (usual === 'MCP' && /^[\w.:[\]-]+:\d+(\/\S*)?$/.test(address)) {
     problems.push(`MCP clients cannot connect to ${address}. Register an http:// or https:// URL.`);
   }
-  problems.push(...addressProblems(address, { isRemote, isEndpoint: usual === 'REST' || usual === 'gRPC' }));
+  problems.push(...addressProblems(address, { ...use, isEndpoint: usual === 'REST' || usual === 'gRPC' }));
   if (type === 'gRPC' && problems.length === 0) problems.push(...xdsProblems(address));
   return problems;
 }

@@ -173,6 +173,7 @@ export async function serveMember(
     xdsClientRejected: (client: string) => member.rejectedXdsClients.add(client),
     passTokenOn: false,
     allowedHosts: hostNamesOf(options),
+    hasRemoteCallers: !isLoopback(options.host),
     memberAddresses: () => addresses.list(),
     operator: operationsOf(member, options, inviter, setListed),
     logger,

@@ -32,6 +32,15 @@ test.each([
     expect(warned({ gRPC: address }, {}, local).filter((each) => !each.includes('xDS omits'))).toEqual([]);
 });
 
+test.each([
+  ['http://0.0.0.0:9000', 1],
+  ['http://[::]:9000', 1],
+  ['http://localhost:9000', 0],
+])('%s from the machine of a member that others reach causes %i warnings', (REST, count) => {
+  for (const warnings of [warningsFor, warningsForUpdate])
+    expect(warnings({ name: 'a', id: 'a', interfaces: { REST } }, '127.0.0.1', true)).toHaveLength(count);
+});
+
 test.each(mistakenAddresses)('the %s address %s causes a warning', (type, address, cause) => {
   const warnings = warned({ [type]: address });
   expect(warnings).toEqual([expect.stringMatching(`^interfaces.${type}: .*${cause}`)]);

@@ -4,6 +4,8 @@ import { hasSecret } from './secret-in-address.ts';
 export interface AddressUse {
   /** Whether the registration came from another machine, in which case `localhost` is a mistake. */
   readonly isRemote: boolean;
+  /** Whether other machines can look the address up, in which case `0.0.0.0` is a mistake of any sender. */
+  readonly hasRemoteCallers?: boolean;
   /** Whether the interface needs a network address. Other interfaces can be commands, or have their own syntax. */
   readonly isEndpoint: boolean;
 }
@@ -23,7 +25,7 @@ const networkAddress =
  * Returns warnings about a valid address that callers probably cannot use, or that reveals a secret. No warning
  * contains a password.
  */
-export function addressProblems(address: string, { isRemote, isEndpoint }: AddressUse): string[] {
+export function addressProblems(address: string, { isRemote, hasRemoteCallers, isEndpoint }: AddressUse): string[] {
   if (ordinary.test(address)) return [];
   const problems: string[] = [];
   if (hasSecret(address)) {
@@ -34,7 +36,7 @@ export function addressProblems(address: string, { isRemote, isEndpoint }: Addre
   for (const target of targetsIn(address, isEndpoint)) {
     const [, host = '', port] = /^(\[[^\]]*\]|[^:]*)(?::(.*))?$/s.exec(target) ?? [];
     const parsed = parsedHost(host);
-    if (isRemote && parsed !== null && isOwnMachine(parsed)) {
+    if (parsed !== null && (isRemote ? isOwnMachine(parsed) : hasRemoteCallers && isUnspecified(parsed))) {
       problems.push(`Other machines cannot reach this service at ${host}. Register the address of your machine.`);
     } else if (isChecked) problems.push(...hostProblems(host, parsed));
     if (isChecked && port !== undefined && !(/^\d+$/.test(port) && Number(port) >= 1 && Number(port) <= 65_535)) {
@@ -78,6 +80,10 @@ function parsedHost(host: string): string | null {
   // An IPv6 zone such as %eth0 is removed first, because URLs do not allow zones.
   const url = `http://${host.replace(/%[^\]]*\]$/, ']')}`;
   return URL.canParse(url) ? new URL(url).hostname.replace(/\.$/, '') : null;
+}
+
+function isUnspecified(parsed: string): boolean {
+  return parsed === '0.0.0.0' || parsed === '[::]';
 }
 
 function isOwnMachine(parsed: string): boolean {
