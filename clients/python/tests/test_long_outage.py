@@ -60,7 +60,8 @@ class LongOutage(Base):
         self.time.now += seconds
         self.ids(status="up")
         self.registry.list_instance("s", "silent", "unhealthy")
-        self.registry.list_instance("s", "failed", "unhealthy", checks=[{"type": "ttl", "status": "critical", "output": "full"}])
+        check = {"type": "ttl", "status": "critical", "output": "disk full"}
+        self.registry.list_instance("s", "failed", "unhealthy", checks=[check])
         self.registry.remove_instance("s", "expired", "expired")
 
     def test_waits_for_the_instances_that_fell_silent_during_its_own_cut(self) -> None:

@@ -65,7 +65,9 @@ class ViewedService:
         self._set((*kept, *records), missing)
         self.revision = revision
 
-    def with_awaited(self, found: Sequence[ServiceRecord], included: Sequence[ServiceRecord], now: float) -> List[ServiceRecord]:
+    def with_awaited(
+        self, found: Sequence[ServiceRecord], included: Sequence[ServiceRecord], now: float
+    ) -> List[ServiceRecord]:
         """Returns the included records of a whole state, with the instances that fell silent during the view's own cut."""
         latest = {record["id"]: record for record in found}
         shown = {record["id"]: record for record in included}
@@ -110,7 +112,7 @@ class ViewedService:
         self.revision = revision
 
     def listed_at(self, region: str) -> float:
-        """When the instances of a region were last listed, if they are from before a loss of data or a cut; otherwise infinity."""
+        """When a region's instances were last listed, if they are from before a loss of data or a cut; otherwise infinity."""
         times = self._missing.get(region)
         awaited = (loss.since for loss in self._awaited.losses.values() if region_of(loss.record) == region)
         return min(awaited, default=float("inf")) if times is None else times.confirmed_at
