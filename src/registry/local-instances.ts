@@ -87,11 +87,13 @@ export class LocalInstances {
     this.drains = new InstanceDrains(host, catalog, tombstones, this.#replace.bind(this));
   }
 
-  register({ registration, validateDependencies, updatesRevision, leaseId }: RegisterCommand): CommandResult {
+  register({ registration, validateDependencies, updatesRevision, leaseId, within }: RegisterCommand): CommandResult {
     const { name, id, metadata } = registration;
     const before = this.#catalog.find(name, id);
     if (updatesRevision !== undefined && before?.revision !== updatesRevision) return { type: 'done' };
     if (before && leaseId !== undefined && leaseId < before.leaseId) return leaseMismatch(before);
+    const refusal = before ? null : this.drains.refusalOf(registration, within);
+    if (refusal) return refusal;
     if (validateDependencies) {
       const copies = this.#host.featureLevel >= copiedDependenciesLevel ? [...this.#host.copies.all()] : [];
       const isListed = (service: string) =>

@@ -1,3 +1,5 @@
+import { needsHeartbeats } from '../../model/checks/checks.ts';
+import { sharesAddress } from '../../model/drains/addresses.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
 import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
 import { shortFailureMs } from '../../model/drains/runs.ts';
@@ -6,10 +8,11 @@ import type { PastChange } from '../../model/history.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
-import { refusingAddressOf } from './ports.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { refusingAddressOf, untestableAddressOf } from './ports.ts';
 import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
-import { sharesAddress, successorOf } from './succession.ts';
+import { downSince, possibleReturnOf, recordOf, removalsOf, successorOf } from './succession.ts';
 import {
   type DrainClient,
   type DrainRequest,
@@ -45,12 +48,15 @@ export async function drainInstance(client: DrainClient, update: MaintenanceUpda
   return client.setMaintenance(guarded(update, instances));
 }
 
-/** Returns a removed instance as it was while it served. */
-const recordOf = ({ record }: PastChange): InstanceRecord => ({ ...record, status: 'up' });
-
 interface Look {
   readonly instances: readonly InstanceRecord[];
   readonly own: InstanceRecord | undefined;
+}
+
+interface Found extends Look {
+  readonly removal?: PastChange | undefined;
+  /** The removals of the whole service. They are read only if the instance has failed or left. */
+  readonly removals?: readonly PastChange[];
 }
 
 /** The restart of one instance. It follows the process, so its id changes if a successor registers. */
@@ -59,12 +65,15 @@ export class InstanceTarget implements RestartTarget {
   unguarded: readonly string[] = [];
   unobserved: readonly string[] = [];
   untestedAddress: string | null = null;
+  leftovers: readonly string[] = [];
   leastReturnMs: number;
   readonly #restart: TargetContext;
   #key: InstanceKey;
   /** The latest known record of the instance, also after its removal. */
   #latest: InstanceRecord | undefined;
   #sharesAddress = false;
+  /** All ids that the process has had. */
+  readonly #ids = new Set<string>();
   #idsBefore: ReadonlySet<string> = new Set();
   #recovery: Recovery;
   /** True if this command has drained an instance that was in use, or may have. */
@@ -87,8 +96,10 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async drain(): Promise<'draining' | 'unregistered'> {
-    const { request, stayUpMs, refuses } = this.#restart;
-    const { instances, own, removal } = await this.#find();
+    const { request, stayUpMs } = this.#restart;
+    const found = await this.#find();
+    const { instances, own } = found;
+    this.#refuseIfMoved(found);
     this.#idsBefore = new Set(instances.map(({ id }) => id));
     this.#recovery = new Recovery(own?.lease_id, stayUpMs);
     if (own) {
@@ -105,15 +116,35 @@ export class InstanceTarget implements RestartTarget {
       if (hasCode(error, 'service_not_found')) {
         // The instance may have left, or got a successor, between the read and the write.
         if ((await this.#read()).own?.lease_id !== own?.lease_id) return this.drain();
-        if (!own) return this.#unregistered(instances, removal);
+        if (!own) {
+          this.#guardUnregistered(found);
+          await this.#testPort(instances);
+          return 'unregistered';
+        }
       }
       this.#tookOutOfUse ||= wasInUse && hasCode(error, 'outcome_unknown');
       throw error;
     }
     this.#tookOutOfUse ||= wasInUse;
-    // A port for UDP, or one behind a firewall, also refuses while the instance works.
-    if (wasInUse && own.status === 'up') this.untestedAddress = await refusingAddressOf(own, refuses);
+    await this.#testPort(instances);
     return 'draining';
+  }
+
+  async #testPort(instances: readonly InstanceRecord[]): Promise<void> {
+    if (this.#latest) this.untestedAddress = await untestableAddressOf(this.#latest, instances, this.#restart.refuses);
+  }
+
+  /** A dead id gets its turn without the guard, so the command must not stop a process that serves under another id. */
+  #refuseIfMoved({ instances, own, removal, removals }: Found): void {
+    const { request } = this.#restart;
+    if (request.force || !removals || !this.#latest || (own && own.status !== 'unhealthy')) return;
+    const moved = possibleReturnOf(this.#latest, own ? undefined : removal, instances, removals);
+    if (!moved || minimumFor(instances, moved, request) === 0) return;
+    throw new CommandError(
+      `${this.label} has stopped, and may have returned as ${moved.id}, which the command would stop without a drain`,
+      exitCodes.tooFewInstances,
+      `restart it with the id ${moved.id}. If that is another process, add --force`,
+    );
   }
 
   async #begin(instances: readonly InstanceRecord[]): Promise<number> {
@@ -127,21 +158,20 @@ export class InstanceTarget implements RestartTarget {
   }
 
   /** If the instance is not listed, the history has its address, at which a successor may serve. */
-  async #find(): Promise<Look & { readonly removal?: PastChange | undefined }> {
+  async #find(): Promise<Found> {
     const { client, stopped: signal } = this.#restart;
     const look = await this.#read();
+    if (look.own?.status === 'unhealthy' && needsHeartbeats(look.own))
+      return { ...look, removals: await removalsOf(client, this.#key.name, signal) };
     if (look.own) return look;
     const query = { services: [this.#key.name], instance_id: this.#key.id, limit: 1 };
     const [last] = (await client.history(query, { signal })).changes;
     if (!last) return look;
     // In a crash loop, the successor that has the drain may be gone too.
-    const { changes } = await client.history(
-      { services: query.services, types: ['deregistered', 'expired'] },
-      { signal },
-    );
+    const changes = await removalsOf(client, this.#key.name, signal);
     this.#follow(recordOf(last), [...look.instances, ...changes.map(recordOf)]);
     const removal = changes.find(({ record }) => record.id === this.#key.id) ?? last;
-    return { ...(await this.#read()), removal };
+    return { ...(await this.#read()), removal, removals: changes };
   }
 
   /** Returns the instance that stands for the record's node, if it has one, and if the token may read it. */
@@ -161,19 +191,20 @@ export class InstanceTarget implements RestartTarget {
    * A failed release can leave an instance unregistered, and its repair must be possible. But with a mistyped id, the
    * command would restart a serving instance without any guard. The history tells the two cases apart.
    */
-  #unregistered(instances: readonly InstanceRecord[], removal: PastChange | undefined): 'unregistered' {
+  #guardUnregistered({ instances, removal, removals = [] }: Found): void {
     const { request, wallMs } = this.#restart;
-    if (request.force) return 'unregistered';
+    if (request.force) return;
     if (!removal) {
       const message = `${this.label} is not registered, and the history does not know it. If the id is right, add --force.`;
       throw new RegistryError('service_not_found', message);
     }
-    // An instance that has only just expired may still run, and register again at any moment.
+    // An instance that has only just left may register again at any moment.
     const { id } = this.#key;
-    const leftMs = removal.type === 'expired' ? Date.parse(removal.at) + shortFailureMs - wallMs() : 0;
+    const since = downSince(removal, removals, this.#sharesAddress);
+    const leftMs = Date.parse(since) + shortFailureMs - wallMs();
     const shortfall = leftMs > 0 && shortfallOf([...instances, recordOf(removal)], [id], request.min_up);
-    if (!shortfall) return 'unregistered';
-    const failing = { id, since: removal.at };
+    if (!shortfall) return;
+    const failing = { id, since };
     throw tooFewInstances({ ...shortfall, impossible: false, failing, retry_in: Math.ceil(leftMs / 1_000) });
   }
 
@@ -261,10 +292,14 @@ export class InstanceTarget implements RestartTarget {
     const listed = () => instances.find(({ id }) => id === this.#key.id);
     const former = listed() ?? this.#latest;
     if (former) this.#follow(former, instances);
+    this.leftovers = instances
+      .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
+      .map(({ name, id }) => `${name}/${id}`);
     return { instances, own: listed() };
   }
 
   #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {
+    this.#ids.add(former.id);
     this.#sharesAddress ||= sharesAddress(former, others);
     this.#latest = (!this.#sharesAddress && successorOf(former, others)) || former;
     this.#key = { name: this.#key.name, id: this.#latest.id };

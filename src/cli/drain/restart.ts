@@ -38,6 +38,10 @@ export async function restart(steps: Restart): Promise<Finished> {
     return await runSteps(steps);
   } finally {
     await steps.target.run.abandon();
+    for (const label of steps.target.leftovers ?? [])
+      steps.report(
+        `warning: ${label} stays listed and drained, because its checks now reach ${steps.target.label}. Remove it with: chora-manifest deregister ${shellWord(label)}`,
+      );
   }
 }
 
@@ -85,8 +89,8 @@ async function leaveUse(steps: Restart): Promise<void> {
   for (let isFirst = true; ; isFirst = false) {
     const state = await takeTurn(drain, remaining(), steps);
     stopped?.throwIfAborted();
-    if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
+    if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
     report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
     await sleep(environment, noticeMs, stopped);
     const loss = await takeTurn(() => lossOfTurn(target), remaining(), steps);

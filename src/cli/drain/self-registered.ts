@@ -12,9 +12,11 @@ export async function refuseSelfRegistered(client: DrainClient, node: string, re
   const own = records.find((each) => isNodeInstance(each) && nodeNameOf(each)?.toLowerCase() === node.toLowerCase());
   const labels = (own ? unguardedAt(own, records, request.min_up) : []).map(({ name, id }) => `${name}/${id}`);
   if (labels.length === 0) return;
+  // A plain drain would end when the program deregisters, and the program would then return without a proof.
+  const wrappers = labels.map((label) => `chora-manifest drain ${label} --wait 1h --`);
   throw new CommandError(
     `node ${node} also runs ${labels.join(', ')}, which its agent has not registered, so the drain of the node cannot keep their minimum`,
     exitCodes.tooFewInstances,
-    `drain each of them first, as in "chora-manifest drain ${labels[0]} --wait 1h", and undo those drains after your work`,
+    `put "${wrappers.join(' ')}" before the command that does your work, so that each stays drained until it is up again. If a reboot ends that line, run it again with the command "true"`,
   );
 }

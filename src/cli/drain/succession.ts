@@ -1,30 +1,104 @@
 /** A process can return from a restart with a new id. It is recognised by its address. */
 
-import { addressOf } from '../../model/drains/addresses.ts';
-import { environmentOf } from '../../model/drains/guard.ts';
+import { needsHeartbeats } from '../../model/checks/checks.ts';
+import { sharesAddress, siteOf } from '../../model/drains/addresses.ts';
+import { environmentOf, isGuarded } from '../../model/drains/guard.ts';
+import { shortFailureMs } from '../../model/drains/runs.ts';
+import { endpointsOf } from '../../model/endpoints.ts';
+import type { PastChange } from '../../model/history.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import type { InstanceKey } from '../../model/service.ts';
+import { type DrainClient, isTemporary } from './target.ts';
 
-function othersAtAddressOf(own: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord[] {
-  const address = addressOf(own);
-  return instances
-    .filter((each) => each.id !== own.id && address !== undefined && addressOf(each) === address)
-    .filter((each) => environmentOf(each) === environmentOf(own) && nodeNameOf(each) === nodeNameOf(own));
+/** This many removals with only short lives between them are a crash loop. */
+const removalsOfLoop = 3;
+
+/** Returns a removed instance as it was while it served. */
+export const recordOf = ({ record }: PastChange): InstanceRecord => ({ ...record, status: 'up' });
+
+/** Returns the latest removals of a service's instances, with the newest first. */
+export async function removalsOf(
+  client: DrainClient,
+  name: string,
+  signal?: AbortSignal,
+): Promise<readonly PastChange[]> {
+  return (await client.history({ services: [name], types: ['deregistered', 'expired'], limit: 1_000 }, { signal }))
+    .changes;
 }
 
-/** Whether another instance has run at the same address at the same time, as behind a load balancer. */
-export function sharesAddress(own: InstanceRecord, instances: readonly InstanceRecord[]): boolean {
-  return othersAtAddressOf(own, instances).some(
-    (each) => each.registered_at <= own.last_heartbeat && own.registered_at <= each.last_heartbeat,
-  );
-}
+const isAtSiteOf = (one: InstanceRecord, other: InstanceRecord): boolean =>
+  siteOf(one) !== undefined && siteOf(one) === siteOf(other);
 
 /**
  * Returns the instance that has taken the place of another one, whose address must not be shared.
  * @param former the latest known record of the instance, which may still be listed
  */
 export function successorOf(former: InstanceRecord, instances: readonly InstanceRecord[]): InstanceRecord | undefined {
-  return othersAtAddressOf(former, instances)
-    .filter((each) => each.lease_id > former.lease_id)
+  return instances
+    .filter((each) => each.id !== former.id && each.lease_id > former.lease_id && isAtSiteOf(former, each))
     .sort((one, other) => other.lease_id - one.lease_id)[0];
+}
+
+/** Returns the successor that has inherited the drain of an instance, or else the instance itself. */
+export async function heirOf(client: DrainClient, key: InstanceKey): Promise<InstanceKey> {
+  const { name, id } = key;
+  try {
+    const listed = await client.getInstances(name);
+    const known = listed.some((each) => each.id === id)
+      ? listed
+      : [...listed, ...(await removalsOf(client, name)).map(recordOf)];
+    const former = known.find((each) => each.id === id);
+    const heir = former?.draining && !sharesAddress(former, known) && successorOf(former, known);
+    if (!heir) return key;
+    const { changes } = await client.history({
+      services: [name],
+      instance_id: heir.id,
+      types: ['registered'],
+      limit: 1,
+    });
+    return changes[0]?.record.draining ? { name, id: heir.id } : key;
+  } catch (error) {
+    if (isTemporary(error)) throw error;
+    // A token may change an instance without the right to read it. The write reports any other cause.
+    return key;
+  }
+}
+
+/** Returns since when a removed instance has been down. The short lives of a crash loop do not interrupt that time. */
+export function downSince(last: PastChange, removals: readonly PastChange[], isShared: boolean): string {
+  const own = recordOf(last);
+  const ends = removals.filter((each) => each.record.id === own.id || (!isShared && isAtSiteOf(own, recordOf(each))));
+  const lasting = ends.findIndex(
+    ({ at, record }) => Date.parse(at) - Date.parse(record.registered_at) >= shortFailureMs,
+  );
+  const loop = lasting < 0 ? ends : ends.slice(0, lasting + 1);
+  return (loop.slice(removalsOfLoop - 1).at(-1) ?? last).at;
+}
+
+function machineOf(record: InstanceRecord): string {
+  return [environmentOf(record), nodeNameOf(record), endpointsOf(record.interfaces, record.metadata)[0]?.host].join();
+}
+
+/**
+ * Returns a serving instance that may be the process of a dead one, with a new id and a new port. It has appeared on the same
+ * host after the death, and is not the return of another instance.
+ * @param removal the removal of the dead instance, unless it is still listed
+ */
+export function possibleReturnOf(
+  dead: InstanceRecord,
+  removal: PastChange | undefined,
+  instances: readonly InstanceRecord[],
+  removals: readonly PastChange[],
+): InstanceRecord | undefined {
+  const diedAt = removal?.type !== 'deregistered' && needsHeartbeats(dead) ? dead.last_heartbeat : removal?.at;
+  if (diedAt === undefined) return undefined;
+  const earlier = [...instances, ...removals.map(recordOf)].filter(
+    (each) => each.id !== dead.id && each.registered_at < diedAt,
+  );
+  return instances
+    .filter((each) => each.registered_at >= diedAt && isGuarded(each) && machineOf(each) === machineOf(dead))
+    .find(
+      (each) => !earlier.some((other) => other.id === each.id || (isAtSiteOf(other, each) && !isAtSiteOf(dead, each))),
+    );
 }

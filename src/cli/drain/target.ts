@@ -44,6 +44,8 @@ export interface RestartTarget {
   readonly unobserved: readonly string[];
   /** An address that refused connections even while it was in use, as of the last `drain`. */
   readonly untestedAddress?: string | null;
+  /** The earlier ids of the target that never expire, because their checks now reach its new process. */
+  readonly leftovers?: readonly string[];
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
   readonly leastReturnMs: number;
   /** Tries once to drain the target. A target that is not registered needs no drain before its repair. */

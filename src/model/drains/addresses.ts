@@ -2,17 +2,58 @@
 
 import { isLoopback } from '../../base/loopback.ts';
 import { endpointsOf, endpointText } from '../endpoints.ts';
+import type { Instance } from '../machine.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
-import type { InstanceRecord } from '../records.ts';
+import { assumedEnvironment, type InstanceRecord } from '../records.ts';
 import { environmentOf, minimumOf } from './guard.ts';
 
-/** Returns `host:port` of an instance's main interface. A new id at the same address is the instance's successor. */
+/** Returns `host:port` of an instance's main interface. */
 export function addressOf({
   interfaces,
   metadata,
 }: Pick<InstanceRecord, 'interfaces' | 'metadata'>): string | undefined {
   const [main] = endpointsOf(interfaces, metadata);
   return main && endpointText(main);
+}
+
+/** Returns the environment, the address and the node of an instance. A successor with a new id must have the same ones. */
+export function siteOf(instance: Pick<InstanceRecord, 'interfaces' | 'metadata'>): string | undefined {
+  const address = addressOf(instance);
+  const environment = instance.metadata.environment ?? assumedEnvironment;
+  return address && [environment, address, nodeNameOf(instance)].join(' ').trimEnd();
+}
+
+/**
+ * Whether another instance has run at the same site at the same time, as behind a load balancer. Such an address identifies
+ * no process, so the instance has no successor. The state machine uses this rule, so a change needs a feature level.
+ */
+export function sharesAddress<Each extends Instance | InstanceRecord>(own: Each, instances: readonly Each[]): boolean {
+  const { id, site, from, until } = lifeOf(own);
+  return (
+    site !== undefined &&
+    instances
+      .map(lifeOf)
+      .some((each) => each.id !== id && each.site === site && each.from <= until && from <= each.until)
+  );
+}
+
+/** Where and when an instance is known to have run. The times of a record are timestamps, which sort as text. */
+interface Life {
+  readonly id: string;
+  readonly site: string | undefined;
+  readonly from: number | string;
+  readonly until: number | string;
+}
+
+function lifeOf(each: Instance | InstanceRecord): Life {
+  return 'registration' in each
+    ? {
+        id: each.registration.id,
+        site: siteOf(each.registration),
+        from: each.registeredAtMs,
+        until: each.lastHeartbeatMs,
+      }
+    : { id: each.id, site: siteOf(each), from: each.registered_at, until: each.last_heartbeat };
 }
 
 /**

@@ -31,6 +31,10 @@ export interface StoredRun {
   readonly tookOver?: true;
   /** True if the node has booted since the run began, so that only the proof is missing. */
   readonly hasBooted?: true;
+  /** The `holdMs` of the proof after a boot that this run has interrupted. That proof goes on if this run is cancelled. */
+  readonly interruptedHoldMs?: number;
+  /** True if other instances run at the same address, so that no other id inherits the drain. */
+  readonly sharesAddress?: true;
 }
 
 /** A run should renew itself this often. */

@@ -1,6 +1,7 @@
 import { crossingOf } from '../../model/access/environments.ts';
+import { sharesAddress } from '../../model/drains/addresses.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
-import type { CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
+import type { CommandResult, Instance, Refusal, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
 import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
 import type { Registration } from '../../model/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -11,7 +12,7 @@ import type { Tombstones } from '../memories.ts';
 import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
 import { placeOf, withRemains } from './removed-drains.ts';
-import { runAfter } from './runs.ts';
+import { cancelled, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
 
 /** A listed or removed instance whose drain a run holds. */
@@ -46,12 +47,24 @@ export class InstanceDrains {
     if (!previous) return this.#setOfRemoved(command);
     const isApart = previous.registration.compat?.consul.hosted || (command.holder && previous.maintenance?.run);
     const scope = isOfNode ? 'node' : isApart ? 'hosted' : 'instance';
-    const { stored, isChanged } = this.#after(command, previous.maintenance, scope);
+    const { stored: next, isChanged } = this.#after(command, previous.maintenance, scope);
+    const stored = command.run?.step === 'renew' ? next : this.#withSharing(previous, next);
     const { draining, weight } = stored ?? inService;
     if (isChanged) this.#store(previous, stored);
     // Like a heartbeat, the renewal of a run takes no revision, and wakes no watch.
     else if (command.run) this.#catalog.replace(previous, { ...previous, maintenance: stored });
     return { type: 'maintenance', revision: isChanged ? this.#host.revision : previous.revision, draining, weight };
+  }
+
+  /** The run remembers a shared address, because the other instances may be gone at the moment when one registers again. */
+  #withSharing(instance: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
+    if (!stored?.run || stored.run.sharesAddress) return stored;
+    const entries = this.#catalog.service(instance.registration.name)?.entries() ?? [];
+    const isShared = sharesAddress(
+      instance,
+      Array.from(entries, (each) => each.instance),
+    );
+    return isShared ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
   }
 
   #after(
@@ -63,8 +76,10 @@ export class InstanceDrains {
     const field = scope === 'node' ? 'nodeRun' : 'run';
     const held = before?.[field];
     const unchanged = { stored: before, isChanged: false };
-    if (command.run?.step === 'cancel' && (held?.id !== command.run.id || held.tookOver))
-      return this.#after({ ...command, draining: true, run: { ...command.run, step: 'abandon' } }, before, scope);
+    if (command.run?.step === 'cancel') {
+      if (!before || held?.id !== command.run.id) return unchanged;
+      if (held.tookOver) return { stored: { ...before, [field]: cancelled(held) }, isChanged: false };
+    }
     // After a boot, only the proof or an operator ends the drain.
     if (command.restart && command.draining === false && held?.hasBooted) return unchanged;
     const change = isLaterStep(command.run) ? unchanged : maintenanceAfter(command, before, featureLevel, scope);
@@ -117,6 +132,14 @@ export class InstanceDrains {
     return found.sort((a, b) => b.leaseId - a.leaseId);
   }
 
+  /** A registration takes or discards what a removed instance has left, so it needs the rights for that environment. */
+  refusalOf({ name, id }: Registration, within: readonly string[] | undefined): Refusal | null {
+    if (!within || this.#host.featureLevel < runsLevel) return null;
+    const tombstone = this.#tombstones.find(name, id);
+    const crossing = crossingOf(within, tombstone?.drain ?? tombstone?.kept);
+    return crossing && { type: 'refused', code: 'forbidden', details: crossing };
+  }
+
   /**
    * Returns the settings with which an instance registers. A new id at the address of a restarting instance takes the
    * drain away from that instance, so that the new process does not count before its proof.
@@ -139,7 +162,7 @@ export class InstanceDrains {
   }
 
   #restartingAt(registration: Registration): Restarting | undefined {
-    const restarting = this.restartingOf(registration.name);
+    const restarting = this.restartingOf(registration.name).filter(({ settings }) => !settings.run?.sharesAddress);
     const place = restarting.length > 0 ? placeOf(registration) : undefined;
     return place === undefined ? undefined : restarting.find((each) => each.place === place);
   }

@@ -1,22 +1,21 @@
 /** What the tombstone of an instance keeps of its drain and its weight, and who gets them back. */
 
 import { createHash } from 'node:crypto';
-import { addressOf } from '../../model/drains/addresses.ts';
+import { siteOf } from '../../model/drains/addresses.ts';
 import type { Instance, Tombstone } from '../../model/machine.ts';
 import { type DrainHolder, defaultWeight, holdersOf, inService, storedMaintenance } from '../../model/maintenance.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
-import { assumedEnvironment, type Registration } from '../../model/records.ts';
+import type { Registration } from '../../model/records.ts';
 import { runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';
 import { afterBoot } from './hosted-drains.ts';
 import type { Now } from './turns.ts';
 
-/** Identifies the address and the environment of an instance. It is a hash, because tombstones must stay small. */
+/** Identifies the site of an instance. It is a hash, because tombstones must stay small. */
 export function placeOf(registration: Registration): string | undefined {
-  const address = addressOf(registration);
-  const environment = registration.metadata.environment ?? assumedEnvironment;
-  return address && createHash('sha256').update(`${environment} ${address}`).digest('base64url').slice(0, 12);
+  const site = siteOf(registration);
+  return site && createHash('sha256').update(site).digest('base64url').slice(0, 12);
 }
 
 /**

@@ -34,5 +34,12 @@ export function runAfter(
     aliveUntilMs,
     holdMs: (run.hold ?? 0) * 1_000,
     ...(tookOver && { tookOver }),
+    ...(held?.hasBooted && { interruptedHoldMs: held.holdMs }),
+    ...(held?.sharesAddress && { sharesAddress: true }),
   };
+}
+
+/** Returns what remains of a run that has taken over a drain, and has then not started its command. */
+export function cancelled({ interruptedHoldMs: holdMs, ...run }: StoredRun): StoredRun {
+  return { ...run, aliveUntilMs: 0, ...(holdMs !== undefined && { holdMs, hasBooted: true }) };
 }

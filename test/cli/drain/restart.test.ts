@@ -262,7 +262,7 @@ describe('after the command', () => {
 
   it('a port that refused connections even before is not awaited', async () => {
     registry.register('b-1', { interfaces: { DNS: '10.0.0.1:53' } });
-    registry.refusesConnections = true;
+    registry.refusingHosts = ['10.0.0.1'];
     const run = registry.start();
     await pass(6_000);
     for (let i = 0; i < 2; i++) await registry.heartbeat('b-1');
@@ -324,6 +324,7 @@ describe('a second run after a failed release', () => {
     ['not registered', () => registry.deregister('b-1')],
   ])('repairs an instance that is %s, although the service is below its minimum', async (_title, fail) => {
     fail();
+    await pass(60_000);
     const run = registry.start({ command: doing(() => registry.register('b-1')) });
     await pass(6_000);
     await registry.heartbeat('b-1');

@@ -5,7 +5,7 @@ import type { DrainClient, DrainRequest } from '../../../src/cli/drain/target.ts
 import { shortfallOf } from '../../../src/model/drains/guard.ts';
 import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
-import type { HistoryPage } from '../../../src/model/history.ts';
+import type { HistoryPage, PastChange } from '../../../src/model/history.ts';
 import { nodeNameOf } from '../../../src/model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
@@ -32,10 +32,10 @@ export class ScriptedRegistry {
   failure: RegistryError | null = null;
   /** If true, the next write is applied, but its response is lost. */
   losesResponse = false;
-  /** If true, the ports of all instances refuse connections. */
-  refusesConnections = false;
+  /** The hosts whose ports refuse connections. */
+  refusingHosts: readonly string[] = [];
   readonly #records = new Map<string, InstanceRecord>();
-  readonly #removed = new Map<string, InstanceRecord | undefined>();
+  readonly #changes: (Pick<PastChange, 'type' | 'at'> & { record: InstanceRecord | undefined })[] = [];
   readonly #waiting = new Set<() => void>();
   /** The ids whose drain a restart holds, each with whether it had another drain before. */
   readonly #restarting = new Map<string, boolean>();
@@ -58,6 +58,15 @@ export class ScriptedRegistry {
       ...(this.#restarting.has(id) && { draining: true }),
       ...fields,
     });
+    this.#note('registered', id);
+  }
+
+  get now(): string {
+    return new Date(this.time.monotonicMs()).toISOString();
+  }
+
+  #note(type: PastChange['type'], id: string): void {
+    this.#changes.unshift({ type, at: this.now, record: this.#records.get(id) });
   }
 
   change(id: string, fields: Partial<InstanceRecord>): void {
@@ -72,13 +81,14 @@ export class ScriptedRegistry {
   }
 
   deregister(id: string): void {
-    this.#removed.set(id, this.#records.get(id));
+    this.#note('deregistered', id);
     this.#records.delete(id);
+    for (const wake of this.#waiting) wake();
   }
 
   loseData(): void {
     this.#records.clear();
-    this.#removed.clear();
+    this.#changes.length = 0;
     for (const wake of this.#waiting) wake();
   }
 
@@ -132,11 +142,11 @@ export class ScriptedRegistry {
       this.#read((each) => each.name === name && each.id === (instance_id ?? each.id)),
     list: async ({ services, metadata } = {}) =>
       this.#read((each) => services?.includes(each.name) ?? nodeNameOf(each) === metadata?.manifest_node),
-    history: async ({ instance_id = '' } = {}) =>
+    history: async ({ instance_id, types } = {}) =>
       ({
-        changes: this.#removed.has(instance_id)
-          ? [{ type: 'deregistered', record: this.#removed.get(instance_id) }]
-          : [],
+        changes: this.#changes.filter(
+          ({ type, record }) => record?.id === (instance_id ?? record?.id) && (types?.includes(type) ?? true),
+        ),
       }) as unknown as HistoryPage,
     setMaintenance: async (update) => {
       this.#write(
@@ -173,7 +183,7 @@ export class ScriptedRegistry {
       stayUpMs: 0,
       undoLine: () => 'UNDO',
       wallMs: this.time.monotonicMs,
-      refuses: async () => this.refusesConnections,
+      refuses: async ({ host }: { host: string }) => this.refusingHosts.includes(host),
       stopped: stopping.signal,
     };
     const follow = () => ({ next: (signal?: AbortSignal) => this.#next(signal), close: () => {} });

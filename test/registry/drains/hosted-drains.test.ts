@@ -18,7 +18,7 @@ function rebooted(request: Parameters<DrainDriver['setNode']>[0], featureLevel?:
   };
   const report = (status: 'passing' | 'critical') =>
     machine.apply({ type: 'set-check', name: 'web', id: registration.id, check: 'http', status, output: '' });
-  return { drainsAfter, report };
+  return { machine, drainsAfter, report };
 }
 
 test('after a reboot, the drain lasts until the check would have noticed a failure', () => {
@@ -28,6 +28,14 @@ test('after a reboot, the drain lasts until the check would have noticed a failu
   expect(drainsAfter(60_000)).toBe(true);
   report('passing');
   expect([drainsAfter(13_000), drainsAfter(1_000)]).toEqual([true, false]);
+});
+
+test('a second run suspends the proof of a boot, which goes on when that run is cancelled', () => {
+  const { machine, drainsAfter } = rebooted(ofRun('first', { hold: 90 }));
+  machine.setNode(ofRun('second'));
+  expect(drainsAfter(20_000)).toBe(true);
+  machine.setNode(ofRun('second', { step: 'cancel' }));
+  expect([drainsAfter(69_000), drainsAfter(1_000)]).toEqual([true, false]);
 });
 
 test('a run can lengthen the proof', () => {

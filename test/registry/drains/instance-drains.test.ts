@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { registration } from '../machine-driver.ts';
 import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
 
 test.each(['deregistered', 'killed'])('a new id at the address of a %s instance takes over its restart', (how) => {
@@ -37,4 +38,30 @@ test('an instance that only shares its address gets traffic again after the rest
   machine.set('twin', endOf('run'));
   machine.heartbeat(machine.web('web-1').leaseId);
   expect(machine.drains('web-1')).toBe(false);
+});
+
+test.each(['listed', 'deregistered'])('a %s instance keeps its drain when a peer at its address registers', (state) => {
+  const machine = new DrainDriver();
+  machine.start('web-2', 1);
+  machine.heartbeat(machine.web('web-1').leaseId);
+  machine.set('web-1', ofRun('run'));
+  if (state === 'deregistered') machine.deregister('web', 'web-1');
+  machine.deregister('web', 'web-2');
+  expect(machine.start('web-2', 1).maintenance).toBeUndefined();
+  expect(machine.start('web-1', 1).maintenance?.draining).toBe(true);
+});
+
+test('a caller from another environment cannot register a removed id that has a drain', () => {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('run'));
+  machine.deregister('web', 'web-1');
+  const staged = registration('web', 'web-1', { environment: 'staging' });
+  const { result } = machine.apply({
+    type: 'register',
+    registration: staged,
+    validateDependencies: false,
+    within: ['staging'],
+  });
+  expect(result).toMatchObject({ code: 'forbidden' });
+  expect(machine.start('web-1', 1).maintenance?.draining).toBe(true);
 });

@@ -19,6 +19,7 @@ import { refusesConnections } from '../../drain/ports.ts';
 import type { Surroundings } from '../../drain/progress.ts';
 import { defaultReturnMs, noticeMs, restart } from '../../drain/restart.ts';
 import { refuseSelfRegistered } from '../../drain/self-registered.ts';
+import { heirOf } from '../../drain/succession.ts';
 import { hasCode } from '../../drain/target.ts';
 import { type Patience, takeTurn } from '../../drain/turn.ts';
 import { addConnectionOptions, clientFor, lastingClientFor } from '../../options/connection-options.ts';
@@ -134,8 +135,9 @@ interface Call {
   print(result: object, line: string): Promise<void>;
 }
 
-async function changeInstance(call: Call, { name, id }: InstanceKey, io: CommandIo): Promise<void> {
+async function changeInstance(call: Call, key: InstanceKey, io: CommandIo): Promise<void> {
   const { client, plan, patience, surroundings } = call;
+  const { name, id } = plan.changes.draining === false ? await heirOf(client, key) : key;
   const update = { name, id, ...plan.changes, ...plan.request };
   const result = update.draining
     ? await takeTurn(() => drainInstance(client, update), patience, surroundings)
