@@ -11,7 +11,7 @@ import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
 import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
-import { placeOf, withRemains } from './removed-drains.ts';
+import { placeOf, protectedRemainsOf, withRemains } from './removed-drains.ts';
 import { cancelled, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
 
@@ -132,11 +132,11 @@ export class InstanceDrains {
     return found.sort((a, b) => b.leaseId - a.leaseId);
   }
 
-  /** A registration takes or discards what a removed instance has left, so it needs the rights for that environment. */
+  /** Returns the refusal of a registration whose id is not listed, and has a drain in another environment. */
   refusalOf({ name, id }: Registration, within: readonly string[] | undefined): Refusal | null {
-    if (!within || this.#host.featureLevel < runsLevel) return null;
+    if (!within) return null;
     const tombstone = this.#tombstones.find(name, id);
-    const crossing = crossingOf(within, tombstone?.drain ?? tombstone?.kept);
+    const crossing = crossingOf(within, protectedRemainsOf(tombstone, this.#host.featureLevel));
     return crossing && { type: 'refused', code: 'forbidden', details: crossing };
   }
 

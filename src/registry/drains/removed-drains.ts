@@ -83,3 +83,11 @@ export function withRemains(
   const held = afterBoot(kept.settings && heldOnlyBy(kept.settings, holders), now);
   return withDrain(withDrain(weighted, held), drain?.settings);
 }
+
+/** A registration takes or discards what a removed instance has left, so it needs the rights for that environment. */
+export function protectedRemainsOf(
+  tombstone: Tombstone | undefined,
+  featureLevel: number,
+): Tombstone['drain' | 'kept'] {
+  return featureLevel < runsLevel ? undefined : (tombstone?.drain ?? tombstone?.kept);
+}

@@ -11,6 +11,7 @@ import { memoryOf, registrationToJson } from '../../model/stored/logged-registra
 import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { protectedRemainsOf } from '../drains/removed-drains.ts';
 import { serviceOrderLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
@@ -34,7 +35,7 @@ export interface SourceHost {
   /** The catalog of the local instances. */
   readonly catalog: Catalog;
   readonly copies: Copies;
-  readonly tombstones: Pick<Tombstones, 'clear'>;
+  readonly tombstones: Pick<Tombstones, 'clear' | 'find'>;
   /** Removes the copy with this name and id, if there is one, because a local instance takes its place. */
   displaceCopy(name: string, id: string): void;
   /** Records the event for the change that produced the current revision. */
@@ -121,7 +122,9 @@ export class SourceInstances {
     const before = displacesCopy ? undefined : listed;
     const owner = before?.registration.source ?? null;
     if (before && owner !== this.#name) return { name, id, cause: 'other-owner', owner };
-    const crossing = environments && crossingOf(environments, listed?.registration, sent.registration);
+    const tombstone = environments && !isCopy ? this.#host.tombstones.find(name, id) : undefined;
+    const replaced = listed?.registration ?? protectedRemainsOf(tombstone, this.#host.counters.featureLevel);
+    const crossing = environments && crossingOf(environments, replaced, sent.registration);
     if (crossing) return { name, id, cause: 'outside', crossing };
     const put = isCopy ? { registration: asCopy(sent.registration, distance), status: sent.status } : sent;
     const excess = this.#excess(put.registration, before, quota);
