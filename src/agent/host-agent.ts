@@ -164,6 +164,8 @@ export class HostAgent {
       const own = await (isMetrics ? serveMetrics(this.#services, asked) : this.#services.handle(asked));
       if (own) return { status: own.status, headers: own.headers ?? {}, body: Buffer.from(own.body) };
     }
+    const unready = kind.path === '/readyz' && (await this.#services.unreadiness());
+    if (unready) return { status: unready.status, headers: unready.headers ?? {}, body: Buffer.from(unready.body) };
     return kind.createsSession ? this.#createSession(request) : this.#forwarding.http.forward(request);
   }
 

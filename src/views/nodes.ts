@@ -10,6 +10,7 @@ import { keyOfNode } from '../model/compat.ts';
 import type { Instance } from '../model/machine.ts';
 import type { NodeProblem } from '../model/nodes/node-problems.ts';
 import { isNodeInstance, nodeNameOf, nodeOfRecord, silentSince, standsForNodes } from '../model/nodes/nodes.ts';
+import { type RefusedService, refusalText, refusedServicesOf } from '../model/nodes/refused-services.ts';
 import type { Overview } from '../model/overview.ts';
 import { isServing } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
@@ -17,7 +18,7 @@ import { nodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-ins
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { isRebooting, startingMs } from './verdict/rollouts.ts';
 import { failingCheckOf } from './why/losses.ts';
-import { quoted, timeOf } from './why/sentences.ts';
+import { listOf, quoted, timeOf } from './why/sentences.ts';
 
 const maxNodeProblems = 10;
 
@@ -56,11 +57,15 @@ export function* findingNodeProblems(
     maxNodeProblems,
     (one, other) => one.services > other.services || (one.services === other.services && one.node < other.node),
   );
-  const add = (instance: Instance, sinceMs: number, details: Pick<NodeProblem, 'kind' | 'check' | 'claimed_from'>) => {
+  const add = (
+    instance: Instance,
+    sinceMs: number,
+    details: Pick<NodeProblem, 'kind' | 'check' | 'claimed_from' | 'refusal'>,
+  ) => {
     const { name: node, address } = nodeOfRecord(toRecord(instance)) ?? {};
     // The other machine has the name once the first one has fallen silent.
     if (node === undefined || address === undefined || address === details.claimed_from) return;
-    const services = details.kind === 'conflict' ? 0 : (losses.get(node) ?? 0);
+    const services = details.kind === 'conflict' || details.kind === 'refused' ? 0 : (losses.get(node) ?? 0);
     worst.take({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
   };
   for (const { instance } of agents.counts.unhealthy + losses.size > 0 ? agents.entries() : []) {
@@ -71,9 +76,19 @@ export function* findingNodeProblems(
     if (failedMs !== null) add(instance, failedMs, { kind: 'services' });
     if (instance.status !== 'unhealthy' || isInReboot(instance, nowMs)) continue;
     const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];
-    if (silentMs !== undefined) add(instance, silentMs, { kind: 'heartbeats' });
+    if (silentMs !== undefined)
+      add(instance, silentMs, { kind: 'heartbeats', ...refusedTokenOf(instance, silentMs, refusals) });
     else if (check && failedNodeOf(instance) !== undefined)
       add(instance, check.sinceMs, { kind: 'check', check: check.id });
+  }
+  for (const { instance } of agents.entries()) {
+    if (slice.isOver()) yield;
+    const refused = refusedServicesOf(instance.registration);
+    if (refused.length === 0 || silentSince(instance) !== undefined) continue;
+    add(instance, Math.min(...refused.map(({ since_ms }) => since_ms)), {
+      kind: 'refused',
+      refusal: refusalText(refused),
+    });
   }
   for (const { id, address, firstMs } of rivals) {
     if (slice.isOver()) yield;
@@ -82,6 +97,30 @@ export function* findingNodeProblems(
       add(instance, firstMs, { kind: 'conflict', claimed_from: address });
   }
   return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
+}
+
+function refusedTokenOf(
+  node: Instance,
+  silentMs: number,
+  refusals: Refusals | undefined,
+): Pick<NodeProblem, 'refusal'> {
+  const refused = refusals?.of(node, silentMs);
+  return refused && !refused.error
+    ? { refusal: `the members refused the token of heartbeats from ${refused.address}` }
+    : {};
+}
+
+/** Returns a sentence on the nodes whose agents cannot register a service, if there are any. */
+export function* describingRefusals(catalog: ReadonlyCatalog, service: string): Sliced<readonly string[]> {
+  const [nodes, all]: [string[], RefusedService[]] = [[], []];
+  for (const { instance } of nodesIn(catalog)) {
+    if (slice.isOver()) yield;
+    const refused = refusedServicesOf(instance.registration).find(({ name }) => name === service);
+    if (!refused || silentSince(instance) !== undefined) continue;
+    nodes.push(nodeNameOf(instance.registration) ?? instance.registration.id);
+    all.push(refused);
+  }
+  return nodes.length > 0 ? [`On ${listOf(nodes)}, ${refusalText(all)}.`] : [];
 }
 
 /** Returns since when all services of a node fail their checks, or `null` if one of them passes, drains or is new. */

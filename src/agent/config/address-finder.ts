@@ -4,9 +4,10 @@ import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { isLoopback } from '../../base/loopback.ts';
 import { guessedAddress, isPrivate } from './addresses.ts';
-import { type AddressRule, type Machine, thisMachine } from './machine.ts';
+import { type AddressRule, hasAddress, type Machine, thisMachine } from './machine.ts';
 
 export interface Network {
+  has(address: string): boolean;
   machine(): Promise<Machine>;
   /** Returns the addresses from which the machine would connect to the members. */
   sources(): Promise<readonly string[]>;
@@ -23,8 +24,8 @@ export function addressFinder(rule: AddressRule, network: Network): (saved?: str
   let current: string | null = null;
   let isStart = true;
   const find = async (saved?: string): Promise<string | null> => {
+    if (current && !isLoopback(current) && network.has(current)) return current;
     const machine = await network.machine();
-    if (machine.addresses.some(({ address }) => address === current && !isLoopback(address))) return current;
     if (rule !== 'detected') return rule(machine);
     const [guess, sources] = [guessedAddress(machine), await network.sources()];
     const source = sources.find((address) => !isLoopback(address));
@@ -52,7 +53,11 @@ export function systemNetwork(memberUrls: readonly string[]): Network {
     if (found) lookups.delete(url);
     return found ?? [];
   };
-  return { machine: thisMachine, sources: async () => (await Promise.all(memberUrls.map(ask))).flat() };
+  return {
+    has: hasAddress,
+    machine: thisMachine,
+    sources: async () => (await Promise.all(memberUrls.map(ask))).flat(),
+  };
 }
 
 /** Connecting a UDP socket chooses a route, and sends no packet. */

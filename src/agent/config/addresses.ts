@@ -140,7 +140,8 @@ function addressOfInterface(wanted: string, machine: Machine): string | undefine
       return false;
     }
   };
-  return usableAddresses(machine, (name) => name === wanted)[0] ?? usableAddresses(machine, matches)[0];
+  const all = { ...machine, addresses: [...machine.addresses, ...(machine.idle ?? [])] };
+  return usableAddresses(all, (name) => name === wanted)[0] ?? usableAddresses(all, matches)[0];
 }
 
 /** IPv4 addresses come first. */

@@ -8,6 +8,7 @@ import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import { nativeName } from '../../model/consul/mapping.ts';
+import { environmentIn } from '../../model/consul/meta.ts';
 import { agentService } from '../../model/nodes/nodes.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 import type { OwnedService } from './definitions.ts';
@@ -62,7 +63,7 @@ export class Callers {
     const identity = { ...record, expiresAtMs: null } as Identity;
     const name = service ? nativeName(service.name) : agentService;
     const environments = environmentsOf(identity, name);
-    if (mayChange(identity, name) && (environments?.includes(service?.meta.environment ?? '') ?? true)) return;
+    if (mayChange(identity, name) && (environments?.includes(environmentIn(service?.meta) ?? '') ?? true)) return;
     const what = service
       ? `The service ID ${JSON.stringify(service.id)} belongs to another token`
       : 'This changes the node';

@@ -11,7 +11,7 @@ import { MemberCalls, Refusal } from './member-calls.ts';
 import { systemProbe } from './probing.ts';
 import type { Log } from './problems.ts';
 import { nodeSlot } from './registrar.ts';
-import { type AgentRequest, type AgentResponse, errorResponse } from './requests.ts';
+import { type AgentRequest, type AgentResponse, errorResponse, json } from './requests.ts';
 import { DiskStore, type Store } from './store.ts';
 
 export type { AgentRequest, AgentResponse };
@@ -76,6 +76,14 @@ export class HostServices {
   /** Why the members refuse the node, or `null` if they do not. */
   get nodeRefusal(): Refusal | null {
     return this.#host.nodeRefusal;
+  }
+
+  /** Returns the response to `/readyz` if the agent cannot serve lookups, although the members can. */
+  async unreadiness(): Promise<AgentResponse | null> {
+    const refusal = await this.#host.refusalOfDefaultToken();
+    if (!refusal) return null;
+    const reason = `The members refuse the token of this agent. Give it a new one. The response was: ${refusal.message}`;
+    return { ...json({ status: 'not ready', reason }), status: 503 };
   }
 
   /** Opens the data directory, and starts the checks. It does not wait for a member. */

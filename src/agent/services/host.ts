@@ -360,6 +360,16 @@ export class Host {
     return service !== undefined && token === this.#tokenOfOrigin(service);
   }
 
+  /** Why the members refuse the token that DNS queries and requests without a token get, if they do. */
+  refusalOfDefaultToken(): Promise<Refusal | null> {
+    const token = this.#tokens.default;
+    if (!token) return Promise.resolve(null);
+    return this.#callers.mayReadAll(token).then(
+      () => null,
+      (refusal: Refusal) => refusal,
+    );
+  }
+
   /** Returns a function that tells which services the caller may see. @throws Refusal */
   async visibleTo(caller: string | undefined): Promise<(key: string) => boolean> {
     if (await this.#callers.mayReadAll(this.tokenOfCaller(caller))) return () => true;
@@ -416,6 +426,7 @@ export class Host {
       node: this.node,
       claim: this.claim,
       service: service?.body ?? null,
+      ...(!service && { refused: this.#registrar.refusedServices }),
       // The checks have no `remove_after`: only the agent removes a service, or it would register the service again.
       checks: inventory.checksFor(key).map((check) => {
         const { id, name, notes, kind, serviceId } = check;

@@ -8,6 +8,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import { type HostedInstance, type HostedResult, hostedPath } from '../../model/nodes/hosted.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
+import { maxRefusedServices, type RefusedService } from '../../model/nodes/refused-services.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
 import { NoMemberError } from '../member-link.ts';
 import { Heartbeats } from './heartbeats.ts';
@@ -105,8 +106,8 @@ export class Registrar {
     this.#isRunning = true;
     this.#name = 'unconfirmed';
     const { address } = this.#host.node();
-    for (const { key, token, target, accepted, service } of instances)
-      Object.assign(this.#slot(key), { token, target, accepted, service, address, wasWritten: true });
+    for (const { key, token, target, accepted, service, refusal } of instances)
+      Object.assign(this.#slot(key), { token, target, accepted, service, refusal, address, wasWritten: true });
     this.#heartbeats.start();
     void this.#confirmName();
     for (const slot of this.#slots.values()) if (slot.key !== nodeSlot) void this.#sync(slot);
@@ -127,7 +128,12 @@ export class Registrar {
 
   /** Why the members refuse the current definition of a service, if they do. */
   refusalOf(key: string): string | undefined {
-    return this.#slots.get(key)?.refusal;
+    return this.#slots.get(key)?.refusal?.message;
+  }
+
+  get refusedServices(): readonly RefusedService[] {
+    const refusals = [...this.#slots.values()].flatMap(({ refusal }) => refusal ?? []);
+    return refusals.slice(0, maxRefusedServices).map(({ message: _, ...listed }) => listed);
   }
 
   /** Sends every instance with the node's new address. A write in progress may wait on a connection from the old one. */
@@ -162,7 +168,7 @@ export class Registrar {
   async update(key: string): Promise<void> {
     const slot = this.#slot(key);
     if (this.#members.isCutOff && !this.#vouchesFor(slot)) this.#heartbeats.recall();
-    if (slot.failures === 0 || slot.refusal) await this.#sync(slot);
+    if (slot.failures === 0 || (slot.refusal && !this.#members.isCutOff)) await this.#sync(slot);
     else slot.isBehind = true;
   }
 
@@ -264,7 +270,9 @@ export class Registrar {
         if (key === nodeSlot) void this.#removeStrays();
       } catch (error) {
         const isRefused = error instanceof Refusal && error.isLasting;
-        slot.refusal = isRefused && instance?.service ? error.message : undefined;
+        // The status 409 is about the node's name or a lease, and not about the service.
+        if (!instance) this.#noteRefusal(slot);
+        else if (isRefused && error.status !== 409) this.#noteRefusal(slot, instance, error);
         if (instance && isRefused) await this.#writeWithoutEdit(slot, instance, attempt.signal);
         if (instance || !isRefused) return this.#retry(slot, error);
         // The instance gets no more heartbeats, so it becomes critical. `#removeStrays` tries again with the agent's token.
@@ -396,9 +404,13 @@ export class Registrar {
     this.#host.onChange();
   }
 
+  #noteRefusal(slot: Slot, instance?: HostedInstance, error?: Refusal): void {
+    if (slot.noteRefusal(instance?.service, error)) void this.update(nodeSlot);
+  }
+
   #succeed(slot: Slot): void {
     slot.failures = 0;
-    slot.refusal = undefined;
+    this.#noteRefusal(slot);
     const message =
       slot.key === nodeSlot ? 'the node is registered' : 'the members have the current state of a service';
     this.#problems.end(`write ${slot.key}`, message, slot.key === nodeSlot ? {} : { id: slot.key });

@@ -13,12 +13,18 @@
 
 import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
 import { parseService } from '../../model/consul/definitions.ts';
-import { hashOf } from '../../model/consul/mapping.ts';
+import { hashOf, nativeName } from '../../model/consul/mapping.ts';
 import type { HostedInstance } from '../../model/nodes/hosted.ts';
+import type { RefusedService } from '../../model/nodes/refused-services.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
+import type { Refusal } from './member-calls.ts';
 
 type Service = HostedInstance['service'];
 type Condition = 'serving' | 'failing' | 'maintenance';
+
+export interface ServiceRefusal extends RefusedService {
+  readonly message: string;
+}
 
 export interface SavedInstance {
   readonly key: string;
@@ -29,6 +35,7 @@ export interface SavedInstance {
   readonly accepted?: string | undefined;
   /** That definition itself. The files of release 0.3 have only its hash. */
   readonly service?: Service | undefined;
+  readonly refusal?: ServiceRefusal | undefined;
 }
 
 export class Slot {
@@ -43,7 +50,7 @@ export class Slot {
   /** The condition of the members' copy, if it is certain. */
   #condition: Condition | undefined;
   /** Why the members refuse the current definition of the service. */
-  refusal: string | undefined;
+  refusal: ServiceRefusal | undefined;
   /** The members refuse the owner's token, so the heartbeats use the agent's. */
   isOwnerRefused = false;
   /** The token for which the members have refused the last write of the agent's own. */
@@ -72,8 +79,8 @@ export class Slot {
   }
 
   get saved(): SavedInstance {
-    const { key, token, target, accepted, service } = this;
-    return { key, token, target, accepted, service };
+    const { key, token, target, accepted, service, refusal } = this;
+    return { key, token, target, accepted, service, refusal };
   }
 
   /** A write can take effect although its response is lost. */
@@ -86,6 +93,22 @@ export class Slot {
     this.service = instance?.service;
     this.address = instance?.node.address;
     this.#condition = instance ? conditionOf(instance) : undefined;
+  }
+
+  /** Notes a refusal of the service, or its end. Returns whether the node's list of refused services has changed. */
+  noteRefusal(service?: Service, error?: Refusal): boolean {
+    const before = this.refusal;
+    this.refusal = undefined;
+    if (!service || !error) return before !== undefined;
+    const name = nativeName(parseService(service, '', '').name);
+    const isSame = before?.name === name && before.of_token === error.isOfToken;
+    this.refusal = {
+      name,
+      of_token: error.isOfToken,
+      since_ms: isSame ? before.since_ms : Date.now(),
+      message: error.message,
+    };
+    return !isSame;
   }
 
   /** Whether the members' copy could attract traffic that the service, as it is now, cannot take. */

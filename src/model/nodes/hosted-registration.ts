@@ -11,7 +11,8 @@ import type { Registration, Ttl } from '../records.ts';
 import { sortedJson } from '../validation/json-values.ts';
 import { type HostedInstance, paceOf } from './hosted.ts';
 import { nodeCriticalSeconds, nodeHeartbeatSeconds, nodeRemovalSeconds } from './node-times.ts';
-import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } from './nodes.ts';
+import { agentCheckId, agentService, metadataOfNode, nodeKey } from './nodes.ts';
+import { refusedKey } from './refused-services.ts';
 
 /** These times do not follow the cluster's options, because the agents rely on them to stop the holders of locks. */
 const ttl: Ttl = {
@@ -23,7 +24,7 @@ const ttl: Ttl = {
 /** @throws RegistryError as `parseService` */
 export function toHostedRegistration(hosted: HostedInstance): HostedRegistration {
   const { node, checks, maintenance } = hosted;
-  const { body, compat } = hosted.service ? ofService(hosted, hosted.service) : ofNode(node);
+  const { body, compat } = hosted.service ? ofService(hosted, hosted.service) : ofNode(hosted);
   const reported = checks.map((check) => ({
     id: check.id,
     type: 'reported' as const,
@@ -65,14 +66,18 @@ function ofService({ node, checks }: HostedInstance, sent: unknown): Parts {
 }
 
 /** No service has an empty id, so `consulKey` finds the node's own instance under that id. */
-function ofNode(node: HostNode): Parts {
+function ofNode({ node, refused = [] }: HostedInstance): Parts {
   const agent = node.name.toLowerCase();
   const weights = { passing: 1, warning: 1 };
   const service = { agent, id: '', name: agentService, address: node.address, port: 0, tags: [], meta: {}, weights };
   const { body, compat } = toRegistration({ ...service, others: {}, checks: [] });
   const environment = environmentIn(node.meta);
   const { id } = nodeInstanceKey(agent);
-  const metadata = { ...metadataOfNode(node), ...(environment && { environment }) };
+  const metadata = {
+    ...metadataOfNode(node),
+    ...(refused.length > 0 && { [refusedKey]: refused.map((each) => ({ ...each })) }),
+    ...(environment && { environment }),
+  };
   return { body: { ...body, id, version: node.version, metadata }, compat };
 }
 

@@ -7,6 +7,7 @@ import { RegistryError } from '../errors.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
 import { agentCheckId, nodeNames } from './nodes.ts';
+import { maxRefusedServices } from './refused-services.ts';
 
 /** Every instance of a node stores the node's meta, so it must be small. */
 const maxMetaBytes = 8_192;
@@ -69,6 +70,7 @@ const hostedInstance = z.object(
     checks: z
       .array(check, { error: 'must be an array' })
       .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not have two checks with one id'),
+    refused: z.array(z.object({ name: line.max(256), of_token: z.boolean(), since_ms: z.number() })).optional(),
     maintenance: z.string({ error: 'must be a reason, or null' }).nullish(),
   },
   { error: 'must be a JSON object' },
@@ -77,11 +79,15 @@ const hostedInstance = z.object(
 /** @throws RegistryError `validation_error` with the field */
 export function parseHostedInstance(body: unknown): HostedInstance {
   checkJson(body);
-  const { checks } = Object(body);
+  const { checks, refused } = Object(body);
   // The length is checked first, because the schema would collect the mistakes of all entries.
   if (Array.isArray(checks) && checks.length > maxHostedChecks) {
     const message = `A service and its node can have at most ${maxHostedChecks} checks together. Remove or combine some.`;
     throw new RegistryError('validation_error', message, { field: 'checks' });
+  }
+  if (Array.isArray(refused) && refused.length > maxRefusedServices) {
+    const message = `refused can have at most ${maxRefusedServices} entries.`;
+    throw new RegistryError('validation_error', message, { field: 'refused' });
   }
   const { data, error } = hostedInstance.safeParse(body);
   if (!error) return data;

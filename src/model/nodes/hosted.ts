@@ -2,6 +2,7 @@
 
 import type { CheckBody, thresholdFields } from '../checks/checks.ts';
 import type { HostNode } from './nodes.ts';
+import type { RefusedService } from './refused-services.ts';
 
 export const hostedPath = '/v1/agent/hosted';
 
@@ -60,6 +61,8 @@ export interface HostedInstance {
   readonly claim?: NodeClaim | undefined;
   /** The body of `agent/service/register` without checks, or `null` for the node's own instance. */
   readonly service: Readonly<Record<string, unknown>> | null;
+  /** Only the node's own instance has this field. */
+  readonly refused?: readonly RefusedService[] | undefined;
   /** The member adds the check `serfHealth`. */
   readonly checks: readonly HostedCheck[];
   /**

@@ -8,8 +8,9 @@ import { hasSilentAgent, nodeNameOf } from './nodes.ts';
  * - `check`: a check of the node is critical.
  * - `conflict`: the agent of another machine asks for the node's name, and is refused.
  * - `services`: the agent runs, but all of the node's services have failed, and there are several.
+ * - `refused`: the members refuse a service that the agent tries to register.
  */
-export const nodeProblemKinds = ['heartbeats', 'check', 'conflict', 'services'] as const;
+export const nodeProblemKinds = ['heartbeats', 'check', 'conflict', 'services', 'refused'] as const;
 
 /** A node that needs attention. */
 export interface NodeProblem {
@@ -21,6 +22,8 @@ export interface NodeProblem {
   readonly check?: string | undefined;
   /** The address of the other machine, for the kind `conflict`. */
   readonly claimed_from?: string | undefined;
+  /** What the members refuse, as a clause: services for the kind `refused`, or a token for the kind `heartbeats`. */
+  readonly refusal?: string | undefined;
   /** The number of services that have lost an instance through this problem. */
   readonly services: number;
   readonly since: string;
@@ -35,9 +38,10 @@ export function isPartOfSilence(
 }
 
 /** Describes a problem in words that follow the name and the address of its node. */
-export function nodeProblemText({ kind, check, claimed_from, services }: NodeProblem): string {
+export function nodeProblemText({ kind, check, claimed_from, refusal, services }: NodeProblem): string {
   const what = {
-    heartbeats: 'its agent stopped sending heartbeats',
+    heartbeats: refusal ? `its heartbeats are missing (${refusal})` : 'its agent stopped sending heartbeats',
+    refused: refusal,
     check: `its check ${check} fails`,
     services: 'its agent runs, but all its services fail',
     conflict: `the agent at ${claimed_from} asks for the same name, so give one of them another node_name`,
@@ -47,7 +51,8 @@ export function nodeProblemText({ kind, check, claimed_from, services }: NodePro
 }
 
 /** Returns a sentence to show after `nodeProblemText`, with its separator. It is empty if that text says enough. */
-export function nodeProblemAdvice({ kind, node }: NodeProblem): string {
+export function nodeProblemAdvice({ kind, node, refusal }: NodeProblem): string {
+  if (kind === 'heartbeats' && refusal) return '. Check the token of its agent.';
   return kind === 'heartbeats' ? `. If the machine is gone, remove it with "consul force-leave ${node}".` : '';
 }
 

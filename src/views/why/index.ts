@@ -17,7 +17,7 @@ import { type Verdict, verdictIn, verdictStates, verdictText } from '../../model
 import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import { findingNodeProblems } from '../nodes.ts';
+import { describingRefusals, findingNodeProblems } from '../nodes.ts';
 import { type Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { type Tallies, tallying } from '../verdict/tally.ts';
@@ -104,8 +104,10 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
   const outage = await explainOutage(means, focused, investigation, present);
   const budget = { left: budgets.leaders };
   const leaders = await findLeaders(reader, inquiry, investigation.past, state, budget);
+  const refused = present ? await reader.run(describingRefusals(catalog, service)) : [];
   const explanation = {
     ...outage,
+    summary: [outage.summary, ...refused].join(' '),
     ...(present && { verdict: present.verdict }),
     ...(leaders.length > 0 && { leaders }),
   };

@@ -1,8 +1,11 @@
 import { cpSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { identityMs } from '../../../src/agent/services/callers.ts';
+import { renderOverview } from '../../../src/cli/terminal/overview.ts';
 import { hostedPath } from '../../../src/model/nodes/hosted.ts';
-import { type Secured, startSecured } from '../../server/security/secured.ts';
+import { nodeInstanceKey } from '../../../src/model/nodes/hosted-registration.ts';
+import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from './test-host.ts';
 
 let member: Secured;
@@ -120,3 +123,35 @@ test.each(['the same', 'its own'])(
     expect(await nodeOf(original)).toEqual(before);
   },
 );
+
+test("the reports name a refused service until it is accepted, and the node's sessions and drain stay", async () => {
+  const host = await started({ tokens: { default: await member.create('few', { write: ['manifest-agent', 'web'] }) } });
+  const [{ registry }, node] = [member.member, host.config.nodeName];
+  const session = await member.ask(adminToken, 'PUT', `/v1/session/create?hosted=${node}`, {});
+  await registry.setMaintenance({ ...nodeInstanceKey(node), draining: true });
+  const reports = async () => [
+    renderOverview(await host.atMember('overview'), false),
+    JSON.stringify(await registry.why({ service: 'webshop' }, {})),
+  ];
+  host.config = { ...host.config, services: [inFile(web), inFile({ Name: 'webshop' })] };
+  await host.put('reload');
+  await host.settle();
+  for (const report of await reports())
+    expect(report).toMatch(new RegExp(`${node}.*refuse to register webshop.*token`));
+  host.config = { ...host.config, tokens: { default: adminToken } };
+  expect(await host.put('reload')).toBe(200);
+  await host.settle();
+  for (const report of await reports()) expect(report).not.toContain('register webshop');
+  expect(await host.atMember(`session/info/${session.body.ID}`)).toHaveLength(1);
+  expect(await host.atMember('overview')).toMatchObject({
+    drained_nodes: expect.arrayContaining([expect.objectContaining({ node })]),
+  });
+});
+
+test('an agent with a revoked token is not ready', async () => {
+  const host = await started({ tokens: { default: await member.create('revoked', { write: ['*'] }) } });
+  expect(await host.services.unreadiness()).toBeNull();
+  await member.remove('revoked');
+  await host.pass(identityMs / 1_000 + 1);
+  expect(await host.services.unreadiness()).toMatchObject({ status: 503, body: expect.stringContaining('token') });
+});

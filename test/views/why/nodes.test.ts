@@ -84,6 +84,16 @@ describe('a node in the reports', () => {
     expect(summary).toContain('shop-3 on web-3 was drained');
   });
 
+  it('is not said to have stopped while the members refuse its token', () => {
+    const hosts = new Hosts();
+    hosts.refusals.add(
+      { address: '10.0.0.4', name: agentService, id: 'web-4', lacksRight: false },
+      hosts.wallMs + 1_000,
+    );
+    hosts.killWeb4();
+    expect(renderOverview(hosts.overview, false)).toMatch(/node web-4 .*refused the token .*Check the token/);
+  });
+
   it('needs attention while its agent runs and all of its several services fail', () => {
     const hosts = new Hosts();
     for (const instance of ['shop/shop-1', 'shop/shop-4', 'db/db-4']) hosts.set(instance, 'own', 'critical', 'refused');

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/manifest-client.ts';
 import { allNodes, type NodeRecord, nodeNameOf, nodeOfRecord, standsForNodes } from '../../../model/nodes/nodes.ts';
+import { refusedNames, refusedServicesOf } from '../../../model/nodes/refused-services.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -14,6 +15,8 @@ interface NodesFlags extends ConnectionFlags {
 interface ListedNode extends Omit<NodeRecord, 'isSilent'> {
   /** The number of instances that the node's agent has registered. */
   readonly services: number;
+  /** The services that the members refuse to register, if there are any. */
+  readonly refused?: readonly string[];
   /** Whether the node is drained, by an operator or by the maintenance of its agent. */
   readonly draining: boolean;
 }
@@ -27,7 +30,10 @@ const columns: readonly Column<ListedNode>[] = [
       draining ? `${status},${maintenance ? 'maintenance' : 'draining'}` : status,
     colour: ({ status, draining }) => (draining && status === 'up' ? 'yellow' : colourOfStatus(status)),
   },
-  { title: 'SERVICES', value: ({ services }) => String(services) },
+  {
+    title: 'SERVICES',
+    value: ({ services, refused }) => `${services}${refused ? ` (refused: ${refused.join(', ')})` : ''}`,
+  },
   { title: 'VERSION', value: ({ version }) => version },
 ];
 
@@ -65,7 +71,8 @@ async function showNodes(flags: NodesFlags, io: CommandIo): Promise<void> {
 async function readNodes(client: ManifestClient): Promise<readonly ListedNode[]> {
   const nodes = (await client.list(allNodes)).flatMap((record) => {
     const node = nodeOfRecord(record);
-    return node ? [{ ...node, draining: record.draining === true }] : [];
+    const refused = refusedNames(refusedServicesOf(record));
+    return node ? [{ ...node, ...(refused.length > 0 && { refused }), draining: record.draining === true }] : [];
   });
   if (nodes.length === 0) return [];
   const counts = new Map<string | undefined, number>();

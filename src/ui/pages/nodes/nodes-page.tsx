@@ -59,7 +59,7 @@ const NodesPage: Page = () => {
         {all.total > nodes.length && ` The table has ${count(nodes.length)}. Use the search to find another node.`}
       </PageTitle>
       {unlisted.map((problem) => (
-        <p key={`${problem.node} ${problem.claimed_from}`} class="links">
+        <p key={`${problem.node} ${problem.kind} ${problem.claimed_from}`} class="links">
           <a href={linkTo('nodes', problem.node)}>{problem.node}</a>: <bdi>{nodeProblemText(problem)}</bdi>
         </p>
       ))}

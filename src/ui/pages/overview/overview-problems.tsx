@@ -62,7 +62,7 @@ export function Problems({ status, overview }: ProblemsProps) {
     )),
     ...nodes
       .filter((each) => !isPartOfSilence(each, overview.silences))
-      .map((each) => <NodeText key={`node ${each.node} ${each.claimed_from}`} problem={each} />),
+      .map((each) => <NodeText key={`node ${each.node} ${each.kind} ${each.claimed_from}`} problem={each} />),
   ];
   const listed = problems.filter((problem) => !isToldBySilence(problem, overview));
   const more = total - problems.length + listed.length - maxShown;

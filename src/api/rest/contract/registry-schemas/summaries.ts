@@ -143,10 +143,11 @@ export const overview = fieldsOf<Overview>()({
         kind: z
           .enum(nodeProblemKinds)
           .describe(
-            'heartbeats: its agent stopped sending heartbeats. check: a check of the node is critical. conflict: the agent of another machine asks for its name. services: its agent runs, but all its services fail. A later release can add kinds.',
+            'heartbeats: its agent stopped sending heartbeats. check: a check of the node is critical. conflict: the agent of another machine asks for its name. services: its agent runs, but all its services fail. refused: the members refuse one of its services. A later release can add kinds.',
           ),
         check: z.string().optional().describe('Id of the critical check.'),
         claimed_from: z.string().optional().describe('Address of the other machine.'),
+        refusal: z.string().optional().describe('Which services or heartbeats the members refuse, in words.'),
         services: count.describe('Number of services that have lost an instance through this problem.'),
         since: timestamp.describe('When the problem began.'),
       }),
