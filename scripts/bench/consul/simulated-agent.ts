@@ -68,6 +68,7 @@ export class SimulatedAgent {
     this.#registrar = new Registrar(new MemberCalls({ call }, environment), environment, new Problems(log), {
       node: () => node,
       instanceOf: (key) => this.#instances.get(key) ?? null,
+      hasAddress: () => true,
       tokenFor: noToken,
       onChange: () => {},
     });
