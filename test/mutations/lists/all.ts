@@ -10,6 +10,7 @@ import { membershipMutations } from './membership.ts';
 import { memberMutations } from './node.ts';
 import { operationMutations } from './operation.ts';
 import { overloadMutations } from './overload.ts';
+import { ownCutMutations } from './own-cuts.ts';
 import { presumptionMutations } from './presumptions.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
@@ -39,6 +40,7 @@ const layers = [
   presumptionMutations,
   verdictMutations,
   fleetMutations,
+  ownCutMutations,
   apiMutations,
   storageMutations,
   typescriptClientMutations,

@@ -13,7 +13,7 @@ import { judgeRollout } from './promises/release-finishes.ts';
 import type { Story } from './story.ts';
 
 /** The promises that are judged unless a run names others. */
-export const keptPromises: readonly number[] = [3, 4, 5];
+export const keptPromises: readonly number[] = [1, 2, 3, 4, 5];
 
 const askEveryMs = 1_000;
 
