@@ -91,7 +91,7 @@ export function randomCall(random: SimulatedRandom, targets: Targets): ConsulCal
           Address: random.pick(['127.0.0.2', 'web.test', null]),
           Port: random.pick([80, 9_000]),
           Tags: random.shuffled(tags).slice(random.integer(tags.length + 1)),
-          Meta: some({ version: random.pick(['1.0.0', 'next']), environment: 'qa', empty: '' }),
+          Meta: some({ version: random.pick(['1.0.0', 'next']), environment: 'blue', empty: '' }),
           Weights: { Passing: random.pick([1, 5, 1_000]), Warning: random.integer(3) },
           EnableTagOverride: false,
           TaggedAddresses: { grpc: { Address: 'grpc://web.test:9001', Port: 9_001 } },
