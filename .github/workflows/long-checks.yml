@@ -60,5 +60,7 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 24
+      - name: Install promtool, with which the simulated fleet judges the alerts
+        run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends prometheus
       - run: npm ci
       - run: ${{ matrix.command }}
