@@ -1,3 +1,4 @@
+import { sleep } from '../../client/calls/environment.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { sharesAddress } from '../../model/drains/addresses.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
@@ -25,6 +26,9 @@ import {
 
 /** A command that has failed does not wait longer than this to describe the instance. */
 const lastLookMs = 2_000;
+
+/** The pause between two reads that wait for a heartbeat. */
+const heartbeatLookMs = 500;
 
 /** Returns the minimum that applies to the drain of one instance, or 0. */
 function minimumFor(instances: readonly InstanceRecord[], own: InstanceRecord, { min_up = 0 }: DrainRequest): number {
@@ -160,7 +164,7 @@ export class InstanceTarget implements RestartTarget {
   /** If the instance is not listed, the history has its address, at which a successor may serve. */
   async #find(): Promise<Found> {
     const { client, stopped: signal } = this.#restart;
-    const look = await this.#read();
+    const look = await this.#readSettled();
     if (look.own?.status === 'unhealthy' && needsHeartbeats(look.own))
       return { ...look, removals: await removalsOf(client, this.#key.name, signal) };
     if (look.own) return look;
@@ -291,11 +295,32 @@ export class InstanceTarget implements RestartTarget {
     const instances = await this.#restart.client.getInstances(this.#key.name, {}, { signal: this.#restart.stopped });
     const listed = () => instances.find(({ id }) => id === this.#key.id);
     const former = listed() ?? this.#latest;
-    if (former) this.#follow(former, instances);
+    const own = listed();
+    if (own && isGuarded(own)) this.#keep(own, instances);
+    else if (former) this.#follow(former, instances);
     this.leftovers = instances
       .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
       .map(({ name, id }) => `${name}/${id}`);
     return { instances, own: listed() };
+  }
+
+  /** A newer id at the address of an instance in use is a peer or a successor. The next heartbeat, or its absence, tells which. */
+  async #readSettled(): Promise<Look> {
+    const { environment, stopped } = this.#restart;
+    for (const startMs = environment.monotonicMs(); ; ) {
+      const { instances, own } = await this.#read();
+      const isOpen = own && !this.#sharesAddress && successorOf(own, instances);
+      if (!isOpen || environment.monotonicMs() - startMs > proofMsOf(own)) return { instances, own };
+      await sleep(environment, heartbeatLookMs, stopped);
+      stopped?.throwIfAborted();
+    }
+  }
+
+  /** An instance in use stays the target. If it sends no heartbeats, nothing can show that a newer id is more than a peer. */
+  #keep(own: InstanceRecord, others: readonly InstanceRecord[]): void {
+    this.#latest = own;
+    this.#sharesAddress ||=
+      sharesAddress(own, others) || (!needsHeartbeats(own) && successorOf(own, others) !== undefined);
   }
 
   #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {

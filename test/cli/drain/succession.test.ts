@@ -89,3 +89,16 @@ it('an old id that will never expire is named', async () => {
   await pass(10_000);
   expect([run.end, run.lines.at(-1)]).toEqual(['done', expect.stringContaining('deregister billing/b-1')]);
 });
+
+it.each([
+  ['sends a heartbeat', () => ({ last_heartbeat: registry.now }), 'b-1'],
+  ['needs no heartbeats', () => ({ permanent: true as const }), 'b-1'],
+  ['stays silent', () => ({ status: 'unhealthy' as const }), 'b-new'],
+])('beside a newer id at its address, the right process drains if the named one %s', async (_title, change, id) => {
+  start('b-new', 1);
+  registry.start();
+  await pass(1_000);
+  registry.change('b-1', change());
+  await pass(1_000);
+  expect(registry.draining).toEqual([id]);
+});
