@@ -1,6 +1,7 @@
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
+import { lastingSilenceIn } from '../model/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
@@ -137,7 +138,7 @@ export function* makingOverview(
   const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const notes = yield* minimums.describing(catalog, history, surroundings);
-  const silent = yield* silences.describing(now.wallMs);
+  const silent = yield* silences.describing(now.wallMs, catalog, lastingSilenceIn(surroundings.clusterEvents ?? []));
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];

@@ -153,9 +153,14 @@ export class RandomLog {
     ],
     'note-cluster': [
       2,
-      () =>
+      (state) =>
         this.random.boolean()
-          ? { members: this.#members() }
+          ? {
+              members: this.#members(),
+              ...(state.appliedIndex % 2 === 0 && {
+                silence: { lasts: !state.massSilence?.lasts, hosts: 6, silentHosts: 5, graceMs: 60_000 },
+              }),
+            }
           : {
               slowClock: {
                 sinceMs: this.#wallMs - 9_000,
@@ -415,7 +420,11 @@ export class RandomLog {
       state.bareLeases.get(leaseId)?.renewedIndex ??
       0;
     const heartbeatIndex = this.random.integer(4) === 0 ? Math.max(0, lastHeartbeatIndex - 1) : lastHeartbeatIndex;
-    return { leaseId, heartbeatIndex, to: this.random.boolean() ? 'unhealthy' : 'removed' };
+    return {
+      leaseId,
+      heartbeatIndex,
+      to: this.random.boolean() ? (heartbeatIndex % 3 === 0 ? 'presumed' : 'unhealthy') : 'removed',
+    };
   }
 
   /** Each optional field of the sample is in some of the registrations. */

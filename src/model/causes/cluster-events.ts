@@ -66,3 +66,9 @@ export function latestSilenceIn<Event extends Pick<ClusterEvent, 'type'>>(
     }
   );
 }
+
+/** Returns the beginning of the mass silence that has not ended, if there is one. */
+export function lastingSilenceIn(events: readonly ClusterEvent[]): ClusterEvent | undefined {
+  const { begin, end } = latestSilenceIn(events) ?? {};
+  return end ? undefined : begin;
+}

@@ -214,7 +214,15 @@ export class LocalReads {
     const { state } = this.#context;
     const { catalog, copies, position } = state;
     const history = this.#history.recent;
-    return { catalog, copies, refusals: this.refusals, removed: state, history, nowMs: position.wallMs };
+    return {
+      catalog,
+      copies,
+      refusals: this.refusals,
+      removed: state,
+      clusterEvents: state.clusterEvents(),
+      history,
+      nowMs: position.wallMs,
+    };
   }
 
   #memoryOfSearch(): number {

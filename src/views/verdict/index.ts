@@ -6,6 +6,7 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LocalEvents } from '../../history/local-events.ts';
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
 import { drainedInstanceOf } from '../../model/drains/drained-instance.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
@@ -32,6 +33,7 @@ import { emptyTally, hasUnready, type Tallies, tallying } from './tally.ts';
 export interface Surroundings {
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
   readonly refusals?: Refusals | undefined;
+  readonly clusterEvents?: readonly ClusterEvent[] | undefined;
   readonly removed?: Pick<RegistryState, 'drainedTombstones'> | undefined;
 }
 

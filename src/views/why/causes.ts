@@ -7,6 +7,7 @@ import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import { clauseOf, labelOf, refusalClauseOf, releaseClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
+import { fellInMassSilence } from './shared-silence.ts';
 import { shortlyMs } from './timeline.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
@@ -48,7 +49,8 @@ export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: Registry
     return { cause: 'heartbeats', clause: silenceClauseOf(instance), refusal };
   if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
   if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
-  if (gap) return { cause: 'registry', clause: clauseOf(loss), guess: gapClauseOf(gap) };
+  if (gap && !outlastedGrace(loss, gap, clusterEvents))
+    return { cause: 'registry', clause: clauseOf(loss), guess: gapClauseOf(gap) };
   const ofNode = nodeClauseOf(loss);
   if (ofNode) return { cause: 'node', clause: ofNode };
   // The new version is not the cause if instances of another version failed in the same way, after its release
@@ -116,4 +118,10 @@ function endedHeartbeats(event: ClusterEvent, { instance, event: noticed }: Loss
   const intervalMs = instance.registration.ttl.heartbeat_interval * 1_000;
   const dueMs = instance.lastHeartbeatMs + intervalMs;
   return atMs - sinceMs >= intervalMs && sinceMs <= dueMs && dueMs <= atMs && atMs <= noticed.atMs;
+}
+
+/** An instance that stayed silent through the grace of a mass silence had enough time to return after the gap. */
+function outlastedGrace(loss: Loss, gap: ClusterEvent, events: readonly ClusterEvent[]): boolean {
+  const waitedMs = (loss.event?.atMs ?? 0) - Date.parse(gap.at);
+  return waitedMs > 2 * loss.instance.registration.ttl.unhealthy_after * 1_000 && fellInMassSilence(loss, events);
 }

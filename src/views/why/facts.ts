@@ -1,5 +1,5 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import { type ClusterEvent, disturbances } from '../../model/causes/cluster-events.ts';
 import type { Fact } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
@@ -139,7 +139,7 @@ export function startMsOf({ at, since = at }: ClusterEvent): number {
 /** Returns the latest problems of the registry. A change of the leader or of the members alone harms no service. */
 export function factsOfRegistry(events: readonly ClusterEvent[]): readonly Fact[] {
   return events
-    .filter(({ type }) => ['no_leader', 'restarted', 'restored', 'lease_clock_slow'].includes(type))
+    .filter(({ type }) => disturbances.has(type))
     .slice(-maxOfSort)
     .map(({ at, text }) => ({ kind: 'change', at, text }));
 }

@@ -2,6 +2,7 @@
 
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { shortLine } from '../../base/text/printable.ts';
+import { latestSilenceIn } from '../../model/causes/cluster-events.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
@@ -16,6 +17,7 @@ import { describingMinimum } from '../minimums.ts';
 import { crashingMs } from '../service-past.ts';
 import { tallying } from '../verdict/tally.ts';
 import { describingAbsent, findingAbsent } from './absent.ts';
+import { isGap } from './causes.ts';
 import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { isRemoval, type Loss } from './losses.ts';
@@ -36,7 +38,7 @@ export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage):
  * @param named the ids of the instances that the sentences on a lasting outage account for
  */
 export function* describingPresent(
-  registry: Pick<RegistryState, 'catalog' | 'copies' | 'drainedTombstones'>,
+  registry: Pick<RegistryState, 'catalog' | 'copies' | 'drainedTombstones' | 'clusterEvents'>,
   refusals: Refusals,
   { service, nowMs, failed }: Inquiry,
   { past, timeline }: Investigation,
@@ -57,9 +59,13 @@ export function* describingPresent(
     sentences.push(`Instance ${shortLine(failureText(failure), 3 * maxReasonCharacters)}.`);
   if (unserved && (state === 'unserved' || state === 'draining')) sentences.push(unservedSentenceOf(unserved));
   if (region !== undefined) sentences.push(yield* describingRegions(copies, service, verdict));
+  const events = registry.clusterEvents();
+  const silence = latestSilenceIn(events);
+  if (silence && !silence.end) sentences.push(silence.begin.text);
+  const isAfterSilence = silence && silence.begin.number > (events.findLast(isGap)?.number ?? 0);
   if (verdict.serving > 0 && (yield* findingPresumed(catalog, service)))
     sentences.push(
-      'The instances that have not been observed since the registry restarted are presumed to be up, and keep their traffic.',
+      `The instances that have not been observed since ${isAfterSilence ? 'the mass silence began' : 'the registry restarted'} are presumed to be up, and keep their traffic.`,
     );
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);

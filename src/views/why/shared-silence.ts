@@ -1,13 +1,10 @@
 /** Recognises instances of several services that fell silent together, and so probably have one cause. */
 
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import { endpointOf } from '../../model/endpoints.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
-import { earliestMsOf, type Loss, latestMsOf } from './losses.ts';
+import type { Sliced } from '../../base/slices.ts';
+import { type ClusterEvent, latestSilenceIn } from '../../model/causes/cluster-events.ts';
+import { groupingSilent } from '../silent-groups.ts';
+import type { Loss } from './losses.ts';
 import { listOf } from './sentences.ts';
-
-/** On different hosts, fewer services than this can fall silent together by chance, or because one needs the other. */
-const leastServices = 3;
 
 export interface SharedSilence {
   /** The names of the other services, sorted. */
@@ -19,21 +16,12 @@ export interface SharedSilence {
 /** @param failures the failures of all services around the time of the loss */
 export function* findingSharedSilence(loss: Loss, failures: readonly Loss[]): Sliced<SharedSilence | undefined> {
   if (loss.kind !== 'heartbeats') return undefined;
-  const host = hostOf(loss);
-  const [everywhere, onHost] = [new Set<string>(), new Set<string>()];
-  let isOneHost = true;
-  for (const other of failures) {
-    if (slice.isOver(longStep / 4)) yield;
-    // Each instance fell silent between its last heartbeat and the next one, so those periods overlap.
-    const isTogether = earliestMsOf(other) <= latestMsOf(loss) && earliestMsOf(loss) <= latestMsOf(other);
-    const { name } = other.instance.registration;
-    if (other.kind !== 'heartbeats' || !isTogether || name === loss.instance.registration.name) continue;
-    everywhere.add(name);
-    if (host !== undefined && hostOf(other) === host) onHost.add(name);
-    else isOneHost = false;
-  }
-  if (!isOneHost && everywhere.size + 1 >= leastServices) return { others: [...everywhere].sort(), host: undefined };
-  return onHost.size > 0 ? { others: [...onHost].sort(), host } : undefined;
+  const own = loss.instance;
+  const silent = failures.filter(({ kind, instance }) => kind === 'heartbeats' && instance.leaseId !== own.leaseId);
+  const groups = yield* groupingSilent([own, ...silent.map(({ instance }) => instance)]);
+  const { services = [], hosts = [] } = groups.find(({ instances }) => instances.includes(own)) ?? {};
+  const others = [...services].filter((name) => name !== own.registration.name).sort();
+  return others.length > 0 ? { others, host: hosts.length === 1 ? hosts[0] : undefined } : undefined;
 }
 
 export function silenceSentenceOf({ others, host }: SharedSilence): string {
@@ -43,8 +31,9 @@ export function silenceSentenceOf({ others, host }: SharedSilence): string {
   return `Instances of ${listOf(others)} fell silent at the same time, so the likely cause is ${suspect}.`;
 }
 
-/** A loopback address says nothing about the machine. */
-function hostOf({ instance: { registration } }: Loss): string | undefined {
-  const hosts = Object.values(registration.interfaces).map((address) => endpointOf(address)?.host);
-  return nodeNameOf(registration) ?? hosts.find((host) => host && !/^(localhost$|127\.0\.0\.1$|::1$)/.test(host));
+/** Returns whether a mass silence lasted at some time between the last heartbeat of an instance and its loss. */
+export function fellInMassSilence({ kind, instance, event }: Loss, events: readonly ClusterEvent[]): boolean {
+  if (kind !== 'heartbeats' || !event) return false;
+  const silence = latestSilenceIn(events.filter(({ at }) => Date.parse(at) <= event.atMs));
+  return silence !== undefined && (!silence.end || instance.lastHeartbeatMs < Date.parse(silence.end.at));
 }

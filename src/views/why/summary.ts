@@ -18,7 +18,7 @@ import {
   sentence,
   timeOf,
 } from './sentences.ts';
-import { silenceSentenceOf } from './shared-silence.ts';
+import { fellInMassSilence, silenceSentenceOf } from './shared-silence.ts';
 import type { Surroundings } from './surroundings.ts';
 
 export interface Story extends RegistryFacts {
@@ -86,12 +86,14 @@ export function summaryOf(
     loss.kind === 'restart' &&
     clusterEvents.findLast((each) => each.revision < (loss.event?.revision ?? 0) && isGap(each));
   if (away && away.at === formatTimestamp(loss.event?.atMs ?? 0)) sentences.push(sentence(gapClauseOf(away)));
-  if (cause === 'heartbeats' && loss.event?.previous?.presumed)
+  const isOfMass = fellInMassSilence(loss, clusterEvents);
+  if (isOfMass) sentences.push('The registry had recorded a mass silence of most hosts.');
+  else if (cause === 'heartbeats' && loss.event?.previous?.presumed)
     sentences.push(
       'The registry restarted after that heartbeat, and presumed the instance to be up until the next one was overdue.',
     );
-  if (silence && !region && !(node && silence.host)) sentences.push(silenceSentenceOf(silence));
-  if (cause === 'heartbeats' && !silence && !region && !crash && !refusal)
+  if (silence && !isOfMass && !region && !(node && silence.host)) sentences.push(silenceSentenceOf(silence));
+  if (cause === 'heartbeats' && !silence && !isOfMass && !region && !crash && !refusal)
     sentences.push('The history does not show why the heartbeats stopped.');
   if (cause === 'source' && story.lasts && loss.kind === 'unconfirmed' && !sequel)
     sentences.push('The instance itself may still run. "chora-manifest sources" shows the state of its source.');

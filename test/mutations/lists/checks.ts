@@ -38,4 +38,28 @@ export const checkMutations: readonly Mutation[] = [
     replacement: 'if (duty.silentMs < 0)',
     caughtBy: [simulator],
   },
+  {
+    problem: null,
+    title: 'A mass silence keeps the sessions of a silent node',
+    file: 'src/registry/locks/session-table.ts',
+    search: 'if (isExcused(state))',
+    replacement: 'if (isExcused(state) && !check)',
+    caughtBy: [{ test: 'test/node/leases/mass-silence.test.ts' }],
+  },
+  {
+    problem: null,
+    title: 'A former primary keeps its traffic in a mass silence',
+    file: 'src/node/leases/silence-watch.ts',
+    search: 'if (this.#mayBeFormerPrimary(instance))',
+    replacement: 'if (dueMs < 0)',
+    caughtBy: [{ test: 'test/node/leases/mass-silence.test.ts' }],
+  },
+  {
+    problem: null,
+    title: 'A mass silence removes the probed instances',
+    file: 'src/node/checks/check-keeper.ts',
+    search: '!this.#mayBeCutOff() && ',
+    replacement: '',
+    caughtBy: [{ test: 'test/node/checks/check-keeper.test.ts' }],
+  },
 ];

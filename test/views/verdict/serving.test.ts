@@ -112,6 +112,20 @@ test('instances that fell silent together get one line', () => {
   );
 });
 
+test('a mass silence is the only cause that status names, until it ends', () => {
+  const names = ['shop', 'mail', 'cart', 'db', 'web'];
+  const note = (lasts: boolean) =>
+    world.apply({ type: 'note-cluster', silence: { lasts, hosts: 5, silentHosts: 5, graceMs: 0 } }, '');
+  const causes = () => status().match(/^.*silen.*$/gm);
+  for (const name of names) world.start(name, { host: `host-${name}` });
+  world.wait(30, ...names);
+  note(true);
+  for (const name of names) world.lapse(name);
+  expect(causes()).toEqual([expect.stringContaining('A mass silence began: 5 of 5 hosts')]);
+  note(false);
+  expect(causes()).toEqual([expect.stringContaining('5 instances of 5 services')]);
+});
+
 test('candidates without a leader need attention after the normal time of a handover', () => {
   const ttl = { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 };
   const role = { candidate: true, confirms_handover: true, ttl } as const;

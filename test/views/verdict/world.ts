@@ -34,7 +34,15 @@ export class World extends Incidents {
   get records(): Records {
     const { state, refusals } = this;
     const { catalog, copies, position } = state;
-    return { catalog, copies, refusals, removed: state, history: this.history.recent, nowMs: position.wallMs };
+    return {
+      catalog,
+      copies,
+      refusals,
+      removed: state,
+      clusterEvents: state.clusterEvents(),
+      history: this.history.recent,
+      nowMs: position.wallMs,
+    };
   }
 
   instancesAt({ service, environment }: Place): readonly Instance[] {

@@ -1,0 +1,87 @@
+/** The one rule by which the overview and `why` decide that silent instances probably have one cause. */
+
+import { type Sliced, slice } from '../base/slices.ts';
+import type { Instance } from '../model/machine.ts';
+import { hostOf } from '../model/nodes/hosts.ts';
+import { nodeNameOf } from '../model/nodes/nodes.ts';
+
+/** On several hosts, fewer services or hosts than this can fall silent together by chance, or because one needs the other. */
+const leastApart = 3;
+
+export interface SilentGroup {
+  readonly instances: readonly Instance[];
+  readonly services: ReadonlySet<string>;
+  readonly nodes: ReadonlySet<string>;
+  /** The names for people. The list has `undefined` if the host of an instance is not known. */
+  readonly hosts: readonly (string | undefined)[];
+}
+
+/** Returns the groups that share either a host or their way to the registry. Other instances are omitted. */
+export function* groupingSilent(instances: readonly Instance[]): Sliced<SilentGroup[]> {
+  const groups: SilentGroup[] = [];
+  for (const together of yield* splittingByTime(instances)) {
+    const group = yield* summarizing(together);
+    const { services, nodes, hosts } = group;
+    const hasManyHosts = (hosts.includes(undefined) ? together : hosts).length >= leastApart;
+    if (
+      services.size >= leastApart ||
+      (hasManyHosts && services.size > 1) ||
+      (nodes.size > 1 && together.length >= leastApart)
+    ) {
+      groups.push(group);
+      continue;
+    }
+    for (const [host, ofHost] of yield* splitting(together, ({ registration }) => hostOf(registration))) {
+      const part = yield* summarizing(ofHost);
+      if (host !== undefined && part.services.size > 1) groups.push(part);
+    }
+  }
+  return groups;
+}
+
+export function* summarizing(instances: readonly Instance[]): Sliced<SilentGroup> {
+  const [services, nodes] = [new Set<string>(), new Set<string>()];
+  const names = new Map<string | undefined, string | undefined>();
+  for (const { registration } of instances) {
+    if (slice.isOver()) yield;
+    const [node, host] = [nodeNameOf(registration), hostOf(registration)];
+    services.add(registration.name);
+    if (node !== undefined) nodes.add(node);
+    names.set(host, node ?? names.get(host) ?? host);
+  }
+  return { instances, services, nodes, hosts: [...names.values()] };
+}
+
+/** An instance fell silent between its last heartbeat and the next one. The periods of one part have a second in common. */
+function* splittingByTime(instances: readonly Instance[]): Sliced<Instance[][]> {
+  const bySecond = yield* splitting(instances, ({ lastHeartbeatMs }) => Math.floor(lastHeartbeatMs / 1_000));
+  const parts: Instance[][] = [];
+  let dueSecond = Number.NEGATIVE_INFINITY;
+  for (const [second, heard] of [...bySecond].sort(([one], [other]) => one - other)) {
+    if (second > dueSecond) {
+      parts.push([]);
+      dueSecond = Number.POSITIVE_INFINITY;
+    }
+    for (const instance of heard) {
+      if (slice.isOver()) yield;
+      parts.at(-1)?.push(instance);
+      dueSecond = Math.min(dueSecond, second + instance.registration.ttl.heartbeat_interval + 1);
+    }
+  }
+  return parts;
+}
+
+function* splitting<Key>(
+  instances: readonly Instance[],
+  keyOf: (instance: Instance) => Key,
+): Sliced<Map<Key, Instance[]>> {
+  const parts = new Map<Key, Instance[]>();
+  for (const instance of instances) {
+    if (slice.isOver()) yield;
+    const key = keyOf(instance);
+    const part = parts.get(key);
+    if (part) part.push(instance);
+    else parts.set(key, [instance]);
+  }
+  return parts;
+}
