@@ -28,8 +28,8 @@ export function noticeMsOf({ health }: Service): number {
 }
 
 /** Returns the time before which the registry must have noticed every failure. An outage begins the bound anew. */
-export function noticedUntilMs({ nowMs, outages }: Truth, service: Service): number {
-  const untilMs = nowMs - noticeMsOf(service);
+export function noticedUntilMs({ nowMs, outages }: Truth, service: Service, graceMs = 0): number {
+  const untilMs = nowMs - noticeMsOf(service) - graceMs;
   return outages.some((each) => each.untilMs > untilMs) ? -Infinity : untilMs;
 }
 
@@ -43,7 +43,14 @@ export function isNoticed(truth: Truth, place: Place, sinceMs: number): boolean 
   // If an agent falls silent before its next probe has ended, only that silence can tell the registry.
   const [silence] = place.service.health === 'agent' ? place.since(sinceMs, silences) : [];
   const isUnreported = silence && silence.fromMs <= sinceMs + probeMs;
-  return Math.max(sinceMs, isUnreported ? silence.fromMs : 0) <= noticedUntilMs(truth, place.service);
+  const fromMs = Math.max(sinceMs, isUnreported ? silence.fromMs : 0);
+  return fromMs <= noticedUntilMs(truth, place.service, graceMsOf(truth, place, fromMs));
+}
+
+/** A mass silence adds its grace to the bound of a failure that only heartbeats or an agent can tell. */
+function graceMsOf({ graces }: Truth, { service }: Place, sinceMs: number): number {
+  const grace = graces.find(({ fromMs, untilMs }) => fromMs <= sinceMs + noticeMsOf(service) && sinceMs <= untilMs);
+  return grace && service.health !== 'probes' ? grace.untilMs - grace.fromMs : 0;
 }
 
 /** Returns the kinds of the spells that may still show in the registry at a time, or that have come since. */

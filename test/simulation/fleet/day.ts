@@ -49,6 +49,8 @@ export interface DayEvent extends Line {
 
 export interface Day {
   readonly members: number;
+  /** The members' option `mass-silence-grace`, which is `grace=` in the text. */
+  readonly graceSeconds: number;
   readonly hosts: readonly string[];
   readonly services: readonly Service[];
   readonly events: readonly DayEvent[];
@@ -75,7 +77,14 @@ export function parseDay(text: string): Day {
   }
   const end = events.pop();
   if (end?.verb !== 'end') throw new Error('The last line of a day must be its end, such as "90s end".');
-  return { members: Number(fleet.members), hosts: hostNames(Number(fleet.hosts)), services, events, endMs: end.atMs };
+  return {
+    members: Number(fleet.members),
+    graceSeconds: Number(fleet.grace ?? 0),
+    hosts: hostNames(Number(fleet.hosts)),
+    services,
+    events,
+    endMs: end.atMs,
+  };
 }
 
 function serviceOf(label: string, options: Line['options'], port: number): Service {

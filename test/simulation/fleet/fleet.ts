@@ -1,6 +1,7 @@
 import { SimulatedRandom } from '../random.ts';
 import { SimulatedWorld } from '../world.ts';
 import type { Day, Service } from './day.ts';
+import { noteGraces } from './graces.ts';
 import { Machine } from './machine.ts';
 import { Members } from './members.ts';
 import { Story } from './story.ts';
@@ -23,13 +24,14 @@ export class Fleet {
 
   constructor(day: Day) {
     this.day = day;
-    this.members = new Members(this.world, this.random.fork('members'), this.truth, day.members);
+    this.members = new Members(this.world, this.random.fork('members'), this.truth, day);
     const hasAgents = day.services.some(({ health }) => health === 'agent');
     this.machines = day.hosts.map((name) => new Machine(this, name, hasAgents));
     this.desk = new Machine(this, 'desk', false);
   }
 
   start(): void {
+    if (this.day.graceSeconds > 0) noteGraces(this);
     for (const machine of [...this.machines, this.desk]) machine.powerOn();
     for (const service of this.day.services) {
       for (const machine of this.machinesOf(service.hosts)) this.add(service, machine, firstProgram);

@@ -5,17 +5,18 @@ import type { SimulatedRandom } from '../random.ts';
 import { type Scenario, scenarioOf } from '../scenario.ts';
 import type { SimulatedWorld } from '../world.ts';
 import { electionMs, electionTimeoutMs } from './bounds.ts';
+import type { Day } from './day.ts';
 import { probeFromMember } from './probes.ts';
 import type { Truth } from './truth.ts';
 
 /** The ticks are as long as the lease clock allows, because a day lasts minutes. */
-function calmScenario(): Scenario {
+function calmScenario(massSilenceGraceSeconds: number): Scenario {
   const scenario = scenarioOf(1);
   const settings = {
     ...scenario.settings,
     ...{ tickMs: 250, raftHeartbeatMs: 750, electionTimeoutMs, requestTimeoutMs: 5_000, leaderWaitMs: 3_000 },
     ...{ snapshotEveryEntries: 10_000, keepEntries: 1_000, maxPendingWrites: 1_000 },
-    ...{ maxDiskAgeMs: 86_400_000, watchLimits: undefined },
+    ...{ maxDiskAgeMs: 86_400_000, watchLimits: undefined, massSilenceGraceSeconds },
   };
   return { ...scenario, settings, turnMs: 0.2, network: { reorders: false, duplicatesEverything: false } };
 }
@@ -29,11 +30,11 @@ export class Members {
   readonly #truth: Truth;
   readonly #operated: Hosts;
 
-  constructor(world: SimulatedWorld, random: SimulatedRandom, truth: Truth, count: number) {
+  constructor(world: SimulatedWorld, random: SimulatedRandom, truth: Truth, { members: count, graceSeconds }: Day) {
     this.#world = world;
     this.#random = random;
     this.#truth = truth;
-    this.#operated = new Hosts(world, random, calmScenario());
+    this.#operated = new Hosts(world, random, calmScenario(graceSeconds));
     this.ids = ['a', 'b', 'c'].slice(0, count);
     this.hosts = this.ids.map((id) => this.#operated.add(id));
     for (const host of this.hosts) host.probes = this.#probesOf(host);

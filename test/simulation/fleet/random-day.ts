@@ -15,7 +15,20 @@ export function randomDay(random: SimulatedRandom): string {
   }
   // Some days last until every alert has had the time to fire.
   lines.push(`${second + random.pick([60, 60, 90, 200])}s end`);
-  return random.integer(5) === 2 ? randomRestarts(random) : lines.join('\n');
+  return random.integer(5) === 2 ? randomRestarts(random) : withMassSilence(random, lines, fleet).join('\n');
+}
+
+/** Half of the fleets that are large enough get a grace, and half of them a cut of all hosts beside another event. */
+function withMassSilence(
+  random: SimulatedRandom,
+  lines: readonly string[],
+  { hosts, services }: Day,
+): readonly string[] {
+  if (hosts.length < 5) return lines;
+  const day = lines.with(0, lines[0] + random.pick(['', '', ' grace=40', ' grace=600']));
+  const at = 1 + services.length + random.integer(3);
+  const cut = `${Number.parseInt(day[at] ?? '', 10)}s cut ${hosts} for=${random.pick([25, 45, 80])}`;
+  return random.chance(0.5) ? day.toSpliced(at, 0, cut) : day;
 }
 
 function randomFleet(random: SimulatedRandom): string[] {

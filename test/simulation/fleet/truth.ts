@@ -117,6 +117,8 @@ export class Truth {
   readonly places: Place[] = [];
   /** The periods in which the registry had no majority, or had to elect a leader. */
   readonly outages: Period[] = [];
+  /** The periods that the grace of a mass silence may cover. */
+  readonly graces: Period[] = [];
   /** Each IP address that a host has had. */
   readonly addresses = new Map<string, Period & { readonly host: string }>();
   readonly #clock: { readonly nowMs: number };
