@@ -123,7 +123,7 @@ const withPrograms: readonly OnRequest[] = [
     coveredBy: withConsulClient,
     knownBug: 'The keys of a session that has ended can be locked again without the lock delay',
   })),
-  ...['catalog', 'commands', 'lock-holders', 'patroni', 'restarts'].map((name) => ({
+  ...['catalog', 'commands', 'lock-holders', 'mass-silence', 'patroni', 'restarts'].map((name) => ({
     file: `process/host-agent/${name}`,
     coveredBy: ['process/host-agent/loopback'],
     knownBug: null,

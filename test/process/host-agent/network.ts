@@ -187,6 +187,21 @@ export class Network {
     await this.#switch.run('ip', 'link', 'set', 'dev', host.name, 'master', 'bridge0');
   }
 
+  /** Loses all packets between two groups without an error, as a firewall does. Each side gets wrong hardware addresses. */
+  separate(some: readonly Host[], others: readonly Host[]): Promise<void> {
+    return this.#forPairs(some, others, (to) => `ip neighbour replace ${to} lladdr 02:00:00:00:00:01 dev eth0`);
+  }
+
+  join(some: readonly Host[], others: readonly Host[]): Promise<void> {
+    return this.#forPairs(some, others, (to) => `ip neighbour delete ${to} dev eth0`);
+  }
+
+  async #forPairs(some: readonly Host[], others: readonly Host[], commandOf: (to: string) => string): Promise<void> {
+    const run = (hosts: readonly Host[], peers: readonly Host[]) =>
+      hosts.map((host) => host.run('sh', '-c', peers.map(({ address }) => commandOf(address)).join(' && ')));
+    await Promise.all([...run(some, others), ...run(others, some)]);
+  }
+
   #printOutputs(): void {
     for (const { name, daemons } of this.#hosts) {
       for (const { command, output } of daemons) console.error(`${name}: ${command}\n${output.slice(-3_000)}`);

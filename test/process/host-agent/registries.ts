@@ -29,10 +29,10 @@ export const consul: Registry = {
   startAgent: (host) => host.start([consulProgram, 'agent', '-config-dir', 'consul.d']),
 };
 
-export const manifest: Registry = {
+export const manifestWith = (...serverFlags: readonly string[]): Registry => ({
   name: 'Manifest',
   startServer: (host, servers) =>
-    host.start([process.execPath, fastProgram(), 'serve', '--data-dir', 'data', '--dns-port', '8600'], {
+    host.start([process.execPath, fastProgram(), 'serve', '--data-dir', 'data', '--dns-port', '8600', ...serverFlags], {
       env: {
         MANIFEST_NODE_ID: host.name,
         MANIFEST_HOST: host.address,
@@ -44,6 +44,8 @@ export const manifest: Registry = {
     host.start([process.execPath, fastProgram(), 'agent', '--config-dir', 'consul.d', '--data-dir', 'agent-data'], {
       env: { MANIFEST_URL: servers.map(({ address }) => `http://${address}:8500`).join(',') },
     }),
-};
+});
+
+export const manifest = manifestWith();
 
 export const registries = [consul, manifest];

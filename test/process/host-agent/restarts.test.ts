@@ -2,27 +2,12 @@
 
 import { describe, expect, test } from 'vitest';
 import { toolPath } from '../tools.ts';
+import { haproxySettings } from './callers.ts';
 import { manifest, registries } from './registries.ts';
 import { cannotRun, keepLooking, type Machine, Site, stopwatch, until } from './site.ts';
 
 const check = { http: 'http://127.0.0.1:8080/', interval: '3s' };
 const web = { name: 'web', port: 8080, tags: ['traefik.http.routers.web.rule=PathPrefix(`/`)'], check };
-
-const haproxySettings = `
-resolvers agent
-  nameserver agent 127.0.0.1:8600
-  hold nx 1s
-  hold other 1s
-  hold timeout 1s
-
-listen web
-  mode http
-  bind 127.0.0.1:81
-  timeout client 10s
-  timeout connect 5s
-  timeout server 10s
-  server-template web 4 _web._tcp.service.consul resolvers agent init-addr none
-`;
 
 function startProxies({ host }: Machine) {
   const traefik = host.start([
@@ -33,7 +18,7 @@ function startProxies({ host }: Machine) {
     '--providers.providersthrottleduration=100ms',
     '--providers.consulcatalog.refreshinterval=1s',
   ]);
-  return [traefik, host.start([toolPath('haproxy'), '-db', '-f', host.write('haproxy.cfg', haproxySettings)])];
+  return [traefik, host.start([toolPath('haproxy'), '-db', '-f', host.write('haproxy.cfg', haproxySettings())])];
 }
 
 describe.for(registries)('$name', (registry) => {

@@ -1,0 +1,45 @@
+/** A firewall cuts all hosts from the members for two minutes, while callers on both sides of it keep calling. */
+
+import { expect, test } from 'vitest';
+import { fastProgram } from '../cluster.ts';
+import { startCallers } from './callers.ts';
+import { manifestWith } from './registries.ts';
+import { cannotRun, Site, until } from './site.ts';
+
+const web = { name: 'web', port: 8080, check: { http: 'http://127.0.0.1:8080/', interval: '3s' } };
+
+test.skipIf(cannotRun('haproxy', 'python3'))(
+  'no caller loses a request in a mass silence, or when it ends',
+  { timeout: 600_000 },
+  async () => {
+    const site = await Site.start(manifestWith('--mass-silence-grace', '10m'));
+    const machines = await Promise.all(
+      [1, 2, 3, 4, 5, 6].map((at) => site.addMachine(`web-${at}`, { 'web.json': { service: web } })),
+    );
+    for (const machine of machines) machine.serve(8080);
+    for (const machine of machines) await machine.resolves('web.service.consul', ...machines);
+    const hosts = machines.map(({ host }) => host);
+    const edge = await site.network.addHost('edge');
+    const urls = site.servers.map(({ address }) => `http://${address}:8500`).join(',');
+    const status = () => edge.run('env', `MANIFEST_URL=${urls}`, process.execPath, fastProgram(), 'status');
+    const callers = await Promise.all([
+      startCallers(edge, urls, `${site.servers[0]?.address}:8600`),
+      ...hosts.slice(0, 1).map((host) => startCallers(host, urls, '127.0.0.1:8600')),
+    ]);
+    const callFor = (seconds: number) => Promise.all(callers.map((each) => each.callFor(seconds)));
+    await callFor(2);
+
+    await site.network.separate(hosts, site.servers);
+    await callFor(120);
+    const report = await status();
+    await site.network.join(hosts, site.servers);
+    await until('all hosts to be back', async () => !/silen|unknown/.test(await status()));
+    // The longest pause of a client before it connects again is 30 s.
+    await callFor(35);
+
+    expect(callers.flatMap((each) => each.failures())).toEqual([]);
+    expect(report.split('\n').filter((line) => /silen|heartbeats/.test(line))).toEqual([
+      expect.stringContaining('6 of 6 hosts'),
+    ]);
+  },
+);
