@@ -25,16 +25,14 @@ export function isSilentAfter({ type, record }: Pick<ChangeEvent, 'type' | 'reco
   if (type === 'deregistered' || record.matches === false || isTakenAsUp(record)) return false;
   // A source reports the failures of its instances. Its own silence makes them `unknown`.
   if (record.source !== undefined && record.status === 'unhealthy') return false;
-  // A restart of the registry erases the output of a failed check.
-  if (record.checks && record.presumed === 'unhealthy') return false;
-  return !record.checks?.some(showsFailure);
+  // After a restart of the registry, a failed check is `unknown` since the registration, and still has its output.
+  const hasFailed = ({ status, since }: CheckRecord) =>
+    status === 'critical' || (record.presumed === 'unhealthy' && status === 'unknown' && since <= record.registered_at);
+  return (record.checks ?? []).filter(hasFailed).every(showsSilence);
 }
 
-function showsFailure(check: CheckRecord): boolean {
-  if (check.status !== 'critical') return false;
-  return isProbed(check)
-    ? !unreached.test(check.output)
-    : check.type !== 'ttl' || check.output !== heartbeatsMissing.output;
+function showsSilence({ type, output }: CheckRecord): boolean {
+  return isProbed({ type }) ? unreached.test(output) : type === 'ttl' && output === heartbeatsMissing.output;
 }
 
 /** Returns until when the caller waits for a silent instance. */

@@ -47,11 +47,10 @@ class OwnCut:
 
 def is_silent(record: ServiceRecord) -> bool:
     """Returns whether an instance is out of traffic, although nothing has shown that it has failed."""
-    checks = record.get("checks", ())
-    # A source reports the failures of its instances, and a restart of the registry erases the output of a failed check.
-    if ("source" in record and record["status"] == "unhealthy") or (checks and record.get("presumed") == "unhealthy"):
+    # A source reports the failures of its instances. Its own silence makes them ``unknown``.
+    if "source" in record and record["status"] == "unhealthy":
         return False
-    return not is_taken_as_up(record) and not any(map(_shows_failure, checks))
+    return not is_taken_as_up(record) and not any(_shows_failure(check, record) for check in record.get("checks", ()))
 
 
 def can_expire(record: ServiceRecord, silent_seconds: float) -> bool:
@@ -66,8 +65,10 @@ def stand_in(before: ServiceRecord, latest: ServiceRecord) -> ServiceRecord:
     return record
 
 
-def _shows_failure(check: Mapping[str, Any]) -> bool:
-    if check["status"] != "critical":
+def _shows_failure(check: Mapping[str, Any], record: ServiceRecord) -> bool:
+    # After a restart of the registry, a failed check is ``unknown`` since the registration, and still has its output.
+    is_presumed = record.get("presumed") == "unhealthy" and check["status"] == "unknown"
+    if check["status"] != "critical" and not (is_presumed and check["since"] <= record["registered_at"]):
         return False
     output = str(check["output"])
     if check["type"] == "ttl":
