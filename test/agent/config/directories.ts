@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import type { Machine } from '../../../src/agent/config/machine.ts';
 import type { AgentConfig } from '../../../src/agent/config/agent-config.ts';
+import type { Machine } from '../../../src/agent/config/machine.ts';
 import { readConfiguration } from '../../../src/agent/config/read-configuration.ts';
 
 export type Files = Readonly<Record<string, string | Uint8Array | object>>;
