@@ -24,6 +24,13 @@ test('a short failure delays no plain drain, no forced restart, and no restart t
   expect(withFailed(['web-1']).set('web-1', restart)).toBe('accepted');
 });
 
+test('after a plain drain, a short failure delays no repair, even if all instances have failed', () => {
+  const machine = withFailed(['web-1', 'web-2', 'web-3']);
+  expect(machine.set('web-1', restart)).not.toBe('accepted');
+  expect(machine.set('web-1', { draining: true })).toBe('accepted');
+  expect(machine.set('web-1', restart)).toBe('accepted');
+});
+
 test('at level 10, every failed instance gets its restart', () => {
   expect(withFailed(['web-1', 'web-2'], 10).set('web-1', restart)).toBe('accepted');
 });
