@@ -23,11 +23,17 @@ export interface Census {
   readonly silent: ReadonlySet<string>;
   /** The number of hosts that have sent a heartbeat since the others fell silent. */
   readonly heard: number;
+  /** The silent hosts that were heard during a lasting mass silence, and whose own silence has another cause. */
+  readonly separate?: ReadonlySet<string>;
 }
 
 /** Returns whether at least four fifths of the hosts, and at least five, are silent. */
 export function isMassSilence({ silent, heard }: Census): boolean {
-  return silent.size >= leastSilentHosts && silent.size >= 4 * heard;
+  return silent.size >= leastSilentHosts && areMost(silent, heard);
+}
+
+function areMost(silent: ReadonlySet<string>, heard: number): boolean {
+  return silent.size >= 4 * heard;
 }
 
 /**
@@ -36,6 +42,8 @@ export function isMassSilence({ silent, heard }: Census): boolean {
  */
 export function* countingHosts(state: RegistryState, nowMs: number): Generator<void, Census> {
   const hosts = new Map<string, { heardMs: number; dueMs: number }>();
+  const laterMs = state.massSilence?.lasts ? state.massSilence.fromLeaseMs + togetherMs : Number.POSITIVE_INFINITY;
+  const heardLater = new Set<string>();
   let count = 0;
   for (const instance of instancesIn(state)) {
     if (++count % instancesPerStep === 0) yield;
@@ -47,12 +55,16 @@ export function* countingHosts(state: RegistryState, nowMs: number): Generator<v
       times.heardMs = Math.max(times.heardMs, instance.leaseRenewedAtMs);
     times.dueMs = Math.min(times.dueMs, dueMsOf(instance));
     hosts.set(host, times);
+    if (isRenewed(instance) && instance.leaseRenewedAtMs > laterMs) heardLater.add(host);
   }
   const overdue = [...hosts].filter(([, { heardMs, dueMs }]) => dueMs <= nowMs && heardMs < dueMs);
   const silent = new Set(overdue.map(([host]) => host));
   // The lowest quartile dates the silence, so that neither an earlier death nor a long interval moves the date.
   const sinceMs = Float64Array.from(overdue, ([, { dueMs }]) => dueMs).sort()[overdue.length >> 2] ?? 0;
-  return { silent, heard: [...hosts].filter(([host, { heardMs }]) => heardMs >= sinceMs && !silent.has(host)).length };
+  const heard = [...hosts].filter(([host, { heardMs }]) => heardMs >= sinceMs && !silent.has(host)).length;
+  const separate = new Set([...heardLater].filter((host) => silent.has(host)));
+  // If most of the remaining hosts fall silent too, the cause of the mass silence has reached them.
+  return areMost(separate, heard) ? { silent, heard } : { silent, heard, separate };
 }
 
 /** Spares a large registry the census after each single death. It returns false if under a tenth of its senders are overdue. */

@@ -79,7 +79,7 @@ export class SilenceWatch {
   /** The processes of a host return one by one, so an instance can still belong to the silence when its host is back. */
   #isPartOf({ lasts, fromLeaseMs }: MassSilence, { registration, leaseRenewedAtMs }: Instance): boolean {
     const host = hostOf(registration);
-    if (host !== undefined && lasts && this.#census.silent.has(host)) return true;
+    if (host !== undefined && lasts && this.#census.silent.has(host)) return !this.#census.separate?.has(host);
     return leaseRenewedAtMs <= fromLeaseMs && (host === undefined || this.#firstSilent.has(host));
   }
 

@@ -104,6 +104,20 @@ test('an instance that dies on a host which is still heard expires as usual', ()
   expect(hosts.states()).toEqual({ up: 1, unhealthy: 1, 'presumed up': 5 });
 });
 
+test.each([
+  [6, 2, { up: 2, unhealthy: 1, 'presumed up': 6 }],
+  [20, 2, { up: 2, unhealthy: 1, 'presumed up': 20 }],
+  [6, 0, { 'presumed up': 9 }],
+])('three hosts replace %i silent ones, and %i of them stay heard: %o', (count, living, states) => {
+  const hosts = new Hosts(600, count);
+  hosts.hear([], 60);
+  const added = upTo(3).map((at) => count + at);
+  for (const host of added) hosts.add(host, registration('svc', `i${host}`));
+  hosts.hear(added, 20);
+  hosts.hear(added.slice(0, living), 32);
+  expect(hosts.states()).toEqual(states);
+});
+
 test.each([false, true])('the grace ends on time under a new leader (cold start: %s)', (isCold) => {
   const hosts = new Hosts(200);
   hosts.addAgent(0);
