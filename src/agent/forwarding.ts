@@ -5,7 +5,7 @@ import type { AgentLog } from './agent-log.ts';
 import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';
 import { Failover } from './forward/failover.ts';
 import { Forwarder } from './forward/forwarder.ts';
-import { FoundMembersFile } from './forward/found-members.ts';
+import { FoundMembersFile, foundMembersPath } from './forward/found-members.ts';
 import { MemberPool } from './forward/member-pool.ts';
 import { ownLink } from './forward/own-link.ts';
 import type { MemberLink } from './member-link.ts';
@@ -42,7 +42,7 @@ export interface Forwarding {
 export function createForwarding(options: ForwardingOptions): Forwarding {
   const { urls, ca, nodeName, dataDirectory, defaultToken, agentToken, dnsSettings, environment, wallMs, log } =
     options;
-  const file = new FoundMembersFile(join(dataDirectory, 'members.json'), urls, log);
+  const file = new FoundMembersFile(foundMembersPath(dataDirectory), urls, log);
   const pool = new MemberPool({ urls, ca, token: agentToken, environment, log, onFound: (found) => file.save(found) });
   const failover = new Failover(pool, environment);
   const memory = new AnswerMemory(environment, wallMs, log, defaultToken, () => failover.cuts.latest);

@@ -6,7 +6,6 @@ import type { CaSource } from '../client/calls/member.ts';
 import { textHeaders } from '../model/consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
 import type { AgentLog } from './agent-log.ts';
-import { addressFinder, systemNetwork } from './config/address-finder.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { warnOfOtherDatacenter } from './datacenter-warning.ts';
 import { DnsFront } from './forward/dns-front.ts';
@@ -18,6 +17,7 @@ import { withParameter } from './forward/request-kinds.ts';
 import { createForwarding, type Forwarding } from './forwarding.ts';
 import { listenOnAll, localUrlOf } from './listening.ts';
 import { serveMetrics } from './metrics.ts';
+import { ownAddressFinder } from './own-address.ts';
 import { HostServices } from './services/host-services.ts';
 import { StartError } from './start-error.ts';
 import { TakeoverStore } from './takeover/takeover.ts';
@@ -105,7 +105,7 @@ export class HostAgent {
     const store = new TakeoverStore(dataDirectory, config, log);
     this.#services = new HostServices({
       store,
-      findAddress: config.addressRule && addressFinder(config.addressRule, systemNetwork(urls)),
+      findAddress: ownAddressFinder(options),
       link,
       environment,
       log,

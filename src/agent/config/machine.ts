@@ -8,6 +8,8 @@ export interface Machine {
   readonly addresses: readonly { readonly interface: string; readonly address: string }[];
   /** The addresses of interfaces without a carrier, such as a bridge before its first container. */
   readonly idle?: Machine['addresses'];
+  /** The interface with the default route. It is known only on Linux. */
+  readonly byDefault?: string | undefined;
 }
 
 /** How a running agent finds its address again. The function returns `null` while a template matches no address. */
@@ -23,6 +25,7 @@ export async function thisMachine(): Promise<Machine> {
   return {
     hostname: hostname(),
     addresses,
+    byDefault,
     idle: localAddresses(routes, trie).filter((local) => addresses.every(({ address }) => address !== local.address)),
   };
 }

@@ -1,4 +1,5 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { z } from 'zod';
 import { errorText } from '../../base/text/error-text.ts';
 import type { FoundMembers } from '../../client/calls/members.ts';
@@ -8,6 +9,8 @@ const content = z.object({
   urls: z.array(z.string()),
   found: z.object({ identity: z.string(), members: z.array(z.object({ address: z.url(), node: z.string() })) }),
 });
+
+export const foundMembersPath = (dataDirectory: string): string => join(dataDirectory, 'members.json');
 
 /** Keeps the discovered members in a file, so that an agent can restart while the member of its only URL is down. */
 export class FoundMembersFile {

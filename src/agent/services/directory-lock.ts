@@ -1,7 +1,14 @@
 import { once } from 'node:events';
-import { open, realpath, rm } from 'node:fs/promises';
+import { open, realpath, rm, stat } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
+
+const lockName = 'agent.lock';
+
+/** Returns whether the directory has the lock of an agent that still runs, or that was killed. */
+export function hasLock(directory: string): Promise<boolean> {
+  return stat(join(directory, lockName)).then(Boolean, () => false);
+}
 
 /**
  * Locks a directory for this process, and returns a function that unlocks it. Node.js has no file locks, so the lock is
@@ -12,8 +19,8 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
   const handle = process.platform === 'linux' ? await open(directory, 'r') : undefined;
   const path =
     process.platform === 'win32'
-      ? join('\\\\?\\pipe', await realpath(directory), 'agent.lock')
-      : join(handle ? `/proc/self/fd/${handle.fd}` : directory, 'agent.lock');
+      ? join('\\\\?\\pipe', await realpath(directory), lockName)
+      : join(handle ? `/proc/self/fd/${handle.fd}` : directory, lockName);
   const server = createServer((socket) => socket.destroy()).unref();
   const listen = () => once(server.listen(path), 'listening');
   try {

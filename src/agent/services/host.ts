@@ -20,7 +20,7 @@ import { FormerNode } from './node/former-node.ts';
 import { type FindAddress, NodeAddress } from './node/node-address.ts';
 import { type Log, Problems } from './problems.ts';
 import { nodeSlot, type Outcome, Registrar } from './registrar.ts';
-import { canBeClone, currentResults } from './saved-state.ts';
+import { canBeClone, currentResults, formerAddress } from './saved-state.ts';
 import type { Saved, Store } from './store.ts';
 
 /** The most changes that may wait for a member at once. Results of TTL checks do not count, and are never refused. */
@@ -145,7 +145,7 @@ export class Host {
     const { store, environment } = this.#parts;
     const opened = await store.open();
     const saved = opened?.saved;
-    await this.#address.start(opened?.isCopy && opened.isSameBoot ? undefined : saved?.node.address);
+    await this.#address.start(formerAddress(opened));
     const isSameBoot = !!opened?.isSameBoot && !canBeClone(opened, this.node);
     // A mere suspicion of a clone must not drop what running programs have registered.
     const keepsPrograms = isSameBoot || (opened?.isSameBoot && !opened.isCopy);

@@ -9,6 +9,11 @@ import type { Opened } from './store.ts';
 /** After a stop of this length, the members may have taken the node's services out of lookups. */
 const longStopMs = (nodeCriticalSeconds - nodeHeartbeatSeconds) * 1_000;
 
+/** Returns the saved address, unless the state was copied from another agent on the same kernel. */
+export function formerAddress(opened: Opened | null): string | undefined {
+  return opened?.isCopy && opened.isSameBoot ? undefined : opened?.saved.node.address;
+}
+
 /** Containers share the boot id of their kernel, so an equal boot id does not show that this machine saved the state. */
 export function canBeClone({ saved, isCopy }: Opened, { name, address }: HostNode): boolean {
   // The state that is taken over from Consul has no instances.

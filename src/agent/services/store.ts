@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { errorText } from '../../base/text/error-text.ts';
 import type { NodeClaim } from '../../model/nodes/hosted.ts';
 import type { SavedResult } from './check-runner.ts';
-import { lockDirectory } from './directory-lock.ts';
+import { hasLock, lockDirectory } from './directory-lock.ts';
 import type { InventoryRecord } from './inventory.ts';
 import type { FormerInstance } from './node/former-node.ts';
 import type { Log } from './problems.ts';
@@ -31,7 +31,7 @@ export interface Opened {
   readonly isCopy?: boolean | undefined;
   /** The time since the last `save`, within one boot. */
   readonly ageMs?: number;
-  /** The time since the last `save` or `confirm`. */
+  /** The time since the last `save` or `confirm`. A stop of unknown length counts as short. */
   readonly stoppedMs?: number;
 }
 
@@ -84,11 +84,10 @@ export class DiskStore implements Store {
   async open(): Promise<Opened | null> {
     try {
       await mkdir(this.#directory, { recursive: true, mode: 0o700 });
+      const wasKilled = await hasLock(this.#directory);
       this.#unlock = await lockDirectory(this.#directory);
-      this.#bootId = (await readFile(this.#bootIdPath, 'utf8').catch(() => '')).trim();
-      const { dev, ino } = await stat(this.#directory, { bigint: true });
-      this.#directoryId = `${dev} ${ino}`;
-      return await this.#read();
+      await this.#identify();
+      return await this.#read(wasKilled);
     } catch (error) {
       await this.close();
       const advice = 'Choose another directory with --data-dir.';
@@ -97,7 +96,24 @@ export class DiskStore implements Store {
     }
   }
 
-  async #read(): Promise<Opened | null> {
+  /** Reads the state without the lock, and changes nothing. It returns `null` if the state cannot be read. */
+  async peek(): Promise<Opened | null> {
+    try {
+      await this.#identify();
+      const content = contentOf(await readFile(this.#path, 'utf8'));
+      return content?.format === format ? { saved: content.saved, ...this.#compare(content.boot) } : null;
+    } catch {
+      return null;
+    }
+  }
+
+  async #identify(): Promise<void> {
+    this.#bootId = (await readFile(this.#bootIdPath, 'utf8').catch(() => '')).trim();
+    const { dev, ino } = await stat(this.#directory, { bigint: true });
+    this.#directoryId = `${dev} ${ino}`;
+  }
+
+  async #read(wasKilled: boolean): Promise<Opened | null> {
     const text = await readFile(this.#path, 'utf8').catch((error: NodeJS.ErrnoException) => {
       if (error.code === 'ENOENT') return null;
       throw error;
@@ -115,14 +131,22 @@ export class DiskStore implements Store {
     }
     if (content.format !== format) throw new Error('a newer release of the agent has written it');
     const { boot, saved } = content;
+    // Release 0.3 did not confirm its state, so the time of its file does not show when it was killed.
+    if (wasKilled && boot.directory === undefined) return { saved, ...this.#compare(boot) };
     // If the clock was set back, the stop counts as long.
     const stoppedMs = Math.abs(Date.now() - (await stat(this.#path)).mtimeMs);
     return {
       saved,
-      isSameBoot: boot.id === this.#bootId && (boot.id !== '' || boot.uptimeSeconds <= uptime()),
-      isCopy: boot.directory === undefined ? undefined : boot.directory !== this.#directoryId,
+      ...this.#compare(boot),
       ageMs: Math.max(stoppedMs, (uptime() - boot.uptimeSeconds) * 1_000),
       stoppedMs,
+    };
+  }
+
+  #compare(boot: Boot): Pick<Opened, 'isSameBoot' | 'isCopy'> {
+    return {
+      isSameBoot: boot.id === this.#bootId && (boot.id !== '' || boot.uptimeSeconds <= uptime()),
+      isCopy: boot.directory === undefined ? undefined : boot.directory !== this.#directoryId,
     };
   }
 

@@ -45,6 +45,10 @@ export class TakeoverStore extends DiskStore {
     this.#log = log;
   }
 
+  wouldTakeOver(): Promise<boolean> {
+    return takeoverOf(this.#dataDirectory, this.#config).then(Boolean);
+  }
+
   override async open(): Promise<Opened | null> {
     const takeover = await takeoverOf(this.#dataDirectory, this.#config);
     const opened = await super.open();

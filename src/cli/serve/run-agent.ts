@@ -4,6 +4,7 @@ import { dryRunText, problemLines, worksCompletely } from '../../agent/config/dr
 import { readConfiguration } from '../../agent/config/read-configuration.ts';
 import { HostAgent } from '../../agent/host-agent.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
+import { addressAtStart } from '../../agent/own-address.ts';
 import { StartError } from '../../agent/start-error.ts';
 import { takeoverText } from '../../agent/takeover/takeover.ts';
 import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
@@ -44,7 +45,8 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const allowedHosts = hostNamesOf(flags);
   const dataDirectory = flags.dataDir || '.manifest/agent';
   if (flags.dryRun) {
-    io.write(dryRunText(config, report) + (await takeoverText(dataDirectory, config)));
+    const address = await addressAtStart({ config, urls, dataDirectory, log: createLogger('silent', {}, io) });
+    io.write(dryRunText({ ...config, address }, report) + (await takeoverText(dataDirectory, config)));
     if (worksCompletely(config)) return;
     throw new CommandEnded(exitCodes.failure);
   }

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -47,6 +48,22 @@ test.each([
   expect(await reopen()).toBeNull();
   expect(readFileSync(`${file}.damaged`, 'utf8')).toBe(damaged);
   expect(warnings).toEqual([expect.stringContaining('damaged')]);
+});
+
+test.each([
+  ['release 0.3 was killed', true, true, 0],
+  ['release 0.3 was stopped', true, false, 60],
+  ['this release was killed', false, true, 60],
+])('dates the stop by an old file only if the agent kept its time current: %s', async (_, isOld, isKilled, minutes) => {
+  const { directory, file, reopen } = await withSavedState();
+  const { content } = JSON.parse(readFileSync(file, 'utf8'));
+  if (isOld) content.boot.directory = undefined;
+  const sha256 = createHash('sha256').update(JSON.stringify(content)).digest('hex');
+  writeFileSync(file, JSON.stringify({ sha256, content }));
+  utimesSync(file, 0, new Date(Date.now() - 3_600_000));
+  if (isKilled) writeFileSync(join(directory, 'agent.lock'), '');
+  const opened = await reopen();
+  expect([opened?.saved, Math.round((opened?.stoppedMs ?? 0) / 60_000)]).toEqual([saved, minutes]);
 });
 
 test('refuses a second agent, but not the successor of a killed one', async () => {
