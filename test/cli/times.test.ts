@@ -104,7 +104,7 @@ describe('the flags of all commands', () => {
       program,
     );
     const required = command.registeredArguments.filter((each) => each.required).map(() => 'a');
-    const tail = name === 'lock' ? ['--', 'true'] : [];
+    const tail = name === 'lock' || flag === '--stay-up' ? ['--', 'true'] : [];
     const signals = new EventEmitter().on('newListener', (event, stop) => setImmediate(stop, event));
     const args = [...words, ...(argumentsOf[name] ?? required), flag, value, '--url', member.url, ...tail];
     return run(args, { signals, input: '{"name": "a", "interfaces": {"CLI": "a"}}' });

@@ -127,7 +127,7 @@ afterAll(async () => {
   await apis.stop();
 });
 
-test.each([undefined, 'production', 'Staging', 'other'])(
+test.each([undefined, 'production', 'Production', 'dev', 'other'])(
   'the token cannot register with the environment %s',
   async (given) => {
     const Meta = given ? { environment: given } : {};
