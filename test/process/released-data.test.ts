@@ -36,9 +36,10 @@ test.each(archives)('members continue with the data directories and the backup i
   const expected = JSON.parse(readFileSync(at('expected.json'), 'utf8'));
   // From feature level 8 on, two instances come from Consul's API. `level-9.json` lists the instances of sources.
   const registrations = expected.filter(({ source }: { source?: string }) => source === undefined);
-  // From feature level 10 on, ten more instances belong to guarded services and to nodes.
+  // From feature level 10 on, ten more instances belong to guarded services and to nodes. Level 11 adds two
+  // rebooted nodes and two instances whose successors have left.
   const level = Number(/level-(\d+)/.exec(archive)?.[1]);
-  expect(registrations).toHaveLength(level >= 10 ? 18 : level >= 8 ? 8 : 6);
+  expect(registrations).toHaveLength(level >= 11 ? 22 : level >= 10 ? 18 : level >= 8 ? 8 : 6);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
     ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))

@@ -2,7 +2,7 @@
 
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { isServing } from '../../model/traffic.ts';
+import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 import { exchangeMs, placeOf } from './replacements.ts';
 
 type Covers = (instance: Instance) => boolean;
@@ -92,7 +92,7 @@ interface Attempt {
   readonly failed: { readonly end: RegistryEvent; readonly serving: number }[];
   /** The most instances that would have served if the starts had succeeded. */
   intended: number;
-  /** The most instances that have served since the latest failure. */
+  /** The most instances that have served since the latest failure, or would serve now if the new ones did not drain. */
   readonly reached: number;
 }
 
@@ -100,7 +100,8 @@ function* findingAttempts(events: readonly RegistryEvent[], ends: ReadonlySet<Re
   const attempts: Attempt[] = [];
   const starting = new Set<string>();
   let attempt: Attempt | undefined;
-  let [serving, reached] = [0, 0];
+  const latest = new Map<string, RegistryEvent | null>();
+  let [serving, reached, heldBack] = [0, 0, 0];
   for (const event of events) {
     if (slice.isOver()) yield;
     const { id } = event.instance.registration;
@@ -114,7 +115,18 @@ function* findingAttempts(events: readonly RegistryEvent[], ends: ReadonlySet<Re
     const growth = servingChangeOf(event, () => true);
     attempt?.change.take(event, growth);
     serving -= growth;
-    reached = Math.max(reached, serving);
+    if (!latest.has(id)) latest.set(id, event);
+    if (event.previous === null) {
+      if (isHeldBack(latest.get(id))) heldBack++;
+      latest.set(id, null);
+    }
+    reached = Math.max(reached, serving, heldBack);
   }
   return attempts;
+}
+
+/** Returns whether only a drain keeps the instance from serving after this event, as during the proof of a restart. */
+function isHeldBack(event: RegistryEvent | null | undefined): boolean {
+  if (!event || event.type === 'deregistered' || event.type === 'expired') return false;
+  return isTakenAsUp(event.instance) && !isServing(event.instance);
 }
