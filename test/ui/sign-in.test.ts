@@ -92,7 +92,7 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await page.getByRole('link', { name: 'Audit' }).click();
     await page.getByRole('row', { name: /operator@example.com create-token staging-deploy done/ }).waitFor();
     await expectAccessible(page);
-    for (const width of [360, 721, 861, 961, 1241]) {
+    for (const width of [360, 721, 861, 961, 1081, 1141, 1241, 1321, 1401]) {
       await page.setViewportSize({ width, height: 700 });
       expect.soft(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     }
