@@ -33,14 +33,14 @@ export interface Reader {
   askAgain(): Promise<Answer | null>;
 }
 
-/** It is `null` if the member has not told which instances are silent. */
-type Silent = readonly WatchedRecord[] | null;
+/** The instances that are out of traffic without a failure. It is `null` if the member has not told which those are. */
+type Absent = Readonly<Record<'silent' | 'drained', readonly WatchedRecord[]>> | null;
 
 export class AwaitedParts {
   readonly #environment: Environment;
   readonly #wallMs: () => number;
   readonly #latestCut: () => OwnCut | null;
-  readonly #shared = new Map<string, Promise<Silent>>();
+  readonly #shared = new Map<string, Promise<Absent>>();
 
   constructor(environment: Environment, wallMs: () => number, latestCut: () => OwnCut | null) {
     this.#environment = environment;
@@ -66,20 +66,26 @@ export class AwaitedParts {
     const oldParts = partsOf(target, old);
     const lost = lostOf(oldParts, partsOf(target, first));
     if (lost.length === 0) return { answer: first, isAwaiting: false };
-    const silent = await this.#silent(cut, target, lost, reader);
+    const absent = await this.#absent(cut, target, lost, reader);
     // An instance that has returned since the first answer is neither in that answer nor silent.
-    const fresh = (silent && (await reader.askAgain())) ?? first;
+    const fresh = (absent && (await reader.askAgain())) ?? first;
     const freshParts = partsOf(target, fresh);
+    const oldKeys = new Set(oldParts.map(({ key }) => key));
+    const hasOnlyOthers = !freshParts.some(({ key }) => oldKeys.has(key));
+    // Other instances have taken over, and a former primary must not appear beside its successor. But an instance that
+    // drains is only the members' last resort, and gives way to the awaited instances.
+    if (hasOnlyOthers && freshParts.some(({ isOf }) => !absent?.drained.some(isOf)))
+      return { answer: fresh, isAwaiting: false };
     const nowMs = this.#environment.monotonicMs();
-    const awaited = silent?.filter((record) => nowMs < awaitedUntilMs(cut, record));
+    const awaited = absent?.silent.filter((record) => nowMs < awaitedUntilMs(cut, record));
     const kept = lostOf(oldParts, freshParts).filter(({ isOf }) => awaited?.some(isOf) ?? nowMs < agentsDueAtMs(cut));
     if (kept.length === 0) return { answer: fresh, isAwaiting: false };
-    const body = joined(target, old, kept, freshParts);
+    const body = joined(target, old, kept, hasOnlyOthers ? [] : freshParts);
     const { 'x-total-count': _, ...headers } = { ...old.headers, ...fresh.headers };
     return { answer: provisional({ status: old.status, headers, body }), isAwaiting: true };
   }
 
-  #silent(cut: OwnCut, target: string, lost: readonly Part[], reader: Reader): Promise<Silent> {
+  #absent(cut: OwnCut, target: string, lost: readonly Part[], reader: Reader): Promise<Absent> {
     const asked = serviceOf(target);
     const search = new URLSearchParams({ consistency: 'stale', limit: '1000' });
     if (asked) search.set('service', nativeName(asked.service));
@@ -88,7 +94,7 @@ export class AwaitedParts {
     if (shared) return shared;
     const agoMs = this.#environment.monotonicMs() - cut.fromMs + clockMarginMs;
     search.set('since', new Date(this.#wallMs() - agoMs).toISOString());
-    const reading = reader.get(`/v1/history?${search}`, historyBytes).then(silentIn);
+    const reading = reader.get(`/v1/history?${search}`, historyBytes).then(absentIn);
     this.#shared.set(key, reading);
     this.#environment.after(sharedMs, () => this.#shared.delete(key));
     return reading;
@@ -103,17 +109,18 @@ function agentsDueAtMs({ untilMs }: OwnCut): number {
 /** Returns the old parts that are missing or different. */
 function lostOf(old: readonly Part[], fresh: readonly Part[]): Part[] {
   const texts = new Map(fresh.map(({ key, content }) => [key, JSON.stringify(content)]));
-  // If the answer has only other instances, those have taken over. A former primary must not appear beside its successor.
-  if (fresh.length > 0 && !old.some(({ key }) => texts.has(key))) return [];
   return old.filter(({ key, content }) => texts.get(key) !== JSON.stringify(content));
 }
 
-function silentIn(reply: Reply | null): Silent {
+function absentIn(reply: Reply | null): Absent {
   const { changes }: Partial<HistoryPage> = reply?.status === 200 ? objectIn(reply.body) : {};
   if (!changes) return null;
   const latest = new Map<string, PastChange>();
   for (const change of changes.toReversed()) latest.set(`${change.record.name}/${change.record.id}`, change);
-  return [...latest.values()]
-    .filter((change) => isSilentAfter(change) && !change.record.draining)
-    .map(({ record }) => record);
+  const recordsOf = (fits: (change: PastChange) => boolean) =>
+    [...latest.values()].filter(fits).map(({ record }) => record);
+  return {
+    silent: recordsOf((change) => isSilentAfter(change) && !change.record.draining),
+    drained: recordsOf(({ type, record }) => record.draining === true && type !== 'deregistered' && type !== 'expired'),
+  };
 }

@@ -86,6 +86,18 @@ test.each([
   expect(await seen()).toEqual(new Set([expected]));
 });
 
+test('a drained instance does not take the place of the silent ones in DNS', async () => {
+  const { real, dnsPort, cutUntilExpiry } = await start();
+  const addresses = async () =>
+    JSON.stringify(await askDns(dnsPort, queryOf('web.service.consul', 'A'))).match(/10\.0\.0\.\d/g);
+  await real.register('web', 'web-1', '10.0.0.1:80', mortal);
+  await real.register('web', 'web-2', '10.0.0.2:80');
+  await real.member.registry.setMaintenance({ name: 'web', id: 'web-2', draining: true });
+  expect(await addresses()).toEqual(['10.0.0.1']);
+  await cutUntilExpiry(30_000);
+  expect(await addresses()).toEqual(['10.0.0.1']);
+});
+
 test('no remembered answer names a leader, and a watch learns of that and of the return', async () => {
   const { real, path, time, send } = await start();
   const leadership = /"leader"[,\]]|leader":"?true|leader_token/;
