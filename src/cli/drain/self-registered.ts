@@ -1,8 +1,11 @@
 /** The drain of a node covers only what its agent has registered. */
 
 import { unguardedAt } from '../../model/drains/addresses.ts';
+import { countOf } from '../../model/drains/guard.ts';
 import { isNodeInstance, nodeNameOf } from '../../model/nodes/nodes.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { recordOf } from './succession.ts';
 import type { DrainClient, DrainRequest } from './target.ts';
 
 /** @throws CommandError if work on the node would stop other instances of a service with a minimum, without any guard */
@@ -10,6 +13,7 @@ export async function refuseSelfRegistered(client: DrainClient, node: string, re
   if (request.force) return;
   const records = await client.list();
   const own = records.find((each) => isNodeInstance(each) && nodeNameOf(each)?.toLowerCase() === node.toLowerCase());
+  if (own && own.status !== 'up') await refuseUnheard(client, own, records, request);
   const labels = (own ? unguardedAt(own, records, request.min_up) : []).map(({ name, id }) => `${name}/${id}`);
   if (labels.length === 0) return;
   // A plain drain would end when the program deregisters, and the program would then return without a proof.
@@ -18,5 +22,30 @@ export async function refuseSelfRegistered(client: DrainClient, node: string, re
     `node ${node} also runs ${labels.join(', ')}, which its agent has not registered, so the drain of the node cannot keep their minimum`,
     exitCodes.tooFewInstances,
     `put "${wrappers.join(' ')}" before the command that does your work, so that each stays drained until it is up again. If a reboot ends that line, run it again with the command "true"`,
+  );
+}
+
+/**
+ * An instance that has expired since its node fell silent may only be cut off from the registry, and still serve its callers.
+ * @throws CommandError if its service cannot spare such an instance
+ */
+async function refuseUnheard(
+  client: DrainClient,
+  node: InstanceRecord,
+  listed: readonly InstanceRecord[],
+  { min_up }: DrainRequest,
+): Promise<void> {
+  const { changes } = await client.history({ types: ['expired'], since: node.last_heartbeat, limit: 1_000 });
+  const needed = unguardedAt(node, changes.map(recordOf), min_up).find((expired) => {
+    const others = listed.filter(({ name }) => name === expired.name);
+    if (others.some(({ id }) => id === expired.id)) return false;
+    const count = countOf(expired, [expired, ...others], [expired.id], min_up);
+    return count.counting_total < count.min_up;
+  });
+  if (!needed) return;
+  throw new CommandError(
+    `node ${nodeNameOf(node)} is silent, and may still run ${needed.name}/${needed.id}, which its service cannot spare`,
+    exitCodes.tooFewInstances,
+    'try again when the node reaches the registry, or add --force if you know that the machine is down',
   );
 }
