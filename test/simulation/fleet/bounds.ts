@@ -47,6 +47,12 @@ export function isNoticed(truth: Truth, place: Place, sinceMs: number): boolean 
   return fromMs <= noticedUntilMs(truth, place.service, graceMsOf(truth, place, fromMs));
 }
 
+/** Returns whether the place's file says `status: passing`, and its agent may not have reported a first result yet. */
+export function isDeclaredPassing({ nowMs }: Truth, place: Place): boolean {
+  if (place.installed.at(-1)?.program.firstStatus !== 'passing') return false;
+  return place.since(nowMs - probeMs - reportMs, ['agent']).some(({ untilMs }) => untilMs <= nowMs);
+}
+
 /** A mass silence adds its grace to the bound of a failure that only heartbeats or an agent can tell. */
 function graceMsOf({ graces }: Truth, { service }: Place, sinceMs: number): number {
   const grace = graces.find(({ fromMs, untilMs }) => fromMs <= sinceMs + noticeMsOf(service) && sinceMs <= untilMs);

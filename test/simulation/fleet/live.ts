@@ -47,6 +47,7 @@ function startCallers(fleet: Fleet, promises: readonly number[]): void {
   for (const caller of fleet.day.services.flatMap((service) => callersOf(fleet, service))) {
     const [dead, living] = [new DeadLeave(fleet, caller), new LivingStay(fleet, caller)];
     fleet.every(askEveryMs, async () => {
+      if (!caller.machine.isOn) living.forget();
       const choice = await caller.ask();
       if (choice && promises.includes(1)) dead.judge(choice);
       if (choice && promises.includes(2)) living.judge(choice);

@@ -1,6 +1,6 @@
 /** Promise 1: the dead leave. */
 
-import { isKnown, isNoticed, reconnectMs, standingOf } from '../bounds.ts';
+import { isDeclaredPassing, isKnown, isNoticed, reconnectMs, standingOf } from '../bounds.ts';
 import type { Caller } from '../callers.ts';
 import type { Fleet } from '../fleet.ts';
 import { deaths } from '../truth.ts';
@@ -25,7 +25,7 @@ export class DeadLeave {
     if (takesAnything && !hasBetter) return;
     for (const address of [...truth.addresses.keys()].map((ip) => `${ip}:${service.port}`)) {
       const { place, leftMs } = truth.at(address);
-      if (!place) continue;
+      if (!place || isDeclaredPassing(truth, place)) continue;
       const isGone = !choice.includes(address);
       const chooses = `${name} chooses ${place.label} at ${address}`;
       const diedMs = Math.min(leftMs, place.unbrokenSinceMs(deaths));

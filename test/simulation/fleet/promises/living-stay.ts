@@ -29,6 +29,11 @@ export class LivingStay {
     story.expect(check, this.#had.length > 0, `${this.#caller.name} has nothing left, although ${owed.label} answers`);
   }
 
+  /** A caller ends with its host, and the one that starts after the boot has had nothing yet. */
+  forget(): void {
+    this.#had = [];
+  }
+
   /** Whether nothing has happened to the place, other than a cut that the caller has shared. */
   #isOwed(place: Place): boolean {
     const { truth } = this.#fleet;
