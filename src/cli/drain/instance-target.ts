@@ -86,6 +86,8 @@ export class InstanceTarget implements RestartTarget {
   #ownsDrain = false;
   /** The id whose drain the registry has confirmed. The registry keeps that drain while the id is not registered. */
   #drainedId: string | undefined;
+  /** False while the registry does not know this run, because the instance was not registered when the run began. */
+  #hasBegun = false;
 
   constructor(key: InstanceKey, restart: TargetContext) {
     this.#key = key;
@@ -158,6 +160,7 @@ export class InstanceTarget implements RestartTarget {
       stayUpMs,
     );
     this.#drainedId = this.#key.id;
+    this.#hasBegun = true;
     return revision;
   }
 
@@ -242,7 +245,7 @@ export class InstanceTarget implements RestartTarget {
       await this.#drainNewcomer(own, instances);
       const refusing = this.untestedAddress ? null : await refusingAddressOf(own, refuses);
       const missing = this.#recovery.observe(own, environment.monotonicMs(), refusing);
-      if (missing === null) return null;
+      if (missing === null) return this.#rivalOf(own, instances);
       if (own.status === 'up') return `${this.label} ${missing}`;
       return `${this.label} ${missing}${this.#newIdText(instances)}`;
     }
@@ -259,6 +262,18 @@ export class InstanceTarget implements RestartTarget {
     await this.#begin(instances).catch((error: unknown) => {
       if (!shortfallIn(error)) throw error;
     });
+  }
+
+  /** Two runs can repair an instance that is not registered. The run that did not get the drain waits for the other one. */
+  async #rivalOf(own: InstanceRecord, instances: readonly InstanceRecord[]): Promise<string | null> {
+    if (this.#hasBegun || !own.draining) return null;
+    try {
+      await this.#begin(instances);
+      return null;
+    } catch (error) {
+      if (!shortfallIn(error)) throw error;
+      return `${this.label} is still drained by another run`;
+    }
   }
 
   #newIdText(instances: readonly InstanceRecord[]): string {
