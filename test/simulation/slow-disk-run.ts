@@ -29,6 +29,8 @@ export class SlowDiskRun {
   readonly #operated: Hosts;
   readonly #hosts: readonly Host[];
   readonly #fleet: Instance[] = [];
+  /** The terms that have had a leader. A split vote uses up a term without any handover. */
+  readonly #leaderships = new Set<number>();
 
   constructor(world: SimulatedWorld, random: SimulatedRandom, scenario: Scenario) {
     this.#world = world;
@@ -37,14 +39,18 @@ export class SlowDiskRun {
     const network = { ...scenario.network, reorders: false };
     this.#operated = new Hosts(world, random, { ...scenario, settings, network });
     this.#hosts = ['a', 'b', 'c', 'd', 'e'].slice(0, random.pick([3, 3, 3, 5])).map((id) => this.#operated.add(id));
+    this.#operated.afterEvent = () => this.#noteLeaders();
   }
 
   get #leader(): Host | undefined {
     return this.#hosts.find(({ member }) => member?.status().role === 'leader');
   }
 
-  get #term(): number {
-    return Math.max(...this.#hosts.map(({ member }) => member?.status().term ?? 0));
+  #noteLeaders(): void {
+    for (const { member } of this.#hosts) {
+      const status = member?.status();
+      if (status?.role === 'leader') this.#leaderships.add(status.term);
+    }
   }
 
   async run(): Promise<void> {
@@ -63,7 +69,7 @@ export class SlowDiskRun {
   async #slowOne(slow: Host): Promise<void> {
     const healthy = this.#random.pick(this.#hosts.filter((host) => host !== slow));
     const leads = slow === this.#leader;
-    const expectedTerm = this.#term + (leads ? 1 : 0);
+    const leaderships = this.#leaderships.size + (leads ? 1 : 0);
     const latencyMs = this.#random.pick([700, 2_000, 3_000, leads ? 3_500 : 10_000, hangingMs]);
     this.#setLatency([slow], latencyMs);
     // A leader whose disk hangs stops the lease clock for `writeStallTicks`. It then follows in a term that it cannot store.
@@ -75,17 +81,17 @@ export class SlowDiskRun {
     if (replaced) await this.#register(replaced, healthy, '2.0.0');
     await this.#expectExpiry(healthy, `while the disk of ${slow.id} stays slow`);
     if (this.#leader === slow) this.#world.violate('slow-leader', `${slow.id} still leads with its slow disk`);
-    this.#expectTerm(expectedTerm);
+    this.#expectLeaderships(leaderships);
   }
 
   async #slowAll(): Promise<void> {
-    const term = this.#term;
+    const leaderships = this.#leaderships.size;
     this.#setLatency(this.#hosts, this.#random.pick([400, 1_500, 3_000]));
     // Even a transfer that fails stops all writes for a while.
     const isHandingOver = (): boolean => Boolean(this.#leader?.member?.status().transferTarget);
     await this.#operated.pass(20, isHandingOver);
     if (isHandingOver()) this.#world.violate('needless-election', 'the leader hands over although all disks are slow');
-    this.#expectTerm(term);
+    this.#expectLeaderships(leaderships);
     this.#setLatency(this.#hosts, 2);
     await this.#operated.pass(4);
     await this.#expectExpiry(this.#random.pick(this.#hosts), 'after all disks were slow');
@@ -97,8 +103,9 @@ export class SlowDiskRun {
     for (const { disk } of hosts) Object.assign(disk.condition, { minLatencyMs, maxLatencyMs });
   }
 
-  #expectTerm(term: number): void {
-    if (this.#term > term) this.#world.violate('needless-election', `the term is ${this.#term} instead of ${term}`);
+  #expectLeaderships(most: number): void {
+    const { size } = this.#leaderships;
+    if (size > most) this.#world.violate('needless-election', `there were ${size} leaderships instead of ${most}`);
   }
 
   async #add(id: string, host: Host, registrar: Host): Promise<void> {
