@@ -31,7 +31,11 @@ const memberDomains = ['consul', 'manifest'] as const;
 /** Resolvers give up after 2 to 5 s, so a query leaves a slow member much sooner than an HTTP request does. */
 const attemptMs = 600;
 
-const limitMs = { unknown: 4_000, remembered: 1_500, duringOutage: 300 };
+/** The resolver of Node.js adapts to a fast server, and then loses some of the responses that take more than a second. */
+const limitMs = { unknown: 4_000, remembered: 800, duringOutage: 300 };
+
+/** How long a query without a remembered answer waits for a member to return. */
+const patienceMs = 1_500;
 
 /** Each query to a recursor takes a socket. The limit also ends a loop between the agent and its recursor. */
 const maxRecursions = 256;
@@ -117,7 +121,7 @@ export class DnsResolver {
           bufferBytes: memoryLimits.answerBytes,
         }),
         isRepeatable: true,
-        patienceMs: isKnown ? 0 : limitMs.remembered,
+        patienceMs: isKnown ? 0 : patienceMs,
         attemptMs: ({ isLast }) => (isLast ? limitMs.unknown : attemptMs),
         probeEveryMs: () => probeTickMs,
         signal: ending.signal,

@@ -63,7 +63,7 @@ describe('DNS', () => {
     expect(additionals).toMatchObject([{ name: target, data: '10.0.0.7' }]);
   });
 
-  test('answers from memory within 1.5 s while the members are silent, but never names a leader', async () => {
+  test('answers from memory in under a second while the members are silent, but never names a leader', async () => {
     const first = await startForwarder([member]);
     const [known, leader] = [
       queryOf('web.service.consul', 'A', { additionals: [edns()] }),
@@ -75,7 +75,7 @@ describe('DNS', () => {
     const { time, dnsPort } = await startForwarder([silent], { dataDirectory: first.dataDirectory });
     const { answers = [] } = await time.until(askDns(dnsPort, known));
     expect(new Set(answers.map((answer) => 'data' in answer && answer.data)).size).toBe(40);
-    expect(time.nowMs).toBeLessThanOrEqual(1_500);
+    expect(time.nowMs).toBeLessThan(1_000);
     expect((await time.until(askDns(dnsPort, leader))).rcode).toBe('SERVFAIL');
   });
 
