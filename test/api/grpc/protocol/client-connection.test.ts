@@ -256,3 +256,35 @@ test('the calls of a connection that is closed end in many turns of the event lo
     expect(before - openCalls).toBeLessThan(20);
   }
 });
+
+/** Sends each message in its own packet to a member whose lane `receive` always has other work. */
+async function sendToBusyMember(count: number, afterTurn: () => void): Promise<void> {
+  socket.readAtOnce();
+  await socket.receive(begin);
+  const keepBusy = () => {
+    if (!socket.destroyed) processScheduler.later('receive', 'other', keepBusy);
+  };
+  keepBusy();
+  for (let sent = 0; sent < count; sent++) socket.push(data(message));
+  while (socket.readableLength > 0) {
+    await new Promise(setImmediate);
+    afterTurn();
+  }
+  while (messages.length < count) await new Promise(setImmediate);
+  expect(messages).toEqual(Array(count).fill(5));
+}
+
+test('a busy member takes all small packets that wait in one turn', async () => {
+  let turns = 0;
+  await sendToBusyMember(1_000, () => turns++);
+  expect(turns).toBeLessThan(5);
+});
+
+test('a busy member leaves the packets for which it has no time in the socket', async () => {
+  // Each look at the clock takes 4 ms, so a turn has time for only a few steps.
+  let looks = 0;
+  vi.spyOn(systemClock, 'monotonicMs').mockImplementation(() => performance.now() + 4 * looks++);
+  const unread: number[] = [];
+  await sendToBusyMember(1_000, () => unread.push(socket.readableLength));
+  expect(unread[0]).toBeGreaterThan(500 * data(message).length);
+});
