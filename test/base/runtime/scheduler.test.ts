@@ -66,6 +66,17 @@ describe('the time of a turn', () => {
     },
   );
 
+  test('is charged to the lane whose work goes on through many promises', async () => {
+    const sendEvents = async () => {
+      for (let event = 0; event < 64; event++) await Promise.resolve().then(piece('event', 1 / 32));
+    };
+    for (let i = 0; i < 100; i++) scheduler.later('receive', '', piece('heartbeat', 1 / 8));
+    for (let i = 0; i < 100; i++) void scheduler.turn('watch').then(sendEvents);
+    await turn();
+    // The heartbeats have at least 4 of the 10 ms.
+    expect(done.filter((name) => name === 'heartbeat').length).toBeGreaterThanOrEqual(32);
+  });
+
   test('goes to the clients of a lane in turn', async () => {
     run('request', 'all of it', 10);
     for (const name of ['a1', 'a2', 'a3']) run('request', name, 1, 'a');

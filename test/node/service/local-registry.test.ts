@@ -450,15 +450,18 @@ describe('a read', () => {
   test('that may be stale begins with all others that arrived in its turn of the loop', async () => {
     await world.registry.list({});
     const querying = vi.spyOn(world.machine.state.catalog, 'selecting');
-    const begun: number[] = [];
+    let turn = 0;
+    const turns: number[] = [];
     const reads = [1, 2].map(async () => {
       await world.registry.list({ limit: 1 }, { consistency: 'stale' });
-      begun.push(querying.mock.calls.length);
+      turns.push(turn);
+      setImmediate(() => turn++);
     });
     for (let i = 0; i < 50; i++) await Promise.resolve();
     expect(querying).not.toHaveBeenCalled();
     await Promise.all(reads);
-    expect(begun).toEqual([2, 2]);
+    expect(querying).toHaveBeenCalledTimes(2);
+    expect(turns).toEqual([0, 0]);
   });
 
   test('begins in its turn, with the state of that moment', async () => {
