@@ -97,6 +97,11 @@ export class GrpcConnection {
     this.#socket.on('close', () => onFailure(new Error(`${target} closed the connection.`)));
   }
 
+  /** The number of messages that wait for the server's flow control. */
+  get unsent(): number {
+    return this.#waiting.length;
+  }
+
   /**
    * Opens a call and returns its stream.
    * @param body of the call, or its first message

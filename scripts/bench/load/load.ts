@@ -64,7 +64,7 @@ export interface PacedPlan {
 export interface PacedFlow {
   readonly name: string;
   readonly targets: readonly string[];
-  readonly request: GrpcRequest;
+  readonly request: Request;
   readonly perSecond: number;
   /** Of all targets; calls or streams are spread over them. */
   readonly connections: number;
@@ -95,6 +95,9 @@ export interface PacedResult {
     readonly failures: number;
     /** Requests that still had no response when the load stopped waiting. */
     readonly unanswered: number;
+    /** The rates between the end of the warm-up and the last request. Only right responses count as answered. */
+    readonly sentPerSecond: number;
+    readonly answeredPerSecond: number;
     /** From the time at which the request was due. */
     readonly latencyMs: Latency;
   }[];

@@ -3,6 +3,9 @@ import { addressOfMachine } from './connections.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 import { bodiesOf, framed } from './grpc-frame.ts';
 import type { PacedFlow, PacedPlan, PacedResult, WatchPlan } from './load.ts';
+import { packetsOf, RestConnection } from './rest-connection.ts';
+
+type Connection = GrpcConnection | RestConnection;
 
 /** How often the generator looks what is due. */
 const tickMs = 1;
@@ -57,11 +60,13 @@ function pace(flows: readonly Flow[], { warmUpMs, durationMs }: PacedPlan, measu
       if (!isWarm && nowMs - startMs >= warmUpMs) {
         isWarm = true;
         latenessesMs.length = 0;
+        for (const flow of flows) flow.beginCounting();
         measuring();
       }
       for (const flow of flows) flow.sendDue(startMs, nowMs, latenessesMs);
       if (nowMs - startMs < warmUpMs + durationMs) return;
       clearInterval(timer);
+      for (const flow of flows) flow.endCounting();
       resolve(latenessesMs);
     }, tickMs);
   });
@@ -74,19 +79,26 @@ async function drain(flows: readonly Flow[]): Promise<void> {
   }
 }
 
+export function isStreamed({ request }: PacedFlow): boolean {
+  return request.kind === 'grpc' && request.call === 'stream';
+}
+
 class Flow {
   underWay = 0;
   readonly #flow: PacedFlow;
-  readonly #connections: readonly GrpcConnection[];
+  readonly #connections: readonly Connection[];
   readonly #bodyOf: (number: number) => Buffer;
   /** When what was sent over each call was due, oldest first. */
-  readonly #due = new Map<GrpcConnection, Map<number, number[]>>();
+  readonly #due = new Map<Connection, Map<number, number[]>>();
   readonly #streams: { readonly connection: GrpcConnection; id: number | null }[] = [];
   readonly #latenciesMs: number[] = [];
   readonly #warmUpMs: number;
   #countsFromMs = 0;
   #failures = 0;
   #sent = 0;
+  #successes = 0;
+  #atBeginning = { ms: 0, sent: 0, successes: 0 };
+  #rates = { sentPerSecond: 0, answeredPerSecond: 0 };
   /** The time of the next request, in average gaps between two requests since the start. */
   #nextAt = 1;
 
@@ -94,16 +106,34 @@ class Flow {
     this.#flow = flow;
     this.#warmUpMs = warmUpMs;
     const { targets, request } = flow;
-    this.#bodyOf = bodiesOf(request);
+    this.#bodyOf = request.kind === 'rest' ? packetsOf(request) : bodiesOf(request);
     this.#connections = Array.from({ length: flow.connections }, (_, i) => {
       const target = targets[i % targets.length] ?? '';
       const from = flow.fromMachines ? addressOfMachine(i) : undefined;
+      if (request.kind === 'rest') return new RestConnection(target, this.#answered, broken, from);
       return new GrpcConnection(target, request.path, request.call, this.#answered, broken, {}, from);
     });
     for (const connection of this.#connections) this.#due.set(connection, new Map());
-    for (let i = 0; request.call === 'stream' && i < flow.streams; i++) {
-      this.#streams.push({ connection: this.#connection(i), id: null });
+    for (let i = 0; isStreamed(flow) && i < flow.streams; i++) {
+      this.#streams.push({ connection: this.#connection(i) as GrpcConnection, id: null });
     }
+  }
+
+  beginCounting(): void {
+    this.#atBeginning = { ms: performance.now(), sent: this.#reallySent(), successes: this.#successes };
+  }
+
+  endCounting(): void {
+    const { ms, sent, successes } = this.#atBeginning;
+    const seconds = (performance.now() - ms) / 1_000;
+    this.#rates = {
+      sentPerSecond: (this.#reallySent() - sent) / seconds,
+      answeredPerSecond: (this.#successes - successes) / seconds,
+    };
+  }
+
+  #reallySent(): number {
+    return this.#connections.reduce((sent, { unsent }) => sent - unsent, this.#sent);
   }
 
   /** Sends what has become due. */
@@ -128,6 +158,7 @@ class Flow {
       operations: this.#latenciesMs.length,
       failures: this.#failures,
       unanswered: this.underWay,
+      ...this.#rates,
       latencyMs: latencyOf(Float64Array.from(this.#latenciesMs)),
     };
   }
@@ -136,21 +167,21 @@ class Flow {
     for (const connection of this.#connections) connection.close();
   };
 
-  #connection(i: number): GrpcConnection {
+  #connection(i: number): Connection {
     const connection = this.#connections[i % this.#connections.length];
     if (!connection) throw new RangeError(`${this.#flow.name} has no connections.`);
     return connection;
   }
 
   #send(dueMs: number): void {
-    const { request, numbers } = this.#flow;
+    const { numbers } = this.#flow;
     const body = this.#bodyOf(numbers.first + (this.#sent % numbers.count));
-    const stream = request.call === 'stream' ? this.#streams[this.#sent % this.#streams.length] : undefined;
+    const stream = isStreamed(this.#flow) ? this.#streams[this.#sent % this.#streams.length] : undefined;
     const connection = stream?.connection ?? this.#connection(this.#sent);
     this.#sent++;
     this.underWay++;
     let id = stream?.id ?? null;
-    if (id !== null) connection.send(id, body);
+    if (id !== null) stream?.connection.send(id, body);
     else {
       id = connection.open(body);
       if (stream) stream.id = id;
@@ -161,15 +192,18 @@ class Flow {
     else calls?.set(id, [dueMs]);
   }
 
-  readonly #answered = (connection: GrpcConnection, id: number, bytes: number): void => {
+  readonly #answered = (connection: Connection, id: number, bytes: number): void => {
     const calls = this.#due.get(connection);
     const dueMs = calls?.get(id)?.shift();
     if (dueMs === undefined) return;
-    if (this.#flow.request.call === 'unary') calls?.delete(id);
+    if (!isStreamed(this.#flow)) calls?.delete(id);
     this.underWay--;
+    const { request } = this.#flow;
+    const isRight =
+      request.kind === 'rest' ? bytes >= 0 : bytes >= request.answerBytes.least && bytes <= request.answerBytes.most;
+    if (isRight) this.#successes++;
     if (dueMs < this.#countsFromMs) return;
-    const { least, most } = this.#flow.request.answerBytes;
-    if (bytes >= least && bytes <= most) this.#latenciesMs.push(performance.now() - dueMs);
+    if (isRight) this.#latenciesMs.push(performance.now() - dueMs);
     else this.#failures++;
   };
 }

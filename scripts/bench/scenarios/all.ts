@@ -6,6 +6,7 @@ import { handoverScenario } from './handover.ts';
 import { leaderKilledScenario } from './leader-killed.ts';
 import { millionScenario } from './million.ts';
 import { ordinaryScenario } from './ordinary.ts';
+import { overloadScenario } from './overload.ts';
 import { heartbeats, lists, lookups, registrations, secure } from './rates.ts';
 import { regionsScenario } from './regions.ts';
 import { restartScenario } from './restart.ts';
@@ -29,6 +30,9 @@ export const usualScenarios: readonly Scenario[] = [
 /** The option `--all` runs these scenarios. */
 export const allScenarios: readonly Scenario[] = [
   ...usualScenarios,
+  // This fleet keeps about half of a machine with two cores busy.
+  fleetScenario(30_000, 'small-fleet'),
+  overloadScenario(),
   growthScenario,
   secure,
   gatewayScenario,

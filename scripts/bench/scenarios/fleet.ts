@@ -1,6 +1,7 @@
 import { inTurns, type Round, rowOf } from '../compare.ts';
 import { startFleets } from '../fleets.ts';
 import type { PacedFlow, PacedPlan } from '../load/load.ts';
+import { isStreamed } from '../load/paced-load.ts';
 import { probed } from '../probe.ts';
 import { cpuMeter, largestMibOf } from '../process-usage.ts';
 import { recordTolerance } from '../records.ts';
@@ -16,8 +17,8 @@ import { restart } from './restart.ts';
 const connections = 102;
 const counts = ['failed', 'unanswered', 'watchesLost', 'expiries', 'notUp'];
 
-export const fleetScenario = (count = 100_000): Scenario => ({
-  name: 'fleet',
+export const fleetScenario = (count = 100_000, name = 'fleet'): Scenario => ({
+  name,
   title: `A fleet of ${digits(count)} instances`,
   async run(stage) {
     const rows: Row[] = [];
@@ -129,7 +130,7 @@ async function measure(stage: Stage, system: System, plan: PacedPlan): Promise<R
 export async function withKeepAlivesAtLeader(system: System, plan: PacedPlan): Promise<PacedPlan> {
   if (system.name !== 'etcd') return plan;
   const targets = [system.grpcTargets[await system.leader()] ?? ''];
-  return { ...plan, flows: plan.flows.map((flow) => (flow.request.call === 'stream' ? { ...flow, targets } : flow)) };
+  return { ...plan, flows: plan.flows.map((flow) => (isStreamed(flow) ? { ...flow, targets } : flow)) };
 }
 
 /** Expiries since the start, and instances that are not up. A keep-alive for an expired lease of etcd is a failed request. */
