@@ -2,7 +2,7 @@ const mebibyte = 1024 * 1024;
 
 /** What the programs of a host can use of their agent. The agent's own requests count for none of these limits. */
 export const agentLimits = {
-  /** For each address on which the agent serves HTTP. */
+  /** This limit applies to each address on which the agent serves HTTP. */
   connections: 2_048,
   /** Requests in progress, without blocking queries and watches. */
   requests: 1_024,

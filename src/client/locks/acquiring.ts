@@ -43,7 +43,7 @@ const claimAgainMs = 500;
 /** Acquires locks for one client, and gives them back when the client is closed. */
 export class ClientLocks {
   readonly #calls: RegistryCalls;
-  /** For each lock that is not released yet, the function that ends it when the client is closed. */
+  /** Maps each lock that is not released yet to the function that ends it when the client is closed. */
   readonly #held = new Map<HeldLock, () => void>();
   /** Each promise resolves when a wait is over and its claim, or the lock that it led to, is released. */
   readonly #open = new Set<Promise<void>>();

@@ -17,7 +17,7 @@ export function keyOf({ name, id }: InstanceKey): string {
  */
 export class WantedState {
   readonly #groups = new Map<string, Set<string>>();
-  /** For each instance, what each of its groups reports. The group that reported it first has priority. */
+  /** Maps each instance to what each of its groups reports. The group that reported it first has priority. */
   readonly #reports = new Map<string, Map<string, WantedInstance>>();
 
   get size(): number {
