@@ -1,6 +1,4 @@
-import { readFileSync } from 'node:fs';
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { parse } from 'yaml';
 import { errorTable } from '../../src/api/error-table.ts';
 import { memberGauges } from '../../src/api/metrics/member-gauges.ts';
 import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
@@ -19,7 +17,6 @@ export function referenceTables(): Readonly<Record<string, string>> {
     errors: errors(),
     metrics: metrics(),
     services: serviceMetrics(),
-    alerts: alerts(),
     limits: limitsTable(),
     traffic: trafficTable(),
     levels: markdownTable([['level', 'adds'], ...featureLevels.map((text, i) => [String(firstLevel + i), text])]),
@@ -78,30 +75,4 @@ function metrics(): string {
     .describe()
     .map(({ name, type, labelNames, help }) => [code(name), type, labelNames.map(code).join(', '), help]);
   return markdownTable([['metric', 'type', 'labels', 'meaning'], ...rows]);
-}
-
-interface AlertRule {
-  readonly alert: string;
-  readonly for?: string;
-  readonly labels: { readonly severity: string };
-  readonly annotations: { readonly summary: string };
-}
-
-function alerts(): string {
-  const file = new URL('../../docs/monitoring/alerts.yml', import.meta.url);
-  const parsed = parse(readFileSync(file, 'utf8')) as { readonly groups: { readonly rules: AlertRule[] }[] };
-  const rows = parsed.groups
-    .flatMap(({ rules }) => rules)
-    .map((rule) => [
-      code(rule.alert),
-      rule.labels.severity,
-      rule.for ?? '',
-      rule.annotations.summary
-        .replaceAll('{{ $labels.instance }}', 'MEMBER')
-        .replaceAll(/\{\{ \$labels\.(service|environment|node|source|peer_region) \}\}/g, (_, label: string) =>
-          label.toUpperCase(),
-        )
-        .replaceAll(/\{\{.*?\}\}B?/g, 'N'),
-    ]);
-  return markdownTable([['alert', 'severity', 'after', 'summary'], ...rows]);
 }

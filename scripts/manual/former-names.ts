@@ -8,4 +8,5 @@ export const formerNames: Readonly<Record<string, readonly string[]>> = {
   'docs/internals/testing.md': ['internals/guarantees.html'],
   'docs/mcp.md': ['agents.html'],
   'docs/recovery.md': ['backup.html'],
+  'docs/why.md': ['verdicts.html'],
 };

@@ -42,7 +42,7 @@ export const drainedInstance = fieldsOf<DrainedInstance>()({
 const inOneEnvironment = {
   state: z
     .enum(Object.keys(verdictStates) as [VerdictState, ...VerdictState[]])
-    .describe('docs/verdicts.md explains the states. A later release can add states.'),
+    .describe('docs/why.md explains the states. A later release can add states.'),
   needs_attention: z.boolean(),
   environment: z.enum(environments).optional().describe('Absent if the instances name no environment.'),
   serving: count.describe('Local instances that are up and do not drain.'),
