@@ -76,18 +76,64 @@ describe('a stream of heartbeats', () => {
 
   test('renews the leases of waiting messages with one call, and counts each once', async () => {
     await register();
-    const { path, requestSerialize, responseDeserialize } = definitionOf(`${registry}/HeartbeatStream`);
     const lengths = [1, 20, 2];
-    const messages = lengths.map((length) => withPrefix(requestSerialize({ instances: Array(length).fill(target) })));
+    expect(await sendTogether(lengths.map((length) => Array(length).fill(target)))).toMatchObject({
+      counted: { renewed: 23, failed: 0 },
+      responses: lengths.map((renewed) => ({ renewed })),
+    });
+    expect(server.fake.heartbeatBatches).toBe(1);
+  });
+
+  /** Sends a message for each batch, all in one packet. */
+  async function sendTogether(batches: readonly (readonly object[])[]) {
+    const { path, requestSerialize, responseDeserialize } = definitionOf(`${registry}/HeartbeatStream`);
+    const messages = batches.map((instances) => withPrefix(requestSerialize({ instances })));
     const session = http2.connect(`http://${server.address}`);
     onTestFinished(() => destroySession(session));
-    const served = vi.spyOn(server.metrics, 'heartbeatsServed');
+    const counted = { renewed: 0, failed: 0 };
+    vi.spyOn(server.metrics, 'heartbeatsServed').mockImplementation((renewed, failed) => {
+      counted.renewed += renewed;
+      counted.failed += failed;
+    });
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
-    const responses = new MessageReader(() => {});
-    responses.add(await buffer(stream.end(Buffer.concat(messages))));
-    for (const renewed of lengths) expect(responseDeserialize(responses.next() as Buffer)).toMatchObject({ renewed });
+    const reader = new MessageReader(() => {});
+    reader.add(await buffer(stream.end(Buffer.concat(messages))));
+    return { counted, responses: batches.map(() => responseDeserialize(reader.next() as Buffer)) };
+  }
+
+  test('hands each failure to its own message, and repeats no heartbeat', async () => {
+    await register();
+    const noteRefusedHeartbeat = vi.fn();
+    Object.assign(server.fake, { noteRefusedHeartbeat });
+    const a = { ...target, id: 'a' };
+    const b = { ...target, id: 'b' };
+    expect(await sendTogether([[a, target, b], [target], [b, a, b]])).toMatchObject({
+      counted: { renewed: 2, failed: 5 },
+      responses: [
+        { renewed: 1, failed: [a, b] },
+        { renewed: 1, failed: [] },
+        { renewed: 0, failed: [b, a, b] },
+      ],
+    });
     expect(server.fake.heartbeatBatches).toBe(1);
-    expect(served.mock.calls).toEqual([[23, 0]]);
+    expect(noteRefusedHeartbeat).toHaveBeenCalledTimes(5);
+  });
+
+  test('serves only the messages with a malformed heartbeat or a second lease alone', async () => {
+    await register();
+    const batches = [[target], [{ ...target, lease_id: 999 }], [target, { name: 'UP', id: 'x' }], [target], [target]];
+    const renewed = { renewed: 1, failed: [] };
+    expect(await sendTogether(batches)).toMatchObject({
+      counted: { renewed: 4, failed: 1 },
+      responses: [
+        renewed,
+        { renewed: 0, failed: [{ error: 'lease_mismatch' }] },
+        { renewed: 1, failed: [{ message: expect.stringContaining('instances[1]') }] },
+        renewed,
+        renewed,
+      ],
+    });
+    expect(server.fake.heartbeatBatches).toBe(3);
   });
 
   test('renews the others of a batch with a malformed heartbeat', async () => {

@@ -1,3 +1,4 @@
+import { createHook } from 'node:async_hooks';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { History } from '../../../src/history/history.ts';
 import { GraphMaker } from '../../../src/model/dependency-graph.ts';
@@ -402,6 +403,14 @@ describe('many heartbeats at once', () => {
     expect(most).toBeLessThan(500);
     expect((await heartbeats).failed).toHaveLength(1_000);
     expect(world.levels).toBe(1);
+  });
+
+  test('that fail need no promises of their own', async () => {
+    const targets = Array.from({ length: 1_000 }, (_, i) => ({ name: 'svc', id: `nobody-${i}` }));
+    let promises = 0;
+    const hook = createHook({ init: () => void promises++ }).enable();
+    await world.registry.heartbeats(targets).finally(() => hook.disable());
+    expect(promises).toBeLessThan(targets.length / 2);
   });
 
   test('renew the others when some are malformed, which are named by their place', async () => {

@@ -9,12 +9,14 @@ test('a busy member delays only the heartbeats that can spare the time', async (
   await clock.during(cluster.start(), 'the start');
   onTestFinished(() => clock.during(cluster.stop(), 'the stop'));
   await clock.until(() => cluster.leading !== undefined, 'a leader');
-  const { registry, locks } = cluster.member(cluster.leading ?? '');
+  let { registry, locks } = cluster.member(cluster.leading ?? '');
   const done = <T>(call: Promise<T>) => clock.during(call, 'a call');
   const register = (id: string, heartbeat_interval: number, unhealthy_after: number) => {
     const ttl = { heartbeat_interval, unhealthy_after, remove_after: 60 };
     return done(registry.register({ name: 'web', id, version: '1.0.0', interfaces: { REST: 'http://10.0.0.1' }, ttl }));
   };
+  const statusOf = async (id: string) =>
+    (await done(registry.getInstances('web', {}))).value.find((each) => each.id === id)?.status;
   let senders = 0;
   const heartbeat = (id: string) => registry.heartbeat({ name: 'web', id }, { sender: `host-${senders++}` });
   /** Uses up the commands that the member may begin at once, and then makes the call. */
@@ -39,4 +41,16 @@ test('a busy member delays only the heartbeats that can spare the time', async (
   const claim = { name: 'report', claim_id: 'first'.padEnd(16, '-') };
   await done(locks.claim({ ...claim, owner: 'first' }));
   expect(await waits(() => locks.renew(claim, { sender: 'holder' }))).toBe(false);
+
+  await clock.pass(6_000, 50);
+  expect(await statusOf('late')).toBe('unhealthy');
+  expect(await waits(() => heartbeat('late'))).toBe(false);
+
+  await register('returning', 10, 30);
+  await clock.during(cluster.stop(), 'the stop');
+  await clock.during(cluster.start(), 'the restart');
+  await clock.until(() => cluster.leading !== undefined, 'a leader');
+  ({ registry } = cluster.member(cluster.leading ?? ''));
+  expect(await statusOf('returning')).toBe('unknown');
+  expect(await waits(() => heartbeat('returning'))).toBe(true);
 });
