@@ -108,6 +108,7 @@ export const onEachNode: readonly string[] = [
   'api/http/fast-path',
   'api/http/rest-connections',
   'api/rest/watch',
+  'base/runtime/young-generation',
   'client/calls/calls',
   'client/fake-timers',
   'transport/grpc/grpc-transport',

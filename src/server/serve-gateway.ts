@@ -4,6 +4,7 @@ import type { ApiOptions } from '../api/api-options.ts';
 import { oneAddressOf } from '../api/http/one-address.ts';
 import { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { createRestServer } from '../api/rest/server.ts';
+import { limitYoungGeneration } from '../base/runtime/process-heap.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import { GatewayCalls } from './gateway/gateway-calls.ts';
 import type { XdsPort } from './gateway/xds/xds-port.ts';
@@ -41,6 +42,7 @@ export async function serveGateway(
   { endpoints, host, port, xdsPort, allowedHosts, ca, tlsCert, tlsKey = '' }: Omit<GatewayOptions, 'logLevel'>,
   logger: Logger,
 ): Promise<RunningGateway> {
+  limitYoungGeneration();
   const tls = tlsCert ? tlsFromFiles({ tlsCert, tlsKey, allowsPlaintext: false }, logger) : undefined;
   // The gRPC client needs no request limit, because the REST server already limits the requests.
   const client = new GatewayCalls(endpoints, { maxRequests: Number.POSITIVE_INFINITY, ca });

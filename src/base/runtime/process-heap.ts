@@ -4,17 +4,22 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'n
 
 const mebibyte = 1024 * 1024;
 
+const nodeOptions = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
+
+/** New objects fill one semi-space of the young generation. Up to Node.js 22, it grows to at most this size. */
+const usualSemiSpaceBytes = 16 * mebibyte;
+
 const reportedBytes = getHeapStatistics().heap_size_limit;
 
 /** The size limit of V8's old generation, which holds all long-lived objects. */
 const longLivedBytes = oldSpaceBytes(
   reportedBytes,
   Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-  [process.env.NODE_OPTIONS, ...process.execArgv].join(' '),
+  nodeOptions,
 );
 
 /** The heap that this process may use: the old generation, plus a young generation of the usual size. */
-export const heapLimitBytes = Math.min(reportedBytes, longLivedBytes + 48 * mebibyte);
+export const heapLimitBytes = Math.min(reportedBytes, longLivedBytes + 3 * usualSemiSpaceBytes);
 
 /** These thresholds are shares of the old generation. V8 ends the process when the old generation is full. */
 const nearlyFull = 0.85;
@@ -47,6 +52,34 @@ export function tuneHeapForServing(): void {
   // That can happen by chance to the objects of waiting requests. Each finished request then keeps its young objects
   // alive until a full collection, and the process serves a third fewer lookups from then on.
   setFlagsFromString('--no-allocation-site-pretenuring');
+}
+
+let youngGenerationObserver: PerformanceObserver | undefined;
+
+/**
+ * Keeps the young generation in proportion to the state, unless the user has chosen its size. Node.js 24 lets two
+ * semi-spaces grow to 64 MiB each, even in a small process. Here, a semi-space grows beyond the usual size only up to a
+ * quarter of the long-lived objects, so that a large member still gains from fewer collections.
+ *
+ * A running process cannot change V8's maximum, so this function turns the growth off and on after collections.
+ */
+export function limitYoungGeneration(): void {
+  const isSmallAnyway = reportedBytes === heapLimitBytes;
+  if (youngGenerationObserver || isSmallAnyway || /semi[-_]space/.test(nodeOptions)) return;
+  let growthFactor = 2;
+  const adjust = (): void => {
+    const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+    if (!young) return;
+    const bytes = young.space_used_size + young.space_available_size;
+    // After V8 has shrunk the space, doubling may not lead to exactly the usual size.
+    const isBelowUsual = bytes < 0.75 * usualSemiSpaceBytes;
+    const factor = isBelowUsual || 2 * bytes <= usedByLongLived() / 4 ? 2 : 1;
+    if (factor !== growthFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
+    growthFactor = factor;
+  };
+  adjust();
+  youngGenerationObserver = new PerformanceObserver(adjust);
+  youngGenerationObserver.observe({ entryTypes: ['gc'] });
 }
 
 /**
