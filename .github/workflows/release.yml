@@ -27,7 +27,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version-file: .node-version
       - name: Check that the tag names the version of the packages
         run: |
           version=$(node --print 'require("./package.json").version')

@@ -16,6 +16,8 @@ const exitCodes = { done: 0, failed: 1, badInput: 64, interrupted: 130 };
 
 const usualSettings: StageSettings = { rounds: 3, durationMs: 2_000, warmUpMs: 500 };
 
+const furtherScenarios = allScenarios.filter((scenario) => !usualScenarios.includes(scenario));
+
 interface Flags {
   readonly all?: boolean;
   readonly node?: string;
@@ -38,7 +40,7 @@ function commandLine(): Command {
     .description(
       'Measures a cluster of this project and one of etcd, with real processes on a real disk, one after the other in turn.',
     )
-    .option('--all', 'also the scenarios growth, secure, gateway, sync and regions')
+    .option('--all', `also the scenarios ${furtherScenarios.map(({ name }) => name).join(', ')}`)
     .option('--node <BINARY>', 'also measure lists with this other version of Node.js')
     .option('--etcd <BINARY>', 'measure this etcd instead of the one on the PATH')
     .option(
@@ -70,11 +72,14 @@ Scenarios:
 ${knownScenarios.map(({ name, title }) => `  ${name.padEnd(18)} ${title}`).join('\n')}
 
 Asks with wrk and h2load when they are on the PATH (Debian: wrk, nghttp2-client), otherwise with generators of its own, which cost
-more. Compares with etcd when it is on the PATH (Debian: etcd-server). The scenario sync needs etcd, and kube-apiserver
+more. Compares with etcd when it is on the PATH. The scenario sync needs etcd, and kube-apiserver
 (conda-forge: kubernetes-server) in the directory that TEST_TOOLS names. The scenario million runs only if --only names it.
 
+All members run on the Node.js that runs the benchmark. scripts/bench/RESULTS.md says how to get the Node.js of the packages,
+and how to build etcd 3.7.
+
 Examples:
-  $ npm run bench -- --node /opt/node-24/bin/node --json results.json && npm run bench -- --report results.json
+  $ npm run bench -- --etcd /tmp/etcd/etcd --json results.json && npm run bench -- --report results.json
   $ npm run bench -- --only lookups,restart --rounds 7 --previous ../earlier/bin/chora-manifest.js
   $ npm run bench -- --only registrations --no-etcd --cpu-profile profiles
 
@@ -152,7 +157,7 @@ async function main(parameters: readonly string[]): Promise<number> {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupted.abort());
   const etcd = flags.etcd ?? (isInstalled('etcd') && 'etcd');
   if (flags.etcd === undefined && !etcd)
-    say('etcd is not on the PATH, so it is not measured (Debian: apt install etcd-server).');
+    say('etcd is not on the PATH, so it is not measured. scripts/bench/RESULTS.md says how to build etcd 3.7.');
   try {
     // A mistake in a name is to show before the work, not behind it.
     if (flags.json !== undefined) writeFileSync(flags.json, '');

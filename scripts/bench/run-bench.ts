@@ -1,5 +1,6 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { otherNodeWarning } from '../release/pinned-node.ts';
 import { Generators } from './load/generators.ts';
 import { busyWarning, describeMachine, type EtcdBinary, type NodeBinary, refuseVolatile, versions } from './machine.ts';
 import type { Results, ScenarioResult } from './results.ts';
@@ -38,8 +39,7 @@ export async function runBench(options: BenchOptions): Promise<Results> {
     const found = versions(options.nodes, options.etcds);
     options.say(`${machine.processor}, ${machine.cores} cores, ${machine.memoryGib} GiB, ${machine.fileSystem}`);
     options.say(`Manifest ${found.manifest}, Node ${found.node}, etcd ${found.etcd ?? 'not installed'}`);
-    const warning = busyWarning(machine);
-    if (warning !== null) options.say(warning);
+    for (const warning of [busyWarning(machine), otherNodeWarning()]) if (warning !== null) options.say(warning);
     const soFar = (): Results => ({
       startedAt: startedAt.toISOString(),
       seconds: (Date.now() - startedAt.getTime()) / 1_000,

@@ -7,6 +7,7 @@ import { whyNoDebianRoot } from '../../test/process/debian-root.ts';
 import { findDockerHost } from '../../test/process/docker-host.ts';
 import { buildWheel, packNpmPackages, project } from './artifacts.ts';
 import { buildLinuxPackages } from './linux/packages.ts';
+import { otherNodeWarning, pinnedNode } from './pinned-node.ts';
 
 const help = `Builds and checks everything that a release publishes.
 
@@ -37,6 +38,8 @@ async function dryRun(version: string): Promise<void> {
   const directory = join(project, 'release');
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory);
+  const warning = otherNodeWarning();
+  if (warning) console.log(warning);
   console.log(`Building version ${version} in release/ …`);
   for (const file of [...(await packNpmPackages(directory)), await buildWheel(directory)])
     console.log(`  ${basename(file)}`);
@@ -70,7 +73,7 @@ function publishingCommands(version: string): string {
   npm publish release/chora-manifest-client-${version}.tgz
   npm publish release/chora-manifest-${version}.tgz
   python3 -m twine upload release/chora_manifest_client-${version}-py3-none-any.whl
-  docker build --pull --tag REGISTRY/chora-manifest:${version} .
+  docker build --pull --build-arg NODE_IMAGE=node:${pinnedNode}-bookworm-slim --tag REGISTRY/chora-manifest:${version} .
   docker push REGISTRY/chora-manifest:${version}
   npx buf build --exclude-source-info -o test/proto/released.binpb
   git commit --allow-empty --message "Release ${version}" test/proto/released.binpb

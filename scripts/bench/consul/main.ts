@@ -1,6 +1,7 @@
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { toolPath } from '../../../test/process/tools.ts';
+import { otherNodeWarning } from '../../release/pinned-node.ts';
 import { isInstalled } from '../load/run-program.ts';
 import { busyWarning, describeMachine } from '../machine.ts';
 import { cpuSecondsOf } from '../process-usage.ts';
@@ -139,8 +140,7 @@ async function compare(): Promise<void> {
 async function run(): Promise<void> {
   const machine = describeMachine(tmpdir());
   console.log(`${machine.processor}, ${machine.cores} cores, Node.js ${process.versions.node}`);
-  const warning = busyWarning(machine);
-  if (warning) console.log(warning);
+  for (const warning of [busyWarning(machine), otherNodeWarning()]) if (warning) console.log(warning);
   if (isComparing) await compare();
   await stopAll();
   const startCluster = async () => (await startManifest(atEnd)).cluster;
