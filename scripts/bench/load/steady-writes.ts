@@ -3,6 +3,8 @@ import { bodiesOf, prefixBytes } from './grpc-frame.ts';
 import type { GrpcRequest } from './load.ts';
 
 export interface Write {
+  /** The index of the target that the write was sent to. */
+  readonly member: number;
   readonly sentMs: number;
   answeredMs: number;
   ok: boolean;
@@ -44,7 +46,8 @@ export class SteadyWrites {
     this.#timer = setInterval(() => {
       // Late timers must not lower the rate.
       for (const nowMs = performance.now(); dueMs <= nowMs; dueMs += everyMs) {
-        for (const client of this.#clients) this.#write(client, this.writes.length % numbers);
+        for (const [member, client] of this.#clients.entries())
+          this.#write(client, member, this.writes.length % numbers);
       }
     }, everyMs);
   }
@@ -71,8 +74,8 @@ export class SteadyWrites {
     for (const client of this.#clients) client.close();
   }
 
-  #write(client: Client, number: number): void {
-    const write: Write = { sentMs: performance.now(), answeredMs: Number.NaN, ok: false };
+  #write(client: Client, member: number, number: number): void {
+    const write: Write = { member, sentMs: performance.now(), answeredMs: Number.NaN, ok: false };
     this.writes.push(write);
     this.#underWay++;
     const message = this.#bodyOf(number).subarray(prefixBytes);

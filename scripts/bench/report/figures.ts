@@ -82,8 +82,8 @@ function rowsIn(table: string): string[][] {
   const rows = table.split('\n').map((line) => line.slice(2, -2).split(' | '));
   const shared = /^Build and date: (.+)\.$/m.exec(table)?.[1];
   if (shared === undefined) return rows;
-  // A row has empty cells if it has no figure of etcd.
-  return rows.map((cells) => [...cells, cells.includes('') ? withoutEtcd(shared) : shared]);
+  // The third cell is empty if the row has no figure of etcd.
+  return rows.map((cells) => [...cells, cells[2] === '' ? withoutEtcd(shared) : shared]);
 }
 
 function measuredCells({ title, scenario, cells }: PageRow, results: Results): string[] | null {

@@ -16,6 +16,12 @@ function beside(title: string, [scenario, name, own, ofEtcd, key, unit]: Pair, h
   return { title, scenario, cells };
 }
 
+/** A count has no ratio, because it is often zero. */
+function counted(title: string, pair: Pair): PageRow {
+  const row = beside(title, pair, false);
+  return { ...row, cells: (figures) => [...row.cells(figures), ''] };
+}
+
 const alone = (title: string, scenario: string, place: Place, unit = ''): PageRow => ({
   title,
   scenario,
@@ -24,7 +30,14 @@ const alone = (title: string, scenario: string, place: Place, unit = ''): PageRo
 
 const rate = 'operationsPerSecond';
 const head = ['measurement', 'Manifest', 'etcd', 'ratio'];
-const failover = (key: string): Pair => ['leader-killed', 'leader killed', 'register, gRPC', 'put', key, 'ms'];
+const failover = (key: string, unit = 'ms'): Pair => [
+  'leader-killed',
+  'leader killed',
+  'register, gRPC',
+  'put',
+  key,
+  unit,
+];
 const lookups: Pair = ['lookups', 'linearizable', 'gRPC', 'range', rate];
 const registrations: Pair = ['registrations', '256 in flight', 'gRPC', 'grant and put', rate];
 const restart = (key: string, unit: string): Pair => ['restart', 'all members killed', 'lookup', 'range', key, unit];
@@ -38,7 +51,7 @@ const ordinary = (key: string, unit = ''): Pair => [
   key,
   unit,
 ];
-const fleet = (phase: string, key: string, unit: string): Pair => [
+const fleet = (phase: string, key: string, unit = ''): Pair => [
   'fleet',
   `every 10 s, ${phase}`,
   'heartbeat',
@@ -52,7 +65,8 @@ const headlines: PageTable = {
   head: head.slice(0, -1),
   rows: [
     beside("pause of writes when the leader's process dies", failover('medianMs'), false),
-    beside('slowest single write during five such failures', failover('slowestAnswerMs'), false),
+    beside('slowest write at a surviving member during five such failures', failover('survivorSlowestMs'), false),
+    beside('slowest write at the member that restarts', failover('restartedSlowestMs'), false),
     beside('linearizable lookups a second, over gRPC', lookups, false),
     beside('registrations with a lease, a second', registrations, false),
     beside('share of a core that a member uses for 5,000 instances', ordinary('cpu', '%'), false),
@@ -121,7 +135,10 @@ const times: PageTable = {
       'ms',
     ]),
     beside('from SIGKILL of the leader to the next confirmed write', failover('medianMs')),
-    beside('slowest single write during five such kills', failover('slowestAnswerMs')),
+    beside('surviving members: slowest write during five such kills', failover('survivorSlowestMs')),
+    counted('surviving members: failed writes for each kill', failover('survivorFailures', '')),
+    beside('killed and restarted member: slowest write', failover('restartedSlowestMs')),
+    counted('killed and restarted member: failed writes for each kill', failover('restartedFailures', '')),
   ],
 };
 
@@ -131,6 +148,17 @@ const largeFleet: PageTable = {
     beside('heartbeat, median', fleet('later', 'p50Ms', 'ms')),
     beside('heartbeat, p99', fleet('later', 'p99Ms', 'ms')),
     beside('heartbeat, p99 in the first 20 s after a restart', fleet('after a restart', 'p99Ms', 'ms')),
+    counted('failed requests in the first 20 s after a restart', fleet('after a restart', 'failed')),
+    counted('unanswered requests in the first 20 s after a restart', fleet('after a restart', 'unanswered')),
+    counted('broken watches in the first 20 s after a restart', fleet('after a restart', 'watchesLost')),
+    counted('failed requests later', fleet('later', 'failed')),
+    counted('unanswered requests later', fleet('later', 'unanswered')),
+    alone('instances that expired since the restart', 'fleet', [
+      'every 10 s, later',
+      'manifest',
+      'heartbeat',
+      'expiries',
+    ]),
     beside('share of a core for a member', fleet('later', 'cpu', '%')),
     beside('memory of a member', fleet('later', 'memory', 'MiB')),
   ],
