@@ -35,6 +35,7 @@ export class RegistryWorld implements ReplicatedLog {
   readonly context: MemberContext;
   readonly registry: LocalRegistry;
   readonly term = 1;
+  readonly isLeader = false;
   readonly hasLeft = false;
   readonly isFarBehind = false;
   readonly stored = { isUsable: false, maxAgeMs: 0, refusal: 'This member has not caught up.' };

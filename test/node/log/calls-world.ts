@@ -30,6 +30,7 @@ export class CallsWorld {
   leaderId: string | null = null;
   term = 1;
   appliedIndex = 7;
+  readonly isLeader = false;
   hasLeft = false;
   readonly sent: { to: string | null; message: ForwardCommands }[] = [];
   /** Contexts of read indexes. */

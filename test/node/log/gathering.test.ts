@@ -4,7 +4,7 @@ import { systemClock, systemRandom } from '../../../src/base/runtime/system-envi
 import { PendingCalls } from '../../../src/node/log/pending-calls.ts';
 
 function start() {
-  const position = { leaderId: 'b', term: 1, appliedIndex: 0, hasLeft: false };
+  const position = { leaderId: 'b', isLeader: false, term: 1, appliedIndex: 0, hasLeft: false };
   const limits = { maxPendingWrites: 1_000, maxPendingBytes: 1e9, requestTimeoutMs: 1e9, leaderWaitMs: 1e9 };
   const calls = new PendingCalls(position, limits, systemClock, systemRandom, new Backlog());
   /** @returns how many commands leave */
