@@ -16,7 +16,7 @@ test('a busy member delays only the heartbeats that can spare the time', async (
     return done(registry.register({ name: 'web', id, version: '1.0.0', interfaces: { REST: 'http://10.0.0.1' }, ttl }));
   };
   const statusOf = async (id: string) =>
-    (await done(registry.getInstances('web', {}))).value.find((each) => each.id === id)?.status;
+    (await done(Promise.resolve(registry.getInstances('web', {})))).value.find((each) => each.id === id)?.status;
   let senders = 0;
   const heartbeat = (id: string) => registry.heartbeat({ name: 'web', id }, { sender: `host-${senders++}` });
   /** Uses up the commands that the member may begin at once, and then makes the call. */
