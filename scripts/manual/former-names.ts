@@ -5,6 +5,7 @@
 export const formerNames: Readonly<Record<string, readonly string[]>> = {
   'CHANGELOG.md': ['upgrade-early-builds.html'],
   'docs/concepts.md': ['glossary.html'],
+  'docs/internals/architecture.md': ['internals/overload.html'],
   'docs/internals/testing.md': ['internals/guarantees.html'],
   'docs/mcp.md': ['agents.html'],
   'docs/recovery.md': ['backup.html'],
