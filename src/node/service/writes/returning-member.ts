@@ -4,8 +4,11 @@ import type { MemberContext } from '../../context/member-context.ts';
 import type { ReplicatedLog } from '../../log/replicated-log.ts';
 import type { Readiness } from '../readiness.ts';
 
-/** How long a write waits for the catch-up, once it is clear that other members can serve it. */
-const patienceMs = 200;
+/**
+ * How long a write waits for the catch-up, once it is clear that other members can serve it. A member of an ordinary
+ * cluster catches up in this time, so that a client with one address rarely needs a retry.
+ */
+const patienceMs = 700;
 
 /**
  * Holds back clients' writes at a member that has restarted, until it has caught up. A member responds to a write only
@@ -18,6 +21,9 @@ export class ReturningMember {
   readonly #readiness: Readiness;
   /** The term on the disk at the start. It is 0 at a member's first start. */
   readonly #storedTerm: number;
+  #heldWrites = 0;
+  /** All held writes wait for the same promise, so they continue in the order of their arrival. */
+  #nextTick: Promise<void> | null = null;
 
   constructor(context: MemberContext, log: ReplicatedLog, readiness: Readiness) {
     this.#context = context;
@@ -28,7 +34,11 @@ export class ReturningMember {
 
   /** The member's own writes have no client, and could not go to another member. */
   holdsBack({ client }: ServedOptions): boolean {
-    return this.#log.caughtUpAtMs === null && this.#storedTerm > 0 && client !== undefined && !this.#hasElectedLeader;
+    return client !== undefined && (this.#isReturning || this.#heldWrites > 0);
+  }
+
+  get #isReturning(): boolean {
+    return this.#log.caughtUpAtMs === null && this.#storedTerm > 0 && !this.#hasElectedLeader;
   }
 
   /**
@@ -45,7 +55,15 @@ export class ReturningMember {
    * @throws RegistryError `service_unavailable`
    */
   async admit(options: ServedOptions): Promise<void> {
-    const { environment, settings } = this.#context;
+    this.#heldWrites++;
+    try {
+      await this.#untilReturned(options);
+    } finally {
+      this.#heldWrites--;
+    }
+  }
+
+  async #untilReturned(options: ServedOptions): Promise<void> {
     const caughtUp = this.#readiness.catchUp(options);
     let refuseAtMs = Number.POSITIVE_INFINITY;
     do {
@@ -53,8 +71,19 @@ export class ReturningMember {
       const hasLeader = this.#context.standing.leaderId !== null;
       refuseAtMs = hasLeader ? Math.min(refuseAtMs, nowMs + patienceMs) : Number.POSITIVE_INFINITY;
       if (nowMs >= refuseAtMs) throw catchingUp();
-      await Promise.race([caughtUp, new Promise<void>((resolve) => environment.clock.after(settings.tickMs, resolve))]);
-    } while (this.holdsBack(options));
+      await Promise.race([caughtUp, this.#tick()]);
+    } while (this.#isReturning);
+  }
+
+  #tick(): Promise<void> {
+    const { environment, settings } = this.#context;
+    this.#nextTick ??= new Promise((resolve) => {
+      environment.clock.after(settings.tickMs, () => {
+        this.#nextTick = null;
+        resolve();
+      });
+    });
+    return this.#nextTick;
   }
 }
 

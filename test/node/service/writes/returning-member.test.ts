@@ -36,7 +36,7 @@ afterEach(() => clock.during(cluster.stop(), 'The stop'));
 
 test('a member that is slow to catch up refuses a write soon, and the write has no effect', async () => {
   const { follower, release } = await followerReturns();
-  await expect(clock.during(register(follower, 'refused'), 'The write', 400)).rejects.toMatchObject({
+  await expect(clock.during(register(follower, 'refused'), 'The write', 1_000)).rejects.toMatchObject({
     code: 'service_unavailable',
     message: expect.stringContaining('catching up'),
     retryAfterSeconds: 1,
@@ -47,9 +47,10 @@ test('a member that is slow to catch up refuses a write soon, and the write has 
   await expect(renew(follower, 'refused')).rejects.toMatchObject({ code: 'service_not_found' });
 });
 
-test('a member that catches up quickly carries out the write that has waited', async () => {
+test('a member that catches up in half a second carries out the write that has waited', async () => {
   const { follower, release } = await followerReturns();
   const written = register(follower, 'waiting');
+  await clock.pass(500);
   release();
   await clock.during(written, 'The write');
   expect(await renew(follower, 'waiting')).toMatchObject({ status: 'up' });
@@ -68,4 +69,22 @@ test('after a restart of the whole cluster, writes wait for the election and for
   release();
   await clock.during(written, 'The writes');
   for (const id of ['early', 'late']) expect(await renew('a', id)).toMatchObject({ status: 'up' });
+});
+
+test('writes that wait for the election keep their order', async () => {
+  await clock.during(cluster.stop(), 'The stop');
+  const release = withholdLog(cluster, 'a');
+  withholdLog(cluster, 'b');
+  for (const id of ['a', 'b']) await clock.during(cluster.start(id), 'The restart');
+  const sent: number[] = [];
+  const applied: number[] = [];
+  const writes: Promise<unknown>[] = [];
+  for (let number = 0; number < 150; number++) {
+    sent.push(number);
+    writes.push(register('a', `write-${number}`).then(() => applied.push(number)));
+    await clock.pass(7);
+  }
+  release();
+  await clock.during(Promise.all(writes), 'The writes');
+  expect(applied).toEqual(sent);
 });
