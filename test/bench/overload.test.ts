@@ -6,13 +6,13 @@ import { packetsOf, RestConnection } from '../../scripts/bench/load/rest-connect
 import { climb } from '../../scripts/bench/scenarios/overload.ts';
 
 test.each([5_000, 20_000, 100_000])('the curve reaches twice a capacity of %i', async (capacity) => {
-  const steps = await climb(async (offered) => ({ offered, answered: Math.min(offered, capacity) }));
+  const steps = await climb(8_000, async (offered) => ({ offered, answered: Math.min(offered, capacity) }));
   expect(steps.at(-1)?.offered).toBeGreaterThanOrEqual(2 * capacity);
   expect(steps.at(-1)?.toPeak).toBe(1);
 });
 
 test.each([4_000, 16_000])('the curve shows a collapse above %i a second', async (capacity) => {
-  const steps = await climb(async (offered) => ({ offered, answered: offered > capacity ? capacity / 10 : offered }));
+  const steps = await climb(8_000, async (offered) => ({ offered, answered: offered > capacity ? capacity / 10 : offered }));
   expect(steps.at(-1)?.toPeak).toBe(0.1);
 });
 

@@ -16,7 +16,8 @@ type Protocol = (typeof allProtocols)[number];
 const restConnections = 1_500;
 const grpcConnections = 102;
 const streams = 1_000;
-const firstPerSecond = 8_000;
+/** The first step offers about half of what two cores answer. */
+const firstRates: Readonly<Record<Protocol, number>> = { REST: 8_000, gRPC: 8_000, 'gRPC stream': 32_000 };
 
 type Step = Round & Readonly<Record<'offered' | 'answered', number>>;
 
@@ -54,7 +55,7 @@ export const overloadScenario = (count = 30_000, protocols: readonly Protocol[] 
 });
 
 /** Raises the offered rate until it is at least twice the highest answered rate. */
-export async function climb(measureAt: (perSecond: number) => Promise<Step>): Promise<Step[]> {
+export async function climb(firstPerSecond: number, measureAt: (perSecond: number) => Promise<Step>): Promise<Step[]> {
   const steps: Step[] = [];
   let peak = 0;
   // The margin saves another step if the peak still grows a little.
@@ -81,7 +82,7 @@ async function curveOf(
   const flow = await flowOf(system, protocol, count);
   // This step does not count, because the members still compile the protocol's code.
   if (!restarts) await measure(stage, system, flow);
-  return climb(async (perSecond) => {
+  return climb(flow.perSecond, async (perSecond) => {
     if (restarts) await restart(system);
     const step = await measure(stage, system, { ...flow, perSecond });
     stage.say(`  ${labelOf(system)}, ${protocol}: ${digits(step.answered)} of ${digits(perSecond)} a second`);
@@ -90,13 +91,15 @@ async function curveOf(
 }
 
 async function flowOf(system: System, protocol: Protocol, count: number): Promise<PacedFlow> {
-  const flow = { name: protocol, perSecond: firstPerSecond, streams, fromMachines: true, numbers: { first: 0, count } };
+  const flow = { name: protocol, perSecond: firstRates[protocol], streams, fromMachines: true, numbers: { first: 0, count } };
   if (protocol === 'REST') {
     return { ...flow, targets: system.restTargets, connections: restConnections, request: heartbeatRest };
   }
   const targets = system.grpcTargets;
   const unprobed = protocol === 'gRPC' ? heartbeatGrpc : heartbeatStream('one');
-  const request = await probed(targets[0] ?? '', unprobed, { less: 0, more: 0 });
+  // The size of the timestamp in a single call's response varies.
+  const bytes = protocol === 'gRPC' ? 6 : 0;
+  const request = await probed(targets[0] ?? '', unprobed, { less: bytes, more: bytes });
   return { ...flow, targets, connections: grpcConnections, request };
 }
 
