@@ -12,7 +12,10 @@ test.each([5_000, 20_000, 100_000])('the curve reaches twice a capacity of %i', 
 });
 
 test.each([4_000, 16_000])('the curve shows a collapse above %i a second', async (capacity) => {
-  const steps = await climb(8_000, async (offered) => ({ offered, answered: offered > capacity ? capacity / 10 : offered }));
+  const steps = await climb(8_000, async (offered) => ({
+    offered,
+    answered: offered > capacity ? capacity / 10 : offered,
+  }));
   expect(steps.at(-1)?.toPeak).toBe(0.1);
 });
 

@@ -31,7 +31,7 @@ export const usualScenarios: readonly Scenario[] = [
 export const allScenarios: readonly Scenario[] = [
   ...usualScenarios,
   // This fleet keeps about half of a machine with two cores busy.
-  fleetScenario(30_000, 'small-fleet'),
+  fleetScenario(15_000, 'small-fleet'),
   overloadScenario(),
   growthScenario,
   secure,

@@ -91,7 +91,13 @@ async function curveOf(
 }
 
 async function flowOf(system: System, protocol: Protocol, count: number): Promise<PacedFlow> {
-  const flow = { name: protocol, perSecond: firstRates[protocol], streams, fromMachines: true, numbers: { first: 0, count } };
+  const flow = {
+    name: protocol,
+    perSecond: firstRates[protocol],
+    streams,
+    fromMachines: true,
+    numbers: { first: 0, count },
+  };
   if (protocol === 'REST') {
     return { ...flow, targets: system.restTargets, connections: restConnections, request: heartbeatRest };
   }
