@@ -7,6 +7,7 @@ import { type ClientDuplexStream, status as grpcStatus } from '@grpc/grpc-js';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Budget } from '../../../src/api/admission/budget.ts';
 import { MessageReader, withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
+import { processScheduler } from '../../../src/base/runtime/scheduler.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { PausableProxy } from '../../transport/tcp.ts';
@@ -82,6 +83,28 @@ describe('a stream of heartbeats', () => {
       responses: lengths.map((renewed) => ({ renewed })),
     });
     expect(server.fake.heartbeatBatches).toBe(1);
+  });
+
+  test('does not queue received messages behind the input of sockets again', async () => {
+    await register();
+    const { path, requestSerialize } = definitionOf(`${registry}/HeartbeatStream`);
+    const session = http2.connect(`http://${server.address}`);
+    onTestFinished(() => destroySession(session));
+    const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
+    const letGo = server.fake.hold();
+    // One call takes at most 256 messages, so the others stay in the stream.
+    stream.end(Buffer.concat(Array(300).fill(withPrefix(requestSerialize({ instances: [target] })))));
+    await server.fake.held(1);
+    await new Promise((resolve) => session.ping(resolve));
+    let batchesBeforeInput = 0;
+    const useUpTurn = (): void => {
+      batchesBeforeInput = server.fake.heartbeatBatches;
+      while (processScheduler.hasTime());
+    };
+    for (let turn = 0; turn < 20; turn++) processScheduler.later('receive', '127.0.0.1', useUpTurn);
+    letGo();
+    await Promise.all([buffer(stream), processScheduler.turn('receive', '127.0.0.1')]);
+    expect(batchesBeforeInput).toBeGreaterThan(1);
   });
 
   /** Sends a message for each batch, all in one packet. */
