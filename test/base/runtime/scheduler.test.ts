@@ -58,13 +58,19 @@ describe('the time of a turn', () => {
     async (lane) => {
       run('long', 'all of it', 10);
       for (let i = 0; i < 100; i++) run(lane, 'short', 1 / 8);
-      for (let i = 0; i < 100; i++) void scheduler.turn('long').then(piece('slice', 2));
+      for (let i = 0; i < 100; i++) void scheduler.turn('watch').then(piece('slice', 2));
       await turn();
       // Each lane has at least 4 of the 10 ms.
       expect(done.filter((name) => name === 'short').length).toBeGreaterThanOrEqual(32);
       expect(done.filter((name) => name === 'slice').length).toBeGreaterThanOrEqual(2);
     },
   );
+
+  test.each(['long', 'member'] as const)('goes to short work first, and then to one piece in %s', async (lane) => {
+    for (let i = 0; i < 100; i++) scheduler.later(lane, '', piece('slice', 10));
+    for (let i = 0; i < 100; i++) scheduler.later('receive', '', piece('short', 1 / 8));
+    expect(await turn()).toEqual([...Array(80).fill('short'), 'slice']);
+  });
 
   test('is charged to the lane whose work goes on through many promises', async () => {
     const sendEvents = async () => {
