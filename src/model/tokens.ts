@@ -20,6 +20,11 @@ export interface Rights {
   readonly write_keys?: readonly string[] | undefined;
   /** The names of the sources that the token may hold and delete. Each name can have one `*`. */
   readonly sources?: readonly string[] | undefined;
+  /**
+   * The node to which the token belongs, in any letter case. The token may change that node, and `write` applies only to
+   * the instances on it.
+   */
+  readonly node?: string | undefined;
 }
 
 export interface TokenRequest extends Rights {
@@ -107,7 +112,7 @@ export function mayHoldSource({ admin, sources = [] }: Pick<Rights, 'admin' | 's
 }
 
 /** Copies only the rights. It omits the optional rights that are not set, so that older tokens keep their stored bytes. */
-export function rightsOf({ write, admin, environments, backup, read_keys, write_keys, sources }: Rights): Rights {
+export function rightsOf({ write, admin, environments, backup, read_keys, write_keys, sources, node }: Rights): Rights {
   return {
     write,
     admin,
@@ -116,16 +121,18 @@ export function rightsOf({ write, admin, environments, backup, read_keys, write_
     ...(read_keys?.length ? { read_keys } : {}),
     ...(write_keys?.length ? { write_keys } : {}),
     ...(sources?.length ? { sources } : {}),
+    ...(node ? { node } : {}),
   };
 }
 
 /** Formats rights for display, for example as `write billing-*, orders in staging; backup; read keys "app/"`. */
-export function rightsText({ write, admin, environments, backup, read_keys, write_keys, sources }: Rights): string {
+export function rightsText(rights: Rights): string {
+  const { write, admin, environments, backup, read_keys, write_keys, sources, node } = rights;
   if (admin) return 'admin';
   const writes = write.length > 0 && `write ${write.join(', ')}${environments ? ` in ${environments.join(', ')}` : ''}`;
   const keys = [keysText('read', read_keys), keysText('write', write_keys)];
   const holds = sources?.length && `hold sources ${sources.join(', ')}`;
-  return [writes, backup && 'backup', ...keys, holds].filter(Boolean).join('; ') || 'read';
+  return [node && `node ${node}`, writes, backup && 'backup', ...keys, holds].filter(Boolean).join('; ') || 'read';
 }
 
 /** The prefixes are quoted, because they can contain spaces and commas. */

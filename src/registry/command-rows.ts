@@ -84,7 +84,7 @@ export interface WireBodies extends WireSourceBodies {
   };
   readonly setCheck?: CheckUpdate;
   readonly reportChecks?: { readonly reports: readonly CheckReport[] };
-  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup'> & {
+  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup' | 'node'> & {
     readonly validMs: number;
     readonly environments: readonly string[];
     readonly readKeys: readonly string[];

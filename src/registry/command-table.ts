@@ -186,8 +186,10 @@ const table: Table = {
   'create-token': {
     field: 'createToken',
     level: 7,
-    levelOfContent: ({ environments, backup, read_keys, write_keys, sources }) =>
-      environments || backup || read_keys?.length || write_keys?.length || sources?.length ? 9 : 7,
+    levelOfContent: ({ environments, backup, read_keys, write_keys, sources, node }) => {
+      if (node) return 11;
+      return environments || backup || read_keys?.length || write_keys?.length || sources?.length ? 9 : 7;
+    },
     toWire({ name, hash, validMs, ...rights }) {
       // The log cannot tell an empty list from an absent list, which would allow all environments.
       if (rights.environments?.length === 0) throw new Error('The list of environments of a token must not be empty.');

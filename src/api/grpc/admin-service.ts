@@ -20,6 +20,8 @@ interface AdminRequest {
   readonly sources?: readonly string[];
   readonly environments?: readonly string[];
   readonly write_in_environments?: readonly string[];
+  readonly node?: string;
+  readonly write_on_node?: readonly string[];
   readonly since?: string;
   readonly before?: number;
   readonly limit?: number;
@@ -45,6 +47,16 @@ function tokenRequestOf(request: AdminRequest): object {
     ...lists,
     valid_seconds: request.valid_seconds || undefined,
   };
+  const { node, write_on_node: onNode = [] } = request;
+  if (typeof node === 'string' || onNode.length > 0) {
+    if (node && write.length + limited.length === 0)
+      return { ...common, node, write: onNode, ...(environments.length > 0 && { environments }) };
+    throw new RegistryError(
+      'validation_error',
+      'For the token of a node, set "node", and put its patterns only into "write_on_node". A member of an earlier release would apply the other lists to all nodes.',
+      { field: node ? 'write' : 'node' },
+    );
+  }
   if (environments.length === 0 && limited.length === 0) return { ...common, write };
   if (write.length === 0 && environments.length > 0) return { ...common, write: limited, environments };
   throw new RegistryError(

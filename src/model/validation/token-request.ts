@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { RegistryError } from '../errors.ts';
+import { nodeNames } from '../nodes/nodes.ts';
 import { identityKinds, rightsOf, type TokenRequest } from '../tokens.ts';
 import { environments, maxNameCharacters } from './registration-schemas.ts';
 
@@ -63,6 +64,11 @@ export const tokenRequest = z.strictObject({
     .max(maxPatterns, `Use at most ${maxPatterns} patterns`)
     .optional()
     .describe('Names of the sources that the token may hold and delete. Each name can have one *.'),
+  node: z
+    .string()
+    .regex(nodeNames.pattern, `The name of a node ${nodeNames.rule}`)
+    .optional()
+    .describe('If present, the token may change this node, and only the instances and sessions on it.'),
   valid_seconds: z
     .int()
     .min(1)
@@ -79,6 +85,13 @@ export function parseTokenRequest(body: unknown): TokenRequest {
       'validation_error',
       'An admin token cannot be limited to environments, because it could create a token without the limit. Use write with "*" instead of admin.',
       { field: 'environments' },
+    );
+  }
+  if (rights.node && (rights.admin || rights.backup || rights.sources?.length)) {
+    throw new RegistryError(
+      'validation_error',
+      'The token of a node cannot have the rights admin, backup or sources, because they reach beyond its node. Create another token for them.',
+      { field: 'node' },
     );
   }
   const [environments, read_keys, write_keys, sources] = [

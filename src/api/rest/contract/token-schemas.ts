@@ -19,6 +19,7 @@ const withRights = {
   read_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read. "" covers all.'),
   write_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read and write.'),
   sources: z.array(z.string()).optional().describe('Names of the sources that the token may hold and delete.'),
+  node: z.string().optional().describe('If present, the token may change only this node and what runs on it.'),
 };
 
 const expires_at = timestamp.nullable().describe('When the token expires. null if it never expires.');

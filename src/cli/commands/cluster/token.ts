@@ -22,6 +22,7 @@ interface CreateFlags extends OperatorFlags {
   readonly read?: true;
   readonly write?: readonly string[];
   readonly environment?: readonly string[];
+  readonly node?: string;
   readonly backup?: true;
   readonly readKeys?: readonly string[];
   readonly writeKeys?: readonly string[];
@@ -58,6 +59,9 @@ ${example("create billing --write 'billing,billing-*'")}
 
   A pipeline that may change every service in staging, for 90 days:
   $ chora-manifest token create ci --write '*' --environment staging --expires 90d
+
+  The host agent of the machine db-1, which runs the service pg:
+  $ chora-manifest token create db-1 --node db-1 --write pg
 
   A program that reads some keys and writes others:
   $ chora-manifest token create worker --read-keys config/ --write-keys jobs/
@@ -107,6 +111,7 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
       'limit --write to the instances of this environment (can be repeated, or a list with commas)',
       collect,
     )
+    .option('--node <NAME>', 'allow changes to this node, and limit --write and sessions to it')
     .option(
       '--read-keys <PREFIX>',
       "allow reading the keys that start with this text; '' covers all keys (can be repeated)",
@@ -159,7 +164,7 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
 
 /** Creates a token. Only its secret goes to standard output, so that the user can redirect it to a file. */
 async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<void> {
-  const { read, write = [], environment, backup, readKeys, writeKeys, source, admin = false, expires } = flags;
+  const { read, write = [], environment, backup, readKeys, writeKeys, source, node, admin = false, expires } = flags;
   if (environment && admin) {
     const hint = "replace --admin with --write '*'";
     throw new CommandError('an admin token cannot be limited to environments', exitCodes.usage, hint);
@@ -176,7 +181,7 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
     const hint = "add --write 'PATTERN' for the services of the source, or --write '*' for all services";
     throw new CommandError('--source alone allows no instance in the source', exitCodes.usage, hint);
   }
-  if (!read && !admin && !backup && !readKeys && !writeKeys && write.length === 0) {
+  if (!read && !admin && !backup && !readKeys && !writeKeys && node === undefined && write.length === 0) {
     throw new CommandError(
       'the token has no right',
       exitCodes.usage,
@@ -189,7 +194,7 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   const environments = environment && [...new Set(itemsIn(environment))];
   const keys = { read_keys: readKeys, write_keys: writeKeys };
   const sources = source && itemsIn(source);
-  const body = { name, write: itemsIn(write), admin, environments, backup, ...keys, sources, valid_seconds };
+  const body = { name, write: itemsIn(write), admin, environments, backup, ...keys, sources, node, valid_seconds };
   parseTokenRequest(body);
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {
     throw isUnknownRight(error) ? tooOld(body, 'No token was created.') : error;
@@ -209,7 +214,9 @@ function hasLimitsOf(asked: Rights, created: Rights): boolean {
     text(created[right]) === text(asked[right]);
   const hasBackup = !asked.backup || created.backup === true;
   return (
-    has('environments') && (created.admin || (hasBackup && has('read_keys') && has('write_keys') && has('sources')))
+    created.node === asked.node &&
+    has('environments') &&
+    (created.admin || (hasBackup && has('read_keys') && has('write_keys') && has('sources')))
   );
 }
 
@@ -223,9 +230,9 @@ async function withdraw(asked: TokenRequest, flags: OperatorFlags): Promise<Comm
   return tooOld(asked, outcome);
 }
 
-function tooOld({ read_keys, write_keys, sources }: Rights, outcome: string): CommandError {
+function tooOld({ read_keys, write_keys, sources, node }: Rights, outcome: string): CommandError {
   const earlierOptions = read_keys || write_keys ? '--read-keys and --write-keys' : '--environment and --backup';
-  const options = sources ? '--source' : earlierOptions;
+  const options = node ? '--node' : sources ? '--source' : earlierOptions;
   return new CommandError(
     `The member does not support ${options}. ${outcome}`,
     exitCodes.failure,
