@@ -10,7 +10,7 @@ import { call, registration } from '../../test/process/rest.ts';
 import { waitFor } from '../../test/process/wait-for.ts';
 import { writeKeysAndLocks, writeSources } from './level-9.ts';
 import { writeDrains } from './level-10.ts';
-import { writeRuns } from './level-11.ts';
+import { writeInvitations, writeRuns } from './level-11.ts';
 
 const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '50', MANIFEST_KEEP_ENTRIES: '5' };
 // The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
@@ -22,6 +22,7 @@ const until = (what: string, look: () => Promise<boolean>) =>
   waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, what });
 
 const tokens: Record<string, string> = {};
+const invitations: Record<string, object> = {};
 
 /** Every command that a client can cause. */
 async function write(name: string): Promise<void> {
@@ -41,6 +42,7 @@ async function write(name: string): Promise<void> {
   await writeSources(cluster.url(0), name);
   await writeDrains(cluster.url(0), client, name);
   await writeRuns(cluster.url(0), client, name);
+  invitations[name] = await writeInvitations(cluster.url(0), name);
   const limited = `${name}-limited`;
   const rights = { write: [`${limited}*`], environments: ['staging'], read_keys: [''], write_keys: [`${name}/`] };
   tokens[limited] = (await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: limited, ...rights })).token;
@@ -88,6 +90,7 @@ try {
   writeFileSync(join(directory, 'expected.json'), JSON.stringify(await contentOf(cluster.url(0))));
   writeFileSync(join(directory, 'level-9.json'), JSON.stringify(await levelNineContentOf(cluster.url(0))));
   writeFileSync(join(directory, 'tokens.json'), JSON.stringify(tokens));
+  writeFileSync(join(directory, 'invitations.json'), JSON.stringify(invitations));
   execFileSync(process.execPath, [program, 'snapshot', 'save', join(directory, 'backup.snapshot')], {
     env: { MANIFEST_URL: cluster.url(0), MANIFEST_CLUSTER_SECRET: clusterSecret },
   });
@@ -99,6 +102,7 @@ try {
     'expected.json',
     'level-9.json',
     'tokens.json',
+    'invitations.json',
     'backup.snapshot',
     ...cluster.members.map(({ id }) => id),
   ];

@@ -1,5 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
+import { hashOf } from '../../src/api/access/secrets.ts';
 import type { ManifestClient } from '../../src/client/index.ts';
+import { maxInvitationSeconds } from '../../src/model/validation/node-invitation-request.ts';
 import { callAsAdmin } from '../../test/process/released-level-9.ts';
 import { registration } from '../../test/process/rest.ts';
 
@@ -30,4 +32,19 @@ export async function writeRuns(url: string, client: ManifestClient, prefix: str
   await client.register(registration(parked.name, parked.id, { ttl: short }));
   await client.setMaintenance({ ...parked, draining: true, weight: 3, reason: 'wrong prices' });
   while ((await client.getInstances(parked.name)).length > 0) await setTimeout(200);
+}
+
+/** Leaves behind three invitations for hosts, and the updated token of a node. Returns the secrets of the invitations. */
+export async function writeInvitations(url: string, prefix: string): Promise<Record<string, string>> {
+  const invite = async () => {
+    const request = { nodes: `${prefix}-*`, write: ['pg'], valid_seconds: maxInvitationSeconds };
+    const { id, invitation } = await callAsAdmin(url, 'POST', 'node-invitations', request);
+    return { id, secret: invitation.split('.')[1] };
+  };
+  const [open, usedUp, revoked] = [await invite(), await invite(), await invite()];
+  await callAsAdmin(url, 'DELETE', `node-invitations/${revoked.id}`);
+  const enrolment = { secret: usedUp.secret, node: `${prefix}-1`, token_hash: hashOf(prefix) };
+  const { token_name } = await callAsAdmin(url, 'POST', 'enrolments', enrolment);
+  await callAsAdmin(url, 'PATCH', `tokens/${token_name}`, { add_write: ['web'] });
+  return { open: open.secret, usedUp: usedUp.secret, revoked: revoked.secret };
 }

@@ -1,4 +1,4 @@
-import type { RegistryError } from '../model/errors.ts';
+import { RegistryError } from '../model/errors.ts';
 import type { ServedOptions } from '../model/service.ts';
 import type { Access } from './access/access.ts';
 import type { Identity } from './access/identity.ts';
@@ -35,4 +35,8 @@ export interface Permissions {
    * needs this if only some of its inputs are audited.
    */
   auditing(operation: string): (target: string, error?: RegistryError['code']) => void;
+}
+
+export function onlyMembers(): RegistryError {
+  return new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
 }

@@ -1,6 +1,7 @@
 import type { Eventually } from '../base/eventually.ts';
 import { type AuditService, lockRevocation } from '../model/access/audit.ts';
 import { invitationTarget } from '../model/access/invitations.ts';
+import type { CreatedNodeInvitation } from '../model/access/node-invitations.ts';
 import type { WhyQuery } from '../model/causes/explanation.ts';
 import type { CheckResult } from '../model/checks/checks.ts';
 import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
@@ -22,7 +23,7 @@ import type {
   ServedOptions,
 } from '../model/service.ts';
 import type { IdentityRecord, TokenService } from '../model/tokens.ts';
-import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
+import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../model/validation/token-request.ts';
 import type { Follower } from '../model/xds/following.ts';
 import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
@@ -39,7 +40,15 @@ import { ConsulAgent } from './consul-agent.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
 import { memoryOfSteps, readKeys, transact } from './key-calls.ts';
 import { awaitClaim, lockNamedIn, locksOf } from './lock-calls.ts';
-import type { Permissions, Services } from './operation-context.ts';
+import {
+  caOfInvitation,
+  enrolNode,
+  inviteNodes,
+  listNodeInvitations,
+  nodeInvitationsOf,
+  removeNode,
+} from './nodes/enrolment-calls.ts';
+import { onlyMembers, type Permissions, type Services } from './operation-context.ts';
 import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
 import { createSession, destroySession, readSessions, renewSession } from './session-calls.ts';
@@ -278,6 +287,19 @@ export const operations = {
     operatorOf(services).drainMember(id, false),
   ),
 
+  inviteNodes: admin<unknown, CreatedNodeInvitation>(
+    changes('invite-nodes', (_request, made) => made && invitationTarget(made.nodes, made.id, undefined)),
+    inviteNodes,
+  ),
+  nodeInvitations: admin(reads('list-node-invitations'), listNodeInvitations),
+  revokeNodeInvitation: admin(changes('revoke-node-invitation', itself), (services, id: string) =>
+    nodeInvitationsOf(services).revoke(id),
+  ),
+  /** A new host has no token yet. Its invitation takes the place of a right. */
+  caOfInvitation: inLane('none', 'request')(caOfInvitation),
+  enrolNode: inLane('none', 'request')(enrolNode),
+  removeNode: admin(changes('remove-node', itself), removeNode),
+
   createToken: admin(
     changes('create-token', nameIn),
     async (services, request: unknown, { client = '' }, { identity }) => {
@@ -289,6 +311,15 @@ export const operations = {
       );
       return { ...record, token };
     },
+  ),
+  updateToken: admin(
+    changes('update-token', nameIn),
+    (services, { name, body }: { name: string; body: unknown }, { client = '' }, { identity }) =>
+      tokensOf(services).update(
+        parseRequest(tokenName, name, 'The name'),
+        parseRequest(tokenUpdate, body),
+        actorOf(identity, client),
+      ),
   ),
   deleteToken: admin(changes('delete-token', itself), (services, name: string, { client = '' }, { identity }) =>
     tokensOf(services).delete(parseRequest(tokenName, name, 'The name'), actorOf(identity, client)),
@@ -315,8 +346,6 @@ function checkAtMember({ passTokenOn, cluster }: Services, options: ServedOption
 export function throwIfDenied(error: RegistryError): void {
   if (error.code === 'unauthorized' || error.code === 'forbidden') throw error;
 }
-
-const onlyMembers = () => new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
 
 function tokensOf({ tokens }: Services): TokenService {
   if (tokens) return tokens;

@@ -5,6 +5,7 @@ import { printWarnings, wantsColour } from './terminal/command-io.ts';
 import { exitCodes } from './terminal/exit-codes.ts';
 import { withManualNotes } from './terminal/manual-notes.ts';
 import { watchOutputReader } from './terminal/output-reader.ts';
+import { makePrivate } from './terminal/private-output.ts';
 import { tuneFetchForCommands } from './tune-fetch.ts';
 
 const standardInput = 0;
@@ -34,6 +35,7 @@ tuneFetchForCommands();
 const io = withManualNotes({
   write: (text) => process.stdout.write(text, checkWritten),
   writeError: (text) => messages.write(text),
+  protectOutput: () => messages.write(makePrivate(process.stdout.fd)),
   readInput: () => readFileSync(standardInput),
   colour: wantsColour(process.stdout, process.env),
   isTerminal: process.stdout.isTTY === true,

@@ -5,6 +5,7 @@
 
 import type { AuditReport } from './access/audit.ts';
 import type { Crossing } from './access/environments.ts';
+import type { Enrolment, EnrolmentRefusal, NodeOffer } from './access/node-invitations.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
 import type { Shortfall } from './drains/guard.ts';
@@ -245,7 +246,26 @@ export interface CreateTokenCommand extends Rights, Requested {
   readonly validMs: number | null;
 }
 
+/** Replaces the rights of a token, unless its `hash` or its number of `updates` has changed since they were read. */
+export interface UpdateTokenCommand extends Rights, Requested {
+  readonly type: 'update-token';
+  readonly name: string;
+  readonly hash: string;
+  readonly updates: number;
+}
+
+export interface InviteNodesCommand extends NodeOffer, Requested {
+  readonly type: 'invite-nodes';
+  readonly validMs: number;
+}
+
+export type NodeInvitationCommand =
+  | InviteNodesCommand
+  | { readonly type: 'revoke-node-invitation'; readonly id: string }
+  | ({ readonly type: 'enrol-node' } & Enrolment & Requested);
+
 export type TokenCommand =
+  | UpdateTokenCommand
   | CreateTokenCommand
   | ({ readonly type: 'delete-token'; readonly name: string } & Requested)
   | { readonly type: 'note-token-use'; readonly hashes: readonly string[] };
@@ -269,6 +289,7 @@ export type InstanceCommand =
 
 export type Command =
   | TokenCommand
+  | NodeInvitationCommand
   | RecordAuditCommand
   | TransactKeysCommand
   | LeaseCommand
@@ -295,7 +316,8 @@ export type CommandResult =
   | ({ readonly type: 'maintenance'; readonly revision: number } & Maintenance)
   | { readonly type: 'node-maintenance'; readonly instances: readonly InstanceKey[]; readonly revision: number }
   | { readonly type: 'token'; readonly outcome: 'done'; readonly token: StoredToken }
-  | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
+  | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' | 'changed' }
+  | { readonly type: 'node-invitation'; readonly outcome: 'done' | 'full' | EnrolmentRefusal }
   | KeysResult
   | LeaseResult
   | SourceResult

@@ -33,6 +33,11 @@ export interface TokenRequest extends Rights {
   readonly valid_seconds?: number | undefined;
 }
 
+/** A change of a token's rights. An absent right stays as it is, and `null` removes a right or a limit. */
+export type TokenUpdate = { readonly [Name in keyof Rights]?: Rights[Name] | null | undefined } & {
+  readonly add_write?: readonly string[] | undefined;
+};
+
 export interface TokenRecord extends Rights {
   readonly name: string;
   readonly created_at: string;
@@ -48,7 +53,7 @@ export interface CreatedToken extends TokenRecord {
 }
 
 export interface TokenChangeRecord extends Rights {
-  readonly type: 'created' | 'deleted';
+  readonly type: 'created' | 'updated' | 'deleted';
   readonly name: string;
   readonly at: string;
   readonly actor: string;
@@ -78,6 +83,8 @@ export interface StoredToken extends Rights {
   readonly createdBy: string;
   readonly expiresAtMs: number | null;
   readonly usedAtMs: number | null;
+  /** How often the rights were changed. It is absent until the first change. */
+  readonly updates?: number | undefined;
 }
 
 /** The APIs of a member use this interface to look up and manage the tokens of the cluster. */
@@ -90,10 +97,11 @@ export interface TokenService {
   catchUp(): Promise<void>;
   noteUse(token: StoredToken): void;
   create(request: TokenRequest, hash: string, actor: string): Promise<TokenRecord>;
+  update(name: string, update: TokenUpdate, actor: string): Promise<TokenRecord>;
   delete(name: string, actor: string): Promise<void>;
   /** Returns all tokens, sorted by name. */
   list(): Promise<readonly TokenRecord[]>;
-  /** Returns the creations and deletions of tokens, the latest first. */
+  /** Returns the creations, updates and deletions of tokens, the latest first. */
   changes(): Promise<readonly TokenChangeRecord[]>;
 }
 
@@ -109,6 +117,10 @@ export function matchesPattern(pattern: string, name: string): boolean {
 /** The instances that the holder of a source puts must also be allowed by `write` and `environments`. */
 export function mayHoldSource({ admin, sources = [] }: Pick<Rights, 'admin' | 'sources'>, name: string): boolean {
   return admin || sources.some((pattern) => matchesPattern(pattern, name));
+}
+
+export function isTokenOfNode({ node }: Rights, name: string): boolean {
+  return node?.toLowerCase() === name.toLowerCase();
 }
 
 /** Copies only the rights. It omits the optional rights that are not set, so that older tokens keep their stored bytes. */

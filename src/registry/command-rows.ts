@@ -6,7 +6,6 @@ import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands
 import type {
   CheckReport,
   Command,
-  CreateTokenCommand,
   NotedMember,
   OpenTermCommand,
   RecordAuditCommand,
@@ -17,6 +16,7 @@ import type {
 import type { WireOperation } from './keys/key-encoding.ts';
 import type { WireLock, WireSession } from './locks/lease-encoding.ts';
 import type { WireSourceBodies } from './sources/source-rows.ts';
+import type { WireTokenBodies } from './token-rows.ts';
 
 /** The leader creates these commands itself, and accepts none of them from another member. */
 type LeaderCommand = Extract<
@@ -35,7 +35,7 @@ type WireDrain = Pick<SetMaintenanceCommand, 'reason' | 'note' | 'force' | 'rest
 };
 
 /** The fields of the `oneof body` in `proto/internal/command.proto`, as protobuf decodes them. */
-export interface WireBodies extends WireSourceBodies {
+export interface WireBodies extends WireSourceBodies, WireTokenBodies {
   readonly register?: {
     readonly registrationJson: Buffer;
     readonly validateDependencies: boolean;
@@ -84,13 +84,6 @@ export interface WireBodies extends WireSourceBodies {
   };
   readonly setCheck?: CheckUpdate;
   readonly reportChecks?: { readonly reports: readonly CheckReport[] };
-  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup' | 'node'> & {
-    readonly validMs: number;
-    readonly environments: readonly string[];
-    readonly readKeys: readonly string[];
-    readonly writeKeys: readonly string[];
-    readonly sources: readonly string[];
-  };
   readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;
   readonly transactKeys?: {
     readonly operations: readonly WireOperation[];
@@ -102,8 +95,6 @@ export interface WireBodies extends WireSourceBodies {
   readonly revokeLock?: WireLock & { readonly fencingToken: number };
   readonly createSession?: WireSession & { readonly maxBytes: number };
   readonly destroySession?: { readonly id: string };
-  readonly deleteToken?: { readonly name: string };
-  readonly noteTokenUse?: { readonly hashes: readonly string[] };
 }
 
 /** The parts of a command that are stored outside its body. Only those that are set are present. */

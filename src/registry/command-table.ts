@@ -7,8 +7,6 @@ import type { Command, NotedMember, OpenTermCommand } from '../model/machine.ts'
 import { checkSourcedRegistration } from '../model/sources/source-puts.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
-import { rightsOf } from '../model/tokens.ts';
-import { parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
 import { checkRegistration, parseHeartbeatTarget, parseResignation } from '../model/validation/validation.ts';
 import type { Row, Table, WireBodies } from './command-rows.ts';
 import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
@@ -16,12 +14,10 @@ import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './
 import { operationFromWire } from './keys/key-encoding.ts';
 import { leaseRows } from './locks/lease-rows.ts';
 import { sourceRows } from './sources/source-rows.ts';
+import { tokenRows } from './token-rows.ts';
 
 /** One heartbeat command renews at most this many leases. */
 export const maxLeasesPerCommand = 8_192;
-
-/** One `note-token-use` command lists the hashes of at most this many tokens. */
-export const maxHashesPerCommand = 1_000;
 
 /** One command carries at most this many check results. With the longest outputs, they take 75 KB. */
 export const maxReportsPerCommand = 250;
@@ -183,62 +179,7 @@ const table: Table = {
       throw new Error(`It must have at most ${maxReportsPerCommand} results of checks.`);
     },
   },
-  'create-token': {
-    field: 'createToken',
-    level: 7,
-    levelOfContent: ({ environments, backup, read_keys, write_keys, sources, node }) => {
-      if (node) return 11;
-      return environments || backup || read_keys?.length || write_keys?.length || sources?.length ? 9 : 7;
-    },
-    toWire({ name, hash, validMs, ...rights }) {
-      // The log cannot tell an empty list from an absent list, which would allow all environments.
-      if (rights.environments?.length === 0) throw new Error('The list of environments of a token must not be empty.');
-      const { environments = [], read_keys: readKeys = [], write_keys: writeKeys = [], ...others } = rightsOf(rights);
-      return {
-        name,
-        hash,
-        ...others,
-        environments,
-        readKeys,
-        writeKeys,
-        sources: others.sources ?? [],
-        validMs: validMs ?? 0,
-      };
-    },
-    fromWire: ({ name, hash, validMs, environments, readKeys, writeKeys, ...rights }, requested) => ({
-      type: 'create-token',
-      name,
-      hash,
-      ...rightsOf({
-        ...rights,
-        environments: environments.length > 0 ? environments : undefined,
-        read_keys: readKeys,
-        write_keys: writeKeys,
-      }),
-      validMs: validMs || null,
-      ...requested,
-    }),
-    check({ name, hash, validMs, ...rights }) {
-      parseTokenRequest({ name, ...rightsOf(rights), valid_seconds: validMs === null ? undefined : validMs / 1_000 });
-      if (!/^[0-9a-f]{64}$/.test(hash)) throw new Error('The hash of its token is not a SHA-256 hash.');
-    },
-  },
-  'delete-token': {
-    field: 'deleteToken',
-    level: 7,
-    toWire: ({ name }) => ({ name }),
-    fromWire: ({ name }, requested) => ({ type: 'delete-token', name, ...requested }),
-    check: ({ name }) => tokenName.parse(name),
-  },
-  'note-token-use': {
-    field: 'noteTokenUse',
-    level: 7,
-    toWire: ({ hashes }) => ({ hashes }),
-    fromWire: ({ hashes }) => ({ type: 'note-token-use', hashes }),
-    check({ hashes }) {
-      if (hashes.length > maxHashesPerCommand) throw new Error(`It names more than ${maxHashesPerCommand} tokens.`);
-    },
-  },
+  ...tokenRows,
   'transact-keys': {
     field: 'transactKeys',
     level: 9,

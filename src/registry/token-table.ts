@@ -7,7 +7,7 @@ export const maxTokens = 10_000;
 const keptChanges = 1_000;
 
 export interface TokenChange extends Rights {
-  readonly type: 'created' | 'deleted';
+  readonly type: 'created' | 'updated' | 'deleted';
   readonly name: string;
   readonly atMs: number;
   readonly actor: string;
@@ -36,7 +36,7 @@ export class TokenTable {
     return [...this.#byName.values()];
   }
 
-  /** The latest creations and deletions of tokens, with the oldest first. */
+  /** The latest creations, updates and deletions of tokens, with the oldest first. */
   get changes(): readonly TokenChange[] {
     return this.#changes;
   }
@@ -55,6 +55,15 @@ export class TokenTable {
       this.#byName.delete(name);
       this.#byHash.delete(listed.hash);
       return this.#changed('deleted', listed, wallMs, actor);
+    }
+    if (command.type === 'update-token') {
+      if (!listed) return { type: 'token', outcome: 'missing' };
+      const { hash, createdAtMs, createdBy, expiresAtMs, usedAtMs, updates = 0 } = listed;
+      if (hash !== command.hash || updates !== command.updates) return { type: 'token', outcome: 'changed' };
+      const kept = { createdAtMs, createdBy, expiresAtMs, usedAtMs };
+      const token = { name, hash, ...rightsOf(command), ...kept, updates: updates + 1 };
+      this.#set(token);
+      return this.#changed('updated', token, wallMs, actor);
     }
     const { hash, validMs } = command;
     if (listed || this.#byHash.has(hash)) return { type: 'token', outcome: 'exists' };

@@ -6,6 +6,7 @@ import { readConfiguration } from '../../src/agent/config/read-configuration.ts'
 import { HostAgent } from '../../src/agent/host-agent.ts';
 import { nodeCriticalSeconds } from '../../src/model/nodes/node-times.ts';
 import { startMember } from '../api/dns/dns-member.ts';
+import { run } from '../cli/command-line.ts';
 import { freePorts } from '../process/cluster.ts';
 import { scriptedMember, send, startForwarder, temporaryDirectory } from './forward/bench.ts';
 
@@ -53,6 +54,16 @@ test('force-leave removes a dead node with its services, and no other node', asy
   expect(await forceLeave('n2')).toMatchObject({ status: 400, text: expect.stringContaining('No host agent') });
   for (let second = 0; second <= nodeCriticalSeconds; second++) await member.clock.advance(1_000);
   expect((await forceLeave('N1')).status).toBe(200);
+  for (const name of ['web', 'manifest-agent'])
+    expect((await member.member.registry.getInstances(name, {})).value).toEqual([]);
+});
+
+test('"nodes remove" removes a dead node with its services', async () => {
+  const member = await startMember();
+  onTestFinished(member.stop);
+  await (await startAgent(member.url, '127.0.0.1')).stop();
+  for (let second = 0; second <= nodeCriticalSeconds; second++) await member.clock.advance(1_000);
+  expect(await run(['nodes', 'remove', 'N1', '--url', member.url])).toMatchObject({ code: 0, err: '' });
   for (const name of ['web', 'manifest-agent'])
     expect((await member.member.registry.getInstances(name, {})).value).toEqual([]);
 });

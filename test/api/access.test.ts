@@ -49,7 +49,7 @@ const restServers = {
 };
 
 /** The tests of `server/security` have a member with tokens. */
-const ofTokens = /token|whoami|audit/i;
+const ofTokens = /token|whoami|audit|nodeInvitation|(invite|enrol|remove)Node/i;
 const endpoints = allEndpoints.filter(({ id }) => !ofTokens.test(id));
 const methods = allMethods.filter(({ id }) => !ofTokens.test(id));
 
@@ -62,8 +62,8 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'admin',
     names:
-      'audit createToken deleteToken drainMember invitations invite moveLeadership removeMember revokeInvitation tokenChanges tokens undrainMember',
-    rest: 'createToken deleteToken drainMember getAudit getTokenHistory inviteMember listInvitations listTokens moveLeadership removeMember revokeInvitation undrainMember',
+      'audit createToken deleteToken drainMember invitations invite inviteNodes moveLeadership nodeInvitations removeMember removeNode revokeInvitation revokeNodeInvitation tokenChanges tokens undrainMember updateToken',
+    rest: 'createToken deleteToken drainMember getAudit getTokenHistory inviteMember inviteNodes listInvitations listNodeInvitations listTokens moveLeadership removeMember removeNode revokeInvitation revokeNodeInvitation undrainMember updateToken',
     grpc: 'CreateToken DeleteToken DrainMember GetAudit GetTokenHistory InviteMember ListInvitations ListTokens RemoveMember RevokeInvitation TransferLeader',
   },
   { right: 'write-keys', names: 'createSession destroySession renewSession writeKeys', rest: '', grpc: '' },
@@ -86,8 +86,8 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   },
   {
     right: 'none',
-    names: 'describe readiness',
-    rest: 'getDescription getDocs getLiveness getReadiness',
+    names: 'caOfInvitation describe enrolNode readiness',
+    rest: 'enrolNode getDescription getDocs getLiveness getNodeInvitationCa getReadiness',
     grpc: 'Check List ServerReflectionInfo ServerReflectionInfo Watch',
   },
 ])('exactly these need the right $right', ({ right, ...expected }) => {

@@ -25,6 +25,7 @@ export type TestServerSettings = Partial<
     | 'logger'
     | 'memberAddresses'
     | 'operator'
+    | 'nodeInvitations'
     | 'tokens'
   >
 >;

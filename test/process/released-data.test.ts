@@ -12,6 +12,7 @@ import { Cluster, clusterSecret, freePorts, patientRequests } from './cluster.ts
 import { runPython } from './python.ts';
 import { contentOf, currentArchive, releasedData } from './released-data.ts';
 import { type LevelNineContent, levelNineContentOf } from './released-level-9.ts';
+import { expectInvitations } from './released-level-11.ts';
 import { buildRelease, firstCommitWithChecks, releasedCommits } from './released-programs.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -51,6 +52,7 @@ test.each(archives)('members continue with the data directories and the backup i
     }
     expect(await contentOf(cluster.url(0))).toMatchObject(expected);
     expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'new'))).status).toBe(201);
+    if (level >= 11) await expectInvitations(cluster.url(0), JSON.parse(readFileSync(at('invitations.json'), 'utf8')));
     // No read shows the drain of an instance that has deregistered during its restart, until it registers again.
     for (const name of level >= 10 ? ['restarting-in-snapshot', 'restarting-in-log'] : []) {
       await call(cluster.url(0), 'POST', '/v1/services', registration(name, 'one'));

@@ -314,12 +314,35 @@ export class RandomLog {
         return { id: locked?.session ?? this.random.oneOf(sessionIds) };
       },
     ],
+    'update-token': [
+      1,
+      () => {
+        const name = this.random.oneOf(tokenNames);
+        return { name, hash: hashOfToken(name), write: ['web'], admin: false, updates: this.random.integer(2) };
+      },
+    ],
+    'invite-nodes': [
+      2,
+      () => ({ nodes: '*', hash: this.#someHash(), write: [], admin: false, uses: 2, validMs: 600_000, secrets: [] }),
+    ],
+    'revoke-node-invitation': [1, () => ({ id: this.#someHash().slice(0, 12) })],
+    'enrol-node': [
+      2,
+      () => {
+        const name = this.random.oneOf(tokenNames);
+        return { invitation: this.#someHash(), node: name, name, hash: hashOfToken(name) };
+      },
+    ],
     'delete-token': [2, () => ({ name: this.random.oneOf(tokenNames) })],
     'note-token-use': [2, () => ({ hashes: tokenNames.filter(() => this.random.boolean()).map(hashOfToken) })],
   };
 
   /** Each type stands here as often as its weight says. */
   readonly #lots = commandTypes.flatMap((type) => Array.from({ length: this.#generators[type][0] }, () => type));
+
+  #someHash(): string {
+    return hashOfToken(this.random.oneOf(tokenNames));
+  }
 
   #command(state: RegistryState): Command {
     // The drains of nodes need the latest feature level, so they come late in the log.

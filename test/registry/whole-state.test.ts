@@ -6,7 +6,7 @@
 import { expect, test, vi } from 'vitest';
 import { inOneGo, slice } from '../../src/base/slices.ts';
 import { commandTypes } from '../../src/registry/command-table.ts';
-import { decodeCommand } from '../../src/registry/commands.ts';
+import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { sectionNames } from '../../src/registry/snapshot.ts';
 import { bytesOf, captureOf, throughSnapshot } from './machine-driver.ts';
@@ -32,6 +32,7 @@ const skipped = new Set([
   'InstanceDrains.#catalog',
   'Drains.#position',
   'Drains.#catalog',
+  'NodeInvitationTable.#catalog',
   'SourceTable.#host',
   'SourceInstances.#host',
   'SourceInstances.#catalog',
@@ -39,6 +40,7 @@ const skipped = new Set([
   // These fields are other names for parts of the executor.
   'RegistryState.position',
   'RegistryState.tokens',
+  'RegistryState.nodeInvitations',
   // The layout of these containers depends on their past, so `stateIn` compares their contents.
   'RegistryState.catalog',
   'RegistryState.#catalog',
@@ -124,6 +126,8 @@ test('the lines of a snapshot keep the order of their keys, on which the state h
   const log = new RandomLog(1);
   const state = new RegistryState();
   for (let index = 1; index <= 1_000; index++) state.apply(index, log.next(state));
+  const plain = { type: 'create-token', name: 'plain', hash: 'a', write: [], admin: false, validMs: null } as const;
+  state.apply(1_001, encodeCommand('plain', plain, { wallMs: state.position.wallMs, leaseMs: state.position.leaseMs }));
   // The lines of instances have their own format, in which the encoder fixes the order.
   const lines = bytesOf({ ...captureOf(state), instances: [] })
     .toString()
@@ -131,10 +135,10 @@ test('the lines of a snapshot keep the order of their keys, on which the state h
   const orders = new Set(
     lines.filter((line) => line.startsWith('{')).map((line) => Object.keys(JSON.parse(line)).join(' ')),
   );
-  // Tokens with the rights of feature level 9 have further keys, and so have tombstones with a drain.
+  // Tokens with later rights or with updates have further keys, and so have tombstones with a drain.
   expect(
     [...orders]
-      .filter((keys) => !/admin (environments|backup|read_keys)|atLeaseMs (drain|kept)/.test(keys))
+      .filter((keys) => !/admin (environments|backup|read_keys|node)|updates$|atLeaseMs (drain|kept)/.test(keys))
       .slice(0, 5),
   ).toEqual([
     expect.stringMatching(

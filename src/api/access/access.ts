@@ -94,9 +94,13 @@ export class Access {
   }
 
   /** Returns why an identity is no longer valid, or `null` if it is valid. A valid result counts as a use of the token. */
-  endOf({ name, hash, expiresAtMs, isIssuerDown, isWithdrawn }: Identity, isRenewal: boolean): RegistryError | null {
+  endOf(
+    { name, hash, updates, expiresAtMs, isIssuerDown, isWithdrawn }: Identity,
+    isRenewal: boolean,
+  ): RegistryError | null {
     const stored = hash === undefined ? null : this.#options.tokens?.find(hash);
     if (stored === undefined) return deletedToken();
+    if (stored && stored.updates !== updates) return changedRights(name);
     if (isWithdrawn?.()) return withdrawn();
     if (expiresAtMs !== null && Date.now() >= expiresAtMs) {
       const isExcused = isRenewal && Date.now() < expiresAtMs + issuerOutageMs && isIssuerDown?.();
@@ -199,6 +203,12 @@ function plaintext(): RegistryError {
 function expired(name: string, atMs: number): RegistryError {
   const message = `The token expired at ${new Date(atMs).toISOString()}. Replace the token "${name}" with a new one.`;
   return new RegistryError('unauthorized', message, { details: { problem: 'token_expired' satisfies ErrorProblem } });
+}
+
+/** Clients retry after this error, so a stream or a long poll begins again with the new rights. */
+function changedRights(name: string): RegistryError {
+  const message = `The rights of the token "${name}" have changed. Send the request again.`;
+  return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
 }
 
 function withdrawn(): RegistryError {

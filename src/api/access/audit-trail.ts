@@ -51,16 +51,15 @@ export class AuditTrail {
     const { audit, logger, passTokenOn } = this.#options;
     // A gateway runs no admin operation, and does not know who calls.
     if (passTokenOn) return;
-    const isRefused = error === 'unauthorized' || error === 'forbidden';
     const note: AuditNote = {
       operation: name,
       target: error === undefined || name === folderDeletion || cannotBeSecret(target) ? target : undefined,
       identity,
       address,
-      result: isRefused ? 'refused' : error ? 'failed' : 'done',
+      result: auditResultOf(error),
       error,
     };
-    if (!isRefused || this.#mayLogRefusal()) logger.info({ ...note, requestId }, 'audit');
+    if (note.result !== 'refused' || this.#mayLogRefusal()) logger.info({ ...note, requestId }, 'audit');
     await audit?.record(note, isRead);
   }
 
@@ -71,6 +70,11 @@ export class AuditTrail {
     }
     return this.#refusals++ < refusalsPerPeriod;
   }
+}
+
+export function auditResultOf(error: RegistryError['code'] | undefined): AuditNote['result'] {
+  if (error === undefined) return 'done';
+  return error === 'unauthorized' || error === 'forbidden' ? 'refused' : 'failed';
 }
 
 type AuditedCall = Pick<Call, 'arrival' | 'identity' | 'source'>;

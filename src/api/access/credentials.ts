@@ -64,11 +64,16 @@ export class Credentials {
     const header = caller.header('authorization');
     if (header === undefined) return this.#anonymous;
     const last = this.#lastOf.get(caller.socket);
-    if (last?.header === header) return last.identity;
+    if (last?.header === header && this.#isCurrent(last.identity)) return last.identity;
     return andThen(this.#ownerOf(tokenOf(caller) ?? ''), (identity) => {
       if (header.length <= mostKeptCharacters) this.#lastOf.set(caller.socket, { header, identity });
       return identity;
     });
+  }
+
+  #isCurrent({ hash, updates }: Identity): boolean {
+    const stored = hash === undefined ? undefined : this.#options.tokens?.find(hash);
+    return !stored || stored.updates === updates;
   }
 
   /** An unknown kind of token counts as no token, because it can be meant for a proxy in front of the registry. */
@@ -92,6 +97,6 @@ function storedOwnerOf(token: string, hash: string, tokens: TokenService): Event
 
 function identityOf(stored: StoredToken | undefined): Identity {
   if (!stored) throw deletedToken();
-  const { name, expiresAtMs, hash } = stored;
-  return { kind: 'token', name, ...rightsOf(stored), expiresAtMs, hash };
+  const { name, expiresAtMs, hash, updates } = stored;
+  return { kind: 'token', name, ...rightsOf(stored), expiresAtMs, hash, updates };
 }

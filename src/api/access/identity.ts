@@ -14,6 +14,8 @@ export interface Identity extends Rights {
   readonly grants?: readonly Pick<Rights, 'write' | 'environments'>[];
   /** The hash of the token, if the token is stored in the replicated state. */
   readonly hash?: string;
+  /** How often the stored token had been updated when these rights were read. */
+  readonly updates?: number | undefined;
   /** The issuer of a workload's JWT. Workloads of different issuers can have the same name. */
   readonly issuer?: string;
   /** Only workloads have this function. It tells whether the issuer is down, so that the workload cannot get a new token. */

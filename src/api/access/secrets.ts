@@ -14,6 +14,9 @@ export const tokenPrefix = 'mft_';
  */
 export const hashOf = (token: string): string => createHash('sha256').update(token).digest('hex');
 
+/** Returns the 128 bits with which an invitation for hosts names the text of its CA. */
+export const pinOf = (ca: string): string => hashOf(ca).slice(0, 32);
+
 const withChecksum = (beginning: string): string => beginning + hashOf(beginning).slice(0, checkCharacters);
 
 /** Creates a token. Its prefix and its checksum let scanners for leaked secrets recognise it. */

@@ -8,6 +8,8 @@ import { receiveInTurn } from './socket-turns.ts';
 export interface ClientTls {
   /** Returns the current certificate and key. This is called for each new connection. */
   context(): SecureContext;
+  /** Returns the CAs that clients must trust, in PEM. Only a member that issues its own certificate knows them. */
+  authorities?(): string;
   /**
    * Whether plaintext connections are fully served. If not, they can use only the operations that need no right, and
    * get an error that says to use TLS for all others.

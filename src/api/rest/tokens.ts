@@ -5,9 +5,16 @@ import { row } from './cluster.ts';
 import {
   createToken,
   deleteToken,
+  enrolNode,
   getAudit,
+  getNodeInvitationCa,
   getTokenHistory,
+  inviteNodes,
+  listNodeInvitations,
   listTokens,
+  removeNode,
+  revokeNodeInvitation,
+  updateToken,
   whoAmI,
 } from './contract/token-operations.ts';
 
@@ -20,6 +27,11 @@ export const tokenRoutes: readonly Route[] = [
     reply.status(201).send(token);
   }),
   row(listTokens, async ({ call }, reply) => void reply.send(await call.run(operations.tokens, undefined))),
+  row(updateToken, async (request, reply) => {
+    refuseOtherParameters(request, []);
+    const name = pathParameter(request, 'token');
+    reply.send(await request.call.run(operations.updateToken, { name, body: request.body }));
+  }),
   row(deleteToken, async (request, reply) => {
     refuseOtherParameters(request, []);
     await request.call.run(operations.deleteToken, pathParameter(request, 'token'));
@@ -29,5 +41,28 @@ export const tokenRoutes: readonly Route[] = [
   row(getAudit, async (request, reply) => {
     refuseOtherParameters(request, getAudit.query);
     reply.send(await request.call.run(operations.audit, queryOf(request)));
+  }),
+  row(inviteNodes, async (request, reply) => {
+    refuseOtherParameters(request, []);
+    const invitation = await request.call.run(operations.inviteNodes, request.body);
+    reply.status(201).send(invitation);
+  }),
+  row(listNodeInvitations, async ({ call }, reply) => {
+    reply.send(await call.run(operations.nodeInvitations, undefined));
+  }),
+  row(revokeNodeInvitation, async (request, reply) => {
+    refuseOtherParameters(request, []);
+    await request.call.run(operations.revokeNodeInvitation, pathParameter(request, 'invitation'));
+    reply.status(204).send();
+  }),
+  row(getNodeInvitationCa, async (request, reply) => {
+    reply.send(await request.call.run(operations.caOfInvitation, pathParameter(request, 'invitation')));
+  }),
+  row(enrolNode, async ({ call, body }, reply) => {
+    reply.send(await call.run(operations.enrolNode, { body, address: call.source.address }));
+  }),
+  row(removeNode, async (request, reply) => {
+    refuseOtherParameters(request, []);
+    reply.send(await request.call.run(operations.removeNode, pathParameter(request, 'node')));
   }),
 ];

@@ -7,6 +7,8 @@ export interface CommandIo {
   write(text: string): void;
   /** Writes errors, warnings and hints to standard error. */
   writeError(text: string): void;
+  /** Call this before writing a secret. If standard output is a file that every user can read, it becomes private. */
+  protectOutput?(): void;
   /** Reads standard input to its end. */
   readInput(): Uint8Array;
   /** Whether results may have colours. */

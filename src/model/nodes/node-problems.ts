@@ -53,7 +53,7 @@ export function nodeProblemText({ kind, check, claimed_from, refusal, services }
 /** Returns a sentence to show after `nodeProblemText`, with its separator. It is empty if that text says enough. */
 export function nodeProblemAdvice({ kind, node, refusal }: NodeProblem): string {
   if (kind === 'heartbeats' && refusal) return '. Check the token of its agent.';
-  return kind === 'heartbeats' ? `. If the machine is gone, remove it with "consul force-leave ${node}".` : '';
+  return kind === 'heartbeats' ? `. If the machine is gone, remove it with "chora-manifest nodes remove ${node}".` : '';
 }
 
 /** Returns the node of an instance if its agent is silent. Reports then name the node, and not the check `serfHealth`. */

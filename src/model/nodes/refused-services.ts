@@ -34,7 +34,7 @@ export function refusedNames(refused: readonly RefusedService[]): readonly strin
 export function refusalText(refused: readonly RefusedService[]): string {
   const names = refusedNames(refused);
   const fix = refused.every(({ of_token }) => of_token)
-    ? `so the agent needs a token that may write ${names.length > 1 ? 'them' : 'it'}`
+    ? `so the agent needs a token that may write ${names.length > 1 ? 'them' : 'it'} ("chora-manifest token update TOKEN --add-write SERVICE" adds the right)`
     : "and the agent's log says why";
   return `the members refuse to register ${names.join(', ')}, ${fix}`;
 }

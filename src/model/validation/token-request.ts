@@ -1,7 +1,14 @@
 import { z } from 'zod';
 import { RegistryError } from '../errors.ts';
 import { nodeNames } from '../nodes/nodes.ts';
-import { identityKinds, rightsOf, type TokenRequest } from '../tokens.ts';
+import {
+  identityKinds,
+  type Rights,
+  rightsOf,
+  type StoredToken,
+  type TokenRequest,
+  type TokenUpdate,
+} from '../tokens.ts';
 import { environments, maxNameCharacters } from './registration-schemas.ts';
 
 export const maxPatterns = 32;
@@ -101,6 +108,33 @@ export function parseTokenRequest(body: unknown): TokenRequest {
     rights.sources,
   ].map((list) => list && [...new Set<string>(list)]);
   return { name, ...rightsOf({ ...rights, environments, read_keys, write_keys, sources }), valid_seconds };
+}
+
+const { shape } = tokenRequest;
+
+export const tokenUpdate = z
+  .strictObject({
+    write: shape.write.unwrap().nullish(),
+    add_write: shape.write.unwrap().optional().describe('Names of services to add to write.'),
+    admin: z.boolean().nullish(),
+    environments: shape.environments.nullable(),
+    backup: shape.backup.nullable(),
+    read_keys: shape.read_keys.nullable(),
+    write_keys: shape.write_keys.nullable(),
+    sources: shape.sources.nullable(),
+    node: shape.node.nullable(),
+  })
+  .describe('The rights to replace. An absent field stays as it is, and null removes a right or a limit.');
+
+/** @throws RegistryError `validation_error` if no token can have the resulting rights */
+export function rightsAfter(token: StoredToken, { add_write = [], ...replaced }: TokenUpdate): Rights {
+  const given = Object.entries(replaced).filter(([, value]) => value !== undefined);
+  const rights: Partial<Rights> = {
+    ...rightsOf(token),
+    ...Object.fromEntries(given.map(([name, value]) => [name, value ?? undefined])),
+  };
+  const write = [...new Set([...(rights.write ?? []), ...add_write])];
+  return rightsOf(parseTokenRequest({ name: token.name, ...rights, write }));
 }
 
 /**

@@ -7,9 +7,11 @@ import {
   type TokenRecord,
   type TokenRequest,
   type TokenService,
+  type TokenUpdate,
 } from '../../model/tokens.ts';
+import { rightsAfter } from '../../model/validation/token-request.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { maxHashesPerCommand } from '../../registry/commands.ts';
+import { maxHashesPerCommand } from '../../registry/token-rows.ts';
 import { maxTokens } from '../../registry/token-table.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { ResultOf, Writes } from './writes/writes.ts';
@@ -20,7 +22,10 @@ const useEveryMs = 60_000;
 /** Uses of tokens are collected for this long, and then written in one log entry. */
 const gatherUsesMs = 1_000;
 
-/** Creates, deletes and looks up the cluster's access tokens at this member. */
+/** An update that loses the race against another update is computed again, at most this often. */
+const updateAttempts = 10;
+
+/** Creates, updates, deletes and looks up the cluster's access tokens at this member. */
 export class LocalTokens implements TokenService {
   readonly #context: MemberContext;
   readonly #writes: Writes;
@@ -65,7 +70,24 @@ export class LocalTokens implements TokenService {
     const validMs = valid_seconds === undefined ? null : valid_seconds * 1_000;
     const token = tokenIn(await this.#submit({ type: 'create-token', name, hash, ...rights, validMs, actor }), name);
     this.#context.environment.logger.info({ name, ...rights, actor }, 'created a token');
-    return toRecord(token);
+    return toTokenRecord(token);
+  }
+
+  async update(name: string, update: TokenUpdate, actor: string): Promise<TokenRecord> {
+    await this.catchUp();
+    for (let attempt = 1; ; attempt++) {
+      const listed = this.#context.state.tokens.all().find((token) => token.name === name);
+      if (!listed) throw missingToken(name);
+      const { hash, updates = 0 } = listed;
+      const rights = rightsAfter(listed, update);
+      // An update ends the token's streams, which a tool that repeats its settings must not cause.
+      if (JSON.stringify(rights) === JSON.stringify(rightsOf(listed))) return toTokenRecord(listed);
+      const result = await this.#submit({ type: 'update-token', name, hash, updates, ...rights, actor });
+      if (result.outcome === 'changed' && attempt < updateAttempts) continue;
+      const token = tokenIn(result, name);
+      this.#context.environment.logger.info({ name, ...rights, actor }, 'updated a token');
+      return toTokenRecord(token);
+    }
   }
 
   async delete(name: string, actor: string): Promise<void> {
@@ -75,7 +97,7 @@ export class LocalTokens implements TokenService {
 
   async list(): Promise<readonly TokenRecord[]> {
     await this.catchUp();
-    const records = this.#context.state.tokens.all().map(toRecord);
+    const records = this.#context.state.tokens.all().map(toTokenRecord);
     return records.sort((one, other) => (one.name < other.name ? -1 : 1));
   }
 
@@ -92,25 +114,31 @@ export class LocalTokens implements TokenService {
   }
 }
 
+function missingToken(name: string): RegistryError {
+  return new RegistryError('not_found', `There is no token "${name}".`, { field: 'name' });
+}
+
 /** @throws RegistryError that explains why the command was not carried out */
-function tokenIn(result: ResultOf<'token'>, name: string): StoredToken {
+export function tokenIn(result: ResultOf<'token'>, name: string): StoredToken {
   switch (result.outcome) {
     case 'done':
       return result.token;
     case 'missing':
-      throw new RegistryError('not_found', `There is no token "${name}".`, { field: 'name' });
+      throw missingToken(name);
     case 'exists':
       throw new RegistryError(
         'validation_error',
         `A token "${name}" exists. To replace it, create one with another name, give that to the clients, and then delete the old one.`,
         { field: 'name' },
       );
+    case 'changed':
+      throw new RegistryError('service_unavailable', `Others are changing the token "${name}" too. Try again.`);
     case 'full':
       throw new RegistryError('validation_error', `The cluster has ${maxTokens} tokens. Delete some of them first.`);
   }
 }
 
-function toRecord(token: StoredToken): TokenRecord {
+export function toTokenRecord(token: StoredToken): TokenRecord {
   const { name, createdAtMs, createdBy, expiresAtMs, usedAtMs } = token;
   return {
     name,

@@ -9,7 +9,7 @@ import { readSavedFile } from '../../config/saved-file.ts';
 import { tlsOf } from '../../config/security.ts';
 import type { Validity } from '../../model/advice/expiry.ts';
 import { parseAddress } from '../../transport/address.ts';
-import { issueClientPortCertificate } from '../../transport/tls/client-certificates.ts';
+import { clientAuthorities, issueClientPortCertificate } from '../../transport/tls/client-certificates.ts';
 import { expiryLog, validitiesIn } from './certificate-expiry.ts';
 
 /** A new connection causes the certificate files to be read again, at most this often. */
@@ -37,7 +37,8 @@ export function clientTlsOf(options: MemberOptions, logger: Logger): ServedTls |
   const source = tlsOf(options);
   if (source !== 'auto') return source === 'files' ? tlsFromFiles(options, logger) : undefined;
   const [secret = ''] = options.clusterSecrets ?? [];
-  return renewed(() => issueClientPortCertificate(secret, namesOf(options)), issueEveryMs, options, logger);
+  const tls = renewed(() => issueClientPortCertificate(secret, namesOf(options)), issueEveryMs, options, logger);
+  return { ...tls, authorities: () => clientAuthorities(options.clusterSecrets ?? []) };
 }
 
 /** @throws Error if the files cannot be used */

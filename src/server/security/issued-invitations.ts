@@ -133,6 +133,7 @@ export class IssuedInvitations {
    */
   #endOf({ hash, expiresAtMs, isWithdrawn }: Identity): string | null {
     if (hash !== undefined && !this.#member.registry.tokens.find(hash)) return 'was deleted';
+    if (hash !== undefined && !this.#member.registry.tokens.find(hash)?.admin) return 'is no admin any more';
     if (expiresAtMs !== null && Date.now() >= expiresAtMs) return 'has expired';
     return isWithdrawn?.() ? 'was signed with a key that its issuer has withdrawn' : null;
   }

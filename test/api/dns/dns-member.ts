@@ -50,7 +50,7 @@ export async function startMember(
       metrics: silentMetrics,
     },
   );
-  const rest = createRestServer(apisOf(member));
+  const rest = createRestServer({ ...apisOf(member), tokens: member.registry.tokens });
   await rest.listen({ host, port: 0 });
   while ((await member.cluster.health()).status !== 'healthy') await clock.advance(100);
   const url = `http://${host}:${(rest.server.address() as AddressInfo).port}`;

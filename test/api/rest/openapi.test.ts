@@ -1,12 +1,15 @@
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { hashOf } from '../../../src/api/access/secrets.ts';
 import { shortPaths } from '../../../src/api/consul/routes.ts';
 import { errorTable } from '../../../src/api/error-table.ts';
 import { examples } from '../../../src/api/rest/contract/examples.ts';
 import type { OpenApiParameter } from '../../../src/api/rest/contract/openapi.ts';
+import { enrolNode } from '../../../src/api/rest/contract/token-operations.ts';
 import { exampleOf, parameterOf } from '../../../src/api/rest/request-example.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
+import type { NodeInvitationService } from '../../../src/model/access/node-invitations.ts';
 import { type ErrorCode, RegistryError } from '../../../src/model/errors.ts';
 import type { ChangeEvent, InstanceRecord } from '../../../src/model/records.ts';
 import type { TokenService } from '../../../src/model/tokens.ts';
@@ -28,15 +31,26 @@ const tokens: TokenService = {
   catchUp: async () => {},
   noteUse() {},
   create: async () => token,
+  update: async () => token,
   delete: async () => {},
-  list: async () => [token],
+  list: async () => [{ ...token, node: 'db-1' }],
   changes: async () => examples.TokenHistory.changes,
+};
+
+const [invitation] = examples.NodeInvitations.invitations;
+const hash = hashOf(enrolNode.body.example.secret);
+const nodeInvitations: NodeInvitationService = {
+  create: async () => invitation,
+  find: async () => ({ ...invitation, hash, uses: 3, used: 0, secrets: [], createdBy: 'ops', expiresAtMs: 1 }),
+  list: async () => [invitation],
+  revoke: async () => {},
+  enrol: async () => token,
 };
 
 const audit = { record: async () => {}, read: async () => examples.Audit };
 
 async function begin(settings: TestServerSettings = {}): Promise<void> {
-  testServer = await startInside({ tokens, audit, ...settings });
+  testServer = await startInside({ tokens, nodeInvitations, audit, ...settings });
   documented = await Documented.at(testServer.url);
 }
 

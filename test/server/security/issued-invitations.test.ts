@@ -19,14 +19,19 @@ let notes: AuditNote[];
 let issued: IssuedInvitations;
 let listener: PeerListener;
 let address: string;
+let isAdmin: boolean;
 
 beforeEach(async () => {
   catchUp.mockReset().mockResolvedValue();
   admit.mockClear();
   hashes = new Set(['of-ops']);
   notes = [];
+  isAdmin = true;
   const invitations = new Invitations();
-  const tokens = { catchUp, find: (hash: string) => (hashes.has(hash) ? ({ hash } as StoredToken) : undefined) };
+  const tokens = {
+    catchUp,
+    find: (hash: string) => (hashes.has(hash) ? ({ hash, admin: isAdmin } as StoredToken) : undefined),
+  };
   const member = { registry: { tokens }, audit: { record: async (note: AuditNote) => void notes.push(note) } };
   const names = { nodeId: 'node-1', clusterId: 'test' };
   issued = new IssuedInvitations(invitations, member, names, pino({ level: 'silent' }));
@@ -49,6 +54,7 @@ const listed = async () => (await issued.list()).invitations;
 const endings: Readonly<Record<string, () => readonly [Identity, () => unknown]>> = {
   // The member learns of the deletion only when it catches up.
   'was deleted': () => [ops, () => catchUp.mockImplementation(async () => hashes.clear())],
+  'is no admin any more': () => [ops, () => (isAdmin = false)],
   'has expired': () => {
     const expiresAtMs = Date.now() + 30_000;
     return [{ ...admin, expiresAtMs }, () => vi.useFakeTimers({ toFake: ['Date'], now: expiresAtMs })];

@@ -132,7 +132,7 @@ describe('a node in the reports', () => {
     expect(status).toContain(
       'node web-4 at 10.0.0.4: its agent stopped sending heartbeats, and 3 services lost an instance',
     );
-    expect(status).toContain('consul force-leave web-4');
+    expect(status).toContain('chora-manifest nodes remove web-4');
     expect(status).toContain('partly down; shop-4 on web-4 failed with its node');
     expect(hosts.overview.problems.map(({ service }) => service).sort()).toEqual(['db', 'mail', 'shop']);
     const [latest] = hosts.history.recent.ofService('shop');

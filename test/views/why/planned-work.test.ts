@@ -223,14 +223,14 @@ describe('a drained node', () => {
     drain();
     stage.wait(40, ...onNode);
     for (const instance of onNode) stage.lapse(instance);
-    expect(status()).not.toMatch(/failed with its node|force-leave/);
+    expect(status()).not.toMatch(/failed with its node|nodes remove/);
     expect(status()).toContain('its agent is silent, as during a reboot');
     expect(metricsOf('shop')).toEqual({ state: 'up', serving: 1, draining: 2 });
     expect(await summaryOf('shop')).toMatch(/^shop is up.*the agent of n1 stopped sending heartbeats/);
     expect(await stage.why('front')).toMatchObject({ cause: 'drain', verdict: { state: 'down', failed: 0 } });
     stage.wait(601);
     expect(status()).toContain('partly down; s1 on n1 failed with its node');
-    expect(status()).toContain('force-leave');
+    expect(status()).toContain('nodes remove');
     expect(await summaryOf('shop')).toMatch(/It lacks 2 of its 3 instances/);
     expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');
   });

@@ -242,6 +242,16 @@ const health: HealthReport = {
   term: 3,
 };
 
+const nodeInvitation = {
+  id: '5f0c2a9e71b4',
+  nodes: 'db-*',
+  write: ['pg'],
+  admin: false,
+  uses_left: 3,
+  created_by: 'ops',
+  expires_at: '2026-01-01T13:00:00.000Z',
+};
+
 const cluster: ClusterStatus = {
   at: '2026-01-01T12:00:50.000Z',
   cluster_id: 'manifest',
@@ -365,6 +375,12 @@ export const examples = {
   },
   Identity: { kind: 'token', ...token, expires_at: null },
   CreatedToken: { ...listedToken, token: 'mft_…' },
+  CreatedNodeInvitation: { ...nodeInvitation, invitation: 'mnt_…', address: '10.0.0.1:8500' },
+  NodeInvitations: { invitations: [nodeInvitation] },
+  NodeInvitationCa: { ca: '-----BEGIN CERTIFICATE-----…' },
+  Enrolment: { token_name: 'host-db-1', members: ['https://10.0.0.1:8500'] },
+  RemovedNode: { deleted_tokens: ['host-db-1'] },
+  Token: listedToken,
   Tokens: { tokens: [listedToken] },
   TokenHistory: { changes: [{ type: 'created', ...token, at: listedToken.created_at, actor: listedToken.created_by }] },
   Audit: {

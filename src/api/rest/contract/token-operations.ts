@@ -40,6 +40,19 @@ export const listTokens = {
   errors: ['not_found'],
 } as const satisfies Endpoint;
 
+export const updateToken = {
+  ...ofTokens,
+  id: 'updateToken',
+  operation: operations.updateToken,
+  method: 'PATCH',
+  path: '/tokens/{token}',
+  summary: 'Change the rights of a token',
+  description: `The token keeps its secret and its expiry. Its watches and streams end with service_unavailable, so that clients open them again. ${adminOnly}`,
+  body: { schema: 'TokenUpdate', required: true, example: { add_write: ['invoices'] } },
+  responses: { 200: { description: 'The token.', headers: ['Cache-Control'], content: json('Token') } },
+  errors: ['not_found', 'outcome_unknown'],
+} as const satisfies Endpoint;
+
 export const deleteToken = {
   ...ofTokens,
   id: 'deleteToken',
@@ -58,7 +71,7 @@ export const getTokenHistory = {
   operation: operations.tokenChanges,
   path: '/history/tokens',
   summary: 'List the changes of tokens',
-  description: `Returns the latest 1,000 creations and deletions of tokens, and who made them. ${adminOnly}`,
+  description: `Returns the latest 1,000 creations, updates and deletions of tokens, and who made them. ${adminOnly}`,
   responses: { 200: { description: 'The changes.', headers: ['Cache-Control'], content: json('TokenHistory') } },
   errors: ['not_found'],
 } as const satisfies Endpoint;
@@ -73,4 +86,84 @@ export const getAudit = {
   query: ['since', 'before', 'limit'],
   responses: { 200: { description: 'A page of the audit.', headers: ['Cache-Control'], content: json('Audit') } },
   errors: ['not_found'],
+} as const satisfies Endpoint;
+
+export const inviteNodes = {
+  ...ofTokens,
+  id: 'inviteNodes',
+  operation: operations.inviteNodes,
+  method: 'POST',
+  path: '/node-invitations',
+  summary: 'Invite hosts',
+  description: `Each host that uses the invitation gets a token for its own node, with the given rights. ${adminOnly}`,
+  body: { schema: 'NodeInvitationRequest', required: true, example: { nodes: 'db-*', write: ['pg'], uses: 3 } },
+  responses: {
+    201: { description: 'The invitation.', headers: ['Cache-Control'], content: json('CreatedNodeInvitation') },
+  },
+  errors: ['invalid_parameter', 'not_found', 'outcome_unknown'],
+} as const satisfies Endpoint;
+
+export const listNodeInvitations = {
+  ...ofTokens,
+  id: 'listNodeInvitations',
+  operation: operations.nodeInvitations,
+  path: '/node-invitations',
+  summary: 'List the invitations for hosts',
+  description: `Returns the invitations that hosts can still use, without their secrets. ${adminOnly}`,
+  responses: { 200: { description: 'The invitations.', headers: ['Cache-Control'], content: json('NodeInvitations') } },
+  errors: ['not_found'],
+} as const satisfies Endpoint;
+
+export const revokeNodeInvitation = {
+  ...ofTokens,
+  id: 'revokeNodeInvitation',
+  operation: operations.revokeNodeInvitation,
+  method: 'DELETE',
+  path: '/node-invitations/{invitation}',
+  summary: 'Revoke an invitation for hosts',
+  description: `The hosts that have used the invitation keep their tokens. ${adminOnly}`,
+  responses: { 204: { description: 'The invitation is revoked.', headers: ['Cache-Control'] } },
+  errors: ['not_found', 'outcome_unknown'],
+} as const satisfies Endpoint;
+
+export const getNodeInvitationCa = {
+  ...ofTokens,
+  id: 'getNodeInvitationCa',
+  operation: operations.caOfInvitation,
+  path: '/node-invitations/{invitation}/ca',
+  summary: 'Get the CA of an invitation',
+  description:
+    'A host compares the SHA-256 hash of this text with the pin in its invitation, before it sends the secret.',
+  responses: { 200: { description: 'The CA.', headers: ['Cache-Control'], content: json('NodeInvitationCa') } },
+  errors: ['not_found', 'service_unavailable'],
+} as const satisfies Endpoint;
+
+export const enrolNode = {
+  ...ofTokens,
+  id: 'enrolNode',
+  operation: operations.enrolNode,
+  method: 'POST',
+  path: '/enrolments',
+  summary: 'Enrol a host',
+  description:
+    'Uses an invitation to create the token of a new node. Repeating the request succeeds, and takes no further use.',
+  body: {
+    schema: 'EnrolmentRequest',
+    required: true,
+    example: { secret: '5e'.repeat(20), node: 'db-1', token_hash: '9f'.repeat(32) },
+  },
+  responses: { 200: { description: 'The host is enrolled.', headers: ['Cache-Control'], content: json('Enrolment') } },
+  errors: ['unauthorized', 'forbidden', 'service_unavailable', 'not_found', 'outcome_unknown'],
+} as const satisfies Endpoint;
+
+export const removeNode = {
+  ...ofTokens,
+  id: 'removeNode',
+  operation: operations.removeNode,
+  method: 'DELETE',
+  path: '/nodes/{node}',
+  summary: 'Remove a dead node',
+  description: `Removes a node whose agent is silent or has left, with its instances and its tokens. ${adminOnly}`,
+  responses: { 200: { description: 'The node is removed.', headers: ['Cache-Control'], content: json('RemovedNode') } },
+  errors: ['validation_error', 'not_found', 'outcome_unknown'],
 } as const satisfies Endpoint;

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { type AuditEntry, type AuditPage, auditResults } from '../../../model/access/audit.ts';
+import type { CreatedNodeInvitation, NodeInvitationRecord } from '../../../model/access/node-invitations.ts';
 import {
   type CreatedToken,
   type IdentityRecord,
@@ -7,11 +8,11 @@ import {
   type TokenChangeRecord,
   type TokenRecord,
 } from '../../../model/tokens.ts';
-import { tokenRequest } from '../../../model/validation/token-request.ts';
+import { enrolmentRequest, nodeInvitationRequest } from '../../../model/validation/node-invitation-request.ts';
+import { tokenRequest, tokenUpdate } from '../../../model/validation/token-request.ts';
 import { fieldsOf, timestamp } from './fields.ts';
 
-const withRights = {
-  name: z.string(),
+const rights = {
   write: z.array(z.string()).describe('Names of the services that the token may change. * stands for any text.'),
   admin: z.boolean().describe('Whether the token has all rights.'),
   environments: z.array(z.string()).optional().describe('If present, the token may change only these environments.'),
@@ -21,6 +22,8 @@ const withRights = {
   sources: z.array(z.string()).optional().describe('Names of the sources that the token may hold and delete.'),
   node: z.string().optional().describe('If present, the token may change only this node and what runs on it.'),
 };
+
+const withRights = { name: z.string(), ...rights };
 
 const expires_at = timestamp.nullable().describe('When the token expires. null if it never expires.');
 
@@ -32,6 +35,15 @@ const token = {
   last_used_at: timestamp
     .nullable()
     .describe('When the token was last used. The time can be up to a minute too early. null if it was never used.'),
+};
+
+const nodeInvitation = {
+  id: z.string().describe('Names the invitation in lists and in the audit. It is not secret.'),
+  nodes: z.string().describe('The names that the hosts may take. * stands for any text.'),
+  ...rights,
+  uses_left: z.int(),
+  created_by: z.string(),
+  expires_at: timestamp,
 };
 
 /** The schemas of the token endpoints, by their names in the OpenAPI document. */
@@ -64,7 +76,23 @@ export const tokenSchemas = {
       .describe('The entries, with the latest first.'),
     next: z.int().optional().describe('The value of before for the next page. It is absent on the last page.'),
   }),
+  NodeInvitationRequest: nodeInvitationRequest,
+  CreatedNodeInvitation: fieldsOf<CreatedNodeInvitation>()({
+    ...nodeInvitation,
+    invitation: z.string().describe('The secret text that a host needs. No other response contains it.'),
+    address: z.string().describe('The host and the REST port of a member.'),
+  }),
+  NodeInvitations: z.object({ invitations: z.array(fieldsOf<NodeInvitationRecord>()(nodeInvitation)) }),
+  NodeInvitationCa: z.object({ ca: z.string().describe('The CA in PEM. It is empty if the invitation pins none.') }),
+  EnrolmentRequest: enrolmentRequest,
+  Enrolment: z.object({
+    token_name: z.string(),
+    members: z.array(z.string()).describe('The URLs of the members, beginning with the member that responds.'),
+  }),
+  RemovedNode: z.object({ deleted_tokens: z.array(z.string()).describe('The names of the tokens that the node had.') }),
   TokenRequest: tokenRequest,
+  TokenUpdate: tokenUpdate,
+  Token: fieldsOf<TokenRecord>()(token),
   CreatedToken: fieldsOf<CreatedToken>()({
     ...token,
     token: z.string().describe('The secret that clients send to authenticate.'),
@@ -74,7 +102,7 @@ export const tokenSchemas = {
     changes: z
       .array(
         fieldsOf<TokenChangeRecord>()({
-          type: z.enum(['created', 'deleted']),
+          type: z.enum(['created', 'updated', 'deleted']),
           ...withRights,
           at: timestamp,
           actor: z.string().describe('Who requested the change.'),

@@ -7,6 +7,7 @@ import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 import { colourOfStatus } from '../../terminal/records.ts';
+import { addEnrolmentCommands } from './node-enrolment.ts';
 
 interface NodesFlags extends ConnectionFlags {
   readonly json?: boolean;
@@ -40,7 +41,7 @@ const columns: readonly Column<ListedNode>[] = [
 export function addNodesCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('nodes')
-    .summary('list the machines that run a host agent')
+    .summary('list, invite and remove hosts with an agent')
     .description(
       'Lists the nodes, with the number of instances that each agent has registered. A node is unhealthy if its agent has ' +
         'stopped sending heartbeats, or if a check of the node fails. "chora-manifest status" says which of the two, and shows ' +
@@ -57,6 +58,7 @@ Examples:
 ${exitCodesHelp}`,
     )
     .action((flags: NodesFlags) => showNodes(flags, io));
+  addEnrolmentCommands(command, io);
 }
 
 async function showNodes(flags: NodesFlags, io: CommandIo): Promise<void> {

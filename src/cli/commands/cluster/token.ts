@@ -9,27 +9,38 @@ import {
   type TokenRecord,
   type TokenRequest,
 } from '../../../model/tokens.ts';
-import { parseRequest, parseTokenRequest, tokenName } from '../../../model/validation/token-request.ts';
+import { parseRequest, parseTokenRequest, tokenName, tokenUpdate } from '../../../model/validation/token-request.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { collect, durationMsOf } from '../../options/flag-values.ts';
+import { addRightOptions, itemsIn, type RightFlags, rightsIn } from '../../options/right-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
 
 type ListFlags = OperatorFlags & { readonly output: OutputFormat };
 
-interface CreateFlags extends OperatorFlags {
+interface CreateFlags extends OperatorFlags, RightFlags {
   readonly read?: true;
-  readonly write?: readonly string[];
-  readonly environment?: readonly string[];
-  readonly node?: string;
-  readonly backup?: true;
-  readonly readKeys?: readonly string[];
-  readonly writeKeys?: readonly string[];
-  readonly source?: readonly string[];
-  readonly admin?: true;
   readonly expires?: string;
 }
+
+interface UpdateFlags extends OperatorFlags, RightFlags {
+  readonly addWrite?: readonly string[];
+  readonly clear?: readonly string[];
+}
+
+const fieldsOfFlags = new Map<string, keyof Rights>([
+  ['write', 'write'],
+  ['environment', 'environments'],
+  ['node', 'node'],
+  ['read-keys', 'read_keys'],
+  ['write-keys', 'write_keys'],
+  ['source', 'sources'],
+  ['backup', 'backup'],
+  ['admin', 'admin'],
+]);
+
+const clearable = [...fieldsOfFlags.keys()].join(', ');
 
 const tenYearsMs = 3_660 * 86_400_000;
 
@@ -78,7 +89,7 @@ ${example("create billing --write 'billing,billing-*'")}
 export function addTokenCommand(program: Command, io: CommandIo): void {
   const token = program
     .command('token')
-    .summary('create, list and delete tokens')
+    .summary('create, list, update and delete tokens')
     .description('Manages the tokens of clients. It needs the cluster secret, or a token with the right "admin".')
     .addHelpText(
       'after',
@@ -96,43 +107,25 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
       io.write((await renderData(rows, flags.output)) ?? `${renderTable(columns, rows, io.colour)}\n`);
     });
 
-  add('create', 'create a token', 'Creates a token, and prints its secret once.', createExamples)
+  const creating = add('create', 'create a token', 'Creates a token, and prints its secret once.', createExamples)
     .argument('<NAME>', 'name of the token, which appears in the history')
     .option('--expires <TIME>', 'the token expires after this time, such as 12h or 90d')
     .optionsGroup('Rights:')
     .option('--read', 'allow only finding and watching services; every token has this right')
-    .option(
-      '--write <PATTERN>',
-      'allow changes to the services whose name matches; * stands for any text (can be repeated, or a list with commas)',
-      collect,
-    )
-    .option(
-      '--environment <NAME>',
-      'limit --write to the instances of this environment (can be repeated, or a list with commas)',
-      collect,
-    )
-    .option('--node <NAME>', 'allow changes to this node, and limit --write and sessions to it')
-    .option(
-      '--read-keys <PREFIX>',
-      "allow reading the keys that start with this text; '' covers all keys (can be repeated)",
-      collect,
-    )
-    .option(
-      '--write-keys <PREFIX>',
-      'allow reading, writing and deleting the keys that start with this text (can be repeated)',
-      collect,
-    )
-    .option(
-      '--source <PATTERN>',
-      'allow holding and deleting the sources whose name matches, as a sync does; needs --write (can be repeated)',
-      collect,
-    )
-    .option(
-      '--backup',
-      'allow saving backups, which contain all registrations and keys, but no token and no cluster secret',
-    )
-    .option('--admin', 'allow everything, including invitations, which reveal the cluster secret')
     .action((name: string, flags: CreateFlags) => create(name, flags, io));
+  addRightOptions(creating);
+  const updating = add(
+    'update',
+    'change the rights of a token',
+    'Changes the rights of a token, which keeps its secret and its expiry. Each flag replaces the right that it names, and the other rights stay.',
+    '  $ chora-manifest token update host-db-1 --add-write web\n  $ chora-manifest token update ci --write billing --clear write-keys',
+  )
+    .argument('<NAME>', 'name of the token')
+    .optionsGroup('Rights:')
+    .option('--add-write <PATTERN>', 'like --write, but the token keeps its other patterns', collect)
+    .option('--clear <FLAG>', `remove the right or the limit of a flag: ${clearable}`, collect)
+    .action((name: string, flags: UpdateFlags) => update(name, flags, io));
+  addRightOptions(updating);
   addList(
     add('list', 'list the tokens', 'Lists the tokens with their rights and their last use.', example('list')),
     '/v1/tokens',
@@ -152,7 +145,7 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
   addList(
     add(
       'history',
-      'show who created and deleted tokens',
+      'show who changed tokens',
       'Shows the latest 1,000 changes of tokens, latest first.',
       example('history'),
     ),
@@ -190,23 +183,35 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   }
   const valid_seconds =
     expires === undefined ? undefined : Math.ceil(durationMsOf(expires, '--expires', tenYearsMs) / 1_000);
-  // The unused rights are omitted, because a member of an earlier release rejects fields that it does not know.
-  const environments = environment && [...new Set(itemsIn(environment))];
-  const keys = { read_keys: readKeys, write_keys: writeKeys };
-  const sources = source && itemsIn(source);
-  const body = { name, write: itemsIn(write), admin, environments, backup, ...keys, sources, node, valid_seconds };
+  const body = { name, ...rightsIn(flags), write: itemsIn(write), admin, valid_seconds };
   parseTokenRequest(body);
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {
     throw isUnknownRight(error) ? tooOld(body, 'No token was created.') : error;
   });
   const created = (await json(response)) as CreatedToken;
   if (!hasLimitsOf(body, created)) throw await withdraw(body, flags);
+  io.protectOutput?.();
   io.write(`${created.token}\n`);
   const until = created.expires_at ? ` until ${created.expires_at}` : '';
   io.writeError(`Created the token ${name} (${rightsText(created)})${until}. Save it now: it is not shown again.\n`);
 }
 
-const itemsIn = (lists: readonly string[]) => lists.flatMap((each) => each.split(','));
+async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<void> {
+  const body: Record<string, unknown> = { ...rightsIn(flags), add_write: flags.addWrite && itemsIn(flags.addWrite) };
+  for (const flag of itemsIn(flags.clear ?? [])) {
+    const field = fieldsOfFlags.get(flag);
+    if (!field) throw new CommandError(`--clear takes one of ${clearable}`, exitCodes.usage);
+    if (body[field] !== undefined) throw new CommandError(`give either --${flag} or --clear ${flag}`, exitCodes.usage);
+    body[field] = null;
+  }
+  if (Object.values(body).every((value) => value === undefined)) {
+    throw new CommandError('no change was given', exitCodes.usage, "add a flag such as --add-write 'PATTERN'");
+  }
+  parseRequest(tokenUpdate, body);
+  const path = `/v1/tokens/${parseRequest(tokenName, name, 'NAME')}`;
+  const updated = (await json(await callAsOperator(flags, { method: 'PATCH', path, body }))) as TokenRecord;
+  io.write(`The token ${name} now has these rights: ${rightsText(updated)}.\n`);
+}
 
 function hasLimitsOf(asked: Rights, created: Rights): boolean {
   const text = (list?: readonly string[]) => JSON.stringify([...new Set(list)].sort());

@@ -1,0 +1,129 @@
+import { json } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import { caIn } from '../../../client/calls/member.ts';
+import type { CreatedNodeInvitation, NodeInvitationRecord } from '../../../model/access/node-invitations.ts';
+import { rightsText } from '../../../model/tokens.ts';
+import {
+  invitationId,
+  maxInvitationSeconds,
+  nodeName,
+  parseNodeInvitationRequest,
+} from '../../../model/validation/node-invitation-request.ts';
+import { parseRequest } from '../../../model/validation/token-request.ts';
+import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { caOf } from '../../options/connection-options.ts';
+import { durationMsOf } from '../../options/flag-values.ts';
+import { addServiceRightOptions, type RightFlags, rightsIn } from '../../options/right-flags.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
+
+type OutputFlags = OperatorFlags & { readonly output: OutputFormat };
+type InviteFlags = OutputFlags & RightFlags & { readonly uses: string; readonly expires: string };
+
+const path = '/v1/node-invitations';
+
+const columns: readonly Column<NodeInvitationRecord>[] = [
+  { title: 'ID', value: ({ id }) => id },
+  { title: 'NODES', value: ({ nodes }) => nodes },
+  { title: 'RIGHTS', value: rightsText },
+  { title: 'USES LEFT', value: ({ uses_left }) => String(uses_left) },
+  { title: 'EXPIRES', value: ({ expires_at }) => expires_at },
+  { title: 'BY', value: ({ created_by }) => created_by },
+];
+
+/** Adds the subcommands of `nodes`, with which an admin lets hosts in and removes them. */
+export function addEnrolmentCommands(nodes: Command, io: CommandIo): void {
+  // Otherwise "nodes --url URL remove" would ignore the address, and could change another cluster.
+  nodes.hook('preSubcommand', (_, subcommand) => {
+    for (const [name, value] of Object.entries(nodes.opts())) {
+      if (nodes.getOptionValueSource(name) === 'cli') subcommand.setOptionValueWithSource(name, value, 'cli');
+    }
+    // The hooks of `nodes` run too. With a default address, they would look for a member that no request needs.
+    nodes.setOptionValueWithSource('url', nodes.getOptionValue('url'), 'implied');
+  });
+  const add = (name: string, summary: string, description: string, ...examples: readonly string[]) => {
+    const lines = examples.map((words) => `  $ chora-manifest nodes ${name} ${words}`.trimEnd());
+    return addOperatorOptions(nodes.command(name))
+      .summary(summary)
+      .description(`${description} It needs the cluster secret, or a token with the right "admin".`)
+      .addHelpText('after', `\nExamples:\n${lines.join('\n')}\n${exitCodesHelp}`);
+  };
+  const inviting = add(
+    'invite',
+    'print the command that enrols new hosts',
+    'Creates an invitation, and prints the command to run on each new host. Each host gets a token for its own node, with the given rights.',
+    'db-1 --write pg',
+    "'web-*' --write web --uses 200 --expires 7d",
+  )
+    .argument('<PATTERN>', 'names that the hosts may take; * stands for any text')
+    .option('--uses <NUMBER>', 'how many hosts can enrol', '1')
+    .option('--expires <TIME>', 'the invitation expires after this time, such as 12h or 30d', '1h')
+    .addOption(outputOption(['table', 'json', 'yaml']))
+    .action((pattern: string, flags: InviteFlags) => invite(pattern, flags, io));
+  addServiceRightOptions(inviting.optionsGroup('Rights:'));
+  add(
+    'invitations',
+    'list the open invitations for hosts',
+    'Lists the invitations that hosts can still use.',
+    '',
+    '--output json',
+  )
+    .addOption(outputOption(['table', 'json', 'yaml']))
+    .action(async (flags: OutputFlags) => {
+      const response = await callAsOperator(flags, { method: 'GET', path });
+      const { invitations } = (await json(response)) as { invitations: NodeInvitationRecord[] };
+      io.write((await renderData(invitations, flags.output)) ?? `${renderTable(columns, invitations, io.colour)}\n`);
+    });
+  add(
+    'revoke',
+    'end an invitation for hosts',
+    'Ends an invitation. The hosts that have used it keep their tokens.',
+    '5f0c2a9e71b4',
+  )
+    .argument('<ID>', 'id from "nodes invitations"')
+    .action(async (id: string, flags: OperatorFlags) => {
+      await callAsOperator(flags, { method: 'DELETE', path: `${path}/${parseRequest(invitationId, id, 'ID')}` });
+      io.write(`The invitation ${id} is revoked. The hosts that have used it keep their tokens.\n`);
+    });
+  add(
+    'remove',
+    'remove a dead node and its token',
+    'Removes a node whose agent is silent or has left, with its instances and its tokens. A new host can then enrol with its name.',
+    'db-1',
+  )
+    .argument('<NAME>', 'name of the node')
+    .action(async (name: string, flags: OperatorFlags) => {
+      const response = await callAsOperator(flags, {
+        method: 'DELETE',
+        path: `/v1/nodes/${parseRequest(nodeName, name, 'NAME')}`,
+      });
+      const { deleted_tokens } = (await json(response)) as { deleted_tokens: string[] };
+      io.write(`The node ${name} is removed.\n`);
+      for (const token of deleted_tokens) io.write(`The token ${token} is deleted.\n`);
+    });
+}
+
+async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise<void> {
+  const { write, environments, read_keys, write_keys } = rightsIn(flags);
+  const valid_seconds = Math.ceil(durationMsOf(flags.expires, '--expires', maxInvitationSeconds * 1_000) / 1_000);
+  // A member with the operator's own certificate does not know its CA, so the hosts get the CA from --ca.
+  const ca = caIn(caOf({ ca: flags.ca }))
+    ?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
+    ?.join('\n')
+    .concat('\n');
+  const body = { nodes, write, environments, read_keys, write_keys, uses: Number(flags.uses), valid_seconds, ca };
+  parseNodeInvitationRequest(body);
+  const created = (await json(await callAsOperator(flags, { method: 'POST', path, body }))) as CreatedNodeInvitation;
+  const { id, address, invitation, uses_left, expires_at } = created;
+  const data = await renderData(created, flags.output);
+  io.protectOutput?.();
+  if (data === null) {
+    const hosts = uses_left === 1 ? 'one host' : `up to ${uses_left} hosts`;
+    io.writeError(
+      `Created the invitation ${id} (${rightsText(created)}). Before ${expires_at}, run this as root on ${hosts} named ${nodes}:\n`,
+    );
+  }
+  // A shell takes the brackets of an IPv6 address for a pattern.
+  io.write(data ?? `chora-manifest setup ${address.startsWith('[') ? `'${address}'` : address} ${invitation}\n`);
+}

@@ -1,0 +1,74 @@
+import type { Command } from 'commander';
+import type { Rights } from '../../model/tokens.ts';
+import { collect } from './flag-values.ts';
+
+export interface RightFlags {
+  readonly write?: readonly string[];
+  readonly environment?: readonly string[];
+  readonly node?: string;
+  readonly backup?: true;
+  readonly readKeys?: readonly string[];
+  readonly writeKeys?: readonly string[];
+  readonly source?: readonly string[];
+  readonly admin?: true;
+}
+
+/** Adds the flags for the rights that the token of a node can have too. */
+export function addServiceRightOptions(command: Command): Command {
+  return command
+    .option(
+      '--write <PATTERN>',
+      'allow changes to the services whose name matches; * stands for any text (can be repeated, or a list with commas)',
+      collect,
+    )
+    .option(
+      '--environment <NAME>',
+      'limit --write to the instances of this environment (can be repeated, or a list with commas)',
+      collect,
+    )
+    .option(
+      '--read-keys <PREFIX>',
+      "allow reading the keys that start with this text; '' covers all keys (can be repeated)",
+      collect,
+    )
+    .option(
+      '--write-keys <PREFIX>',
+      'allow reading, writing and deleting the keys that start with this text (can be repeated)',
+      collect,
+    );
+}
+
+/** Adds the flags for all rights of a token. */
+export function addRightOptions(command: Command): Command {
+  return addServiceRightOptions(command)
+    .option('--node <NAME>', 'allow changes to this node, and limit --write and sessions to it')
+    .option(
+      '--source <PATTERN>',
+      'allow holding and deleting the sources whose name matches, as a sync does; needs --write (can be repeated)',
+      collect,
+    )
+    .option(
+      '--backup',
+      'allow saving backups, which contain all registrations and keys, but no token and no cluster secret',
+    )
+    .option('--admin', 'allow everything, including invitations, which reveal the cluster secret');
+}
+
+export function itemsIn(lists: readonly string[]): string[] {
+  return lists.flatMap((each) => each.split(','));
+}
+
+/** A right without a flag is `undefined`, because a member of an earlier release rejects fields that it does not know. */
+export function rightsIn(flags: RightFlags): { readonly [Name in keyof Rights]: Rights[Name] | undefined } {
+  const { write, admin, environment, backup, readKeys, writeKeys, source, node } = flags;
+  return {
+    write: write && itemsIn(write),
+    admin,
+    environments: environment && [...new Set(itemsIn(environment))],
+    backup,
+    read_keys: readKeys,
+    write_keys: writeKeys,
+    sources: source && itemsIn(source),
+    node,
+  };
+}

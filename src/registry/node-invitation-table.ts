@@ -1,0 +1,109 @@
+import {
+  type Enrolment,
+  type EnrolmentRefusal,
+  endOfInvitation,
+  invitationIdOf,
+  type StoredNodeInvitation,
+} from '../model/access/node-invitations.ts';
+import { keyOfNodeInstance } from '../model/compat.ts';
+import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../model/machine.ts';
+import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../model/tokens.ts';
+import type { ReadonlyCatalog } from './catalog/catalog.ts';
+import type { TokenTable } from './token-table.ts';
+
+/** At this number, a new invitation takes the place of the oldest invitation that has ended. */
+export const maxNodeInvitations = 1_000;
+
+/** The invitations for hosts in the replicated state. The stored objects are immutable. */
+export class NodeInvitationTable {
+  /** The invitations in the order of their creation. */
+  readonly #byId = new Map<string, StoredNodeInvitation>();
+  readonly #tokens: TokenTable;
+  readonly #catalog: ReadonlyCatalog;
+
+  constructor(tokens: TokenTable, catalog: ReadonlyCatalog) {
+    this.#tokens = tokens;
+    this.#catalog = catalog;
+  }
+
+  restore(invitations: readonly StoredNodeInvitation[]): void {
+    for (const invitation of invitations) this.#set(invitation);
+  }
+
+  find(id: string): StoredNodeInvitation | undefined {
+    return this.#byId.get(id);
+  }
+
+  all(): readonly StoredNodeInvitation[] {
+    return [...this.#byId.values()];
+  }
+
+  /** Returns the token that an earlier attempt of the same host has created. */
+  tokenOf({ hash, node }: Enrolment): StoredToken | undefined {
+    const token = this.#tokens.find(hash);
+    return token && isTokenOfNode(token, node) ? token : undefined;
+  }
+
+  /** Returns the invitation if it admits a new host, and otherwise the reason for the refusal. */
+  judge({ invitation: hash, node }: Enrolment, wallMs: number): StoredNodeInvitation | EnrolmentRefusal {
+    const invitation = this.find(invitationIdOf(hash));
+    if (invitation?.hash !== hash) return 'unknown';
+    const end = endOfInvitation(invitation, wallMs);
+    if (end) return end;
+    if (!matchesPattern(invitation.nodes.toLowerCase(), node.toLowerCase())) return 'other-name';
+    if (this.#tokens.all().some((token) => isTokenOfNode(token, node))) return 'has-token';
+    // A silent node counts too, because it may only be rebooting.
+    return [...this.#catalog.checked.withConsulKey(keyOfNodeInstance(node))].length > 0 ? 'has-node' : invitation;
+  }
+
+  execute(command: NodeInvitationCommand, wallMs: number): CommandResult {
+    if (command.type === 'invite-nodes') return this.#create(command, wallMs);
+    if (command.type === 'enrol-node') return this.#enrol(command, command.actor, wallMs);
+    const invitation = this.find(command.id);
+    if (invitation) this.#set({ ...invitation, end: 'revoked' });
+    return { type: 'node-invitation', outcome: invitation ? 'done' : 'unknown' };
+  }
+
+  /** Ends the invitations whose creator is no admin any more. They stay ended if that token becomes an admin again. */
+  endOrphans(): void {
+    for (const invitation of this.#byId.values()) {
+      if (!invitation.end && this.#isOrphan(invitation.creatorHash)) this.#set({ ...invitation, end: 'orphaned' });
+    }
+  }
+
+  #isOrphan(creatorHash: string | undefined): boolean {
+    return creatorHash !== undefined && !this.#tokens.find(creatorHash)?.admin;
+  }
+
+  #create(command: InviteNodesCommand, wallMs: number): CommandResult {
+    const { hash, nodes, uses, ca, creatorHash, secrets, validMs, actor = '' } = command;
+    if (this.#byId.has(invitationIdOf(hash))) return { type: 'node-invitation', outcome: 'done' };
+    if (this.#isOrphan(creatorHash)) return { type: 'node-invitation', outcome: 'orphaned' };
+    if (this.#byId.size >= maxNodeInvitations) {
+      const ended = this.all().find((each) => endOfInvitation(each, wallMs));
+      if (!ended) return { type: 'node-invitation', outcome: 'full' };
+      this.#byId.delete(invitationIdOf(ended.hash));
+    }
+    const offer = { hash, nodes, uses, ...rightsOf(command), ...(ca && { ca }), ...(creatorHash && { creatorHash }) };
+    this.#set({ ...offer, secrets, createdBy: actor, expiresAtMs: wallMs + validMs, used: 0 });
+    return { type: 'node-invitation', outcome: 'done' };
+  }
+
+  #enrol(enrolment: Enrolment, actor: string | undefined, wallMs: number): CommandResult {
+    const token = this.tokenOf(enrolment);
+    if (token) return { type: 'token', outcome: 'done', token };
+    const invitation = this.judge(enrolment, wallMs);
+    if (typeof invitation === 'string') return { type: 'node-invitation', outcome: invitation };
+    const { name, hash, node } = enrolment;
+    const rights = { ...rightsOf(invitation), node };
+    const result = this.#tokens.execute({ type: 'create-token', name, hash, ...rights, validMs: null, actor }, wallMs);
+    if (this.tokenOf(enrolment)) this.#set({ ...invitation, used: invitation.used + 1 });
+    return result;
+  }
+
+  #set(invitation: StoredNodeInvitation): void {
+    this.#byId.set(invitationIdOf(invitation.hash), invitation);
+  }
+}
+
+export type ReadonlyNodeInvitations = Pick<NodeInvitationTable, 'find' | 'all' | 'tokenOf' | 'judge'>;

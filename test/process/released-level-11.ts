@@ -1,0 +1,27 @@
+import { expect } from 'vitest';
+import { callAsAdmin } from './released-level-9.ts';
+import { call } from './rest.ts';
+
+/** Checks the invitations and the tokens that `writeInvitations` in scripts/release/level-11.ts has left behind. */
+export async function expectInvitations(
+  url: string,
+  secrets: Readonly<Record<string, Record<string, string>>>,
+): Promise<void> {
+  const { tokens } = await callAsAdmin(url, 'GET', 'tokens');
+  for (const [position, prefix] of ['in-snapshot', 'in-log'].entries()) {
+    expect(tokens).toContainEqual(expect.objectContaining({ node: `${prefix}-1`, write: ['pg', 'web'] }));
+    const enrol = async (kind: string, number: number) => {
+      const body = {
+        secret: secrets[prefix]?.[kind],
+        node: `${prefix}-${number}`,
+        token_hash: `${position}${number}`.repeat(32),
+      };
+      return (await call(url, 'POST', '/v1/enrolments', body)).body;
+    };
+    expect((await enrol('revoked', 2)).message).toContain('was revoked');
+    expect((await enrol('usedUp', 2)).message).toContain('is used up');
+    // An invitation lasts a year at most, and the data is kept for longer.
+    const { token_name, message } = await enrol('open', 2);
+    expect(token_name ?? message).toMatch(new RegExp(`^host-${prefix}-2$|expired at`));
+  }
+}
