@@ -1,4 +1,5 @@
 import type { AnonymousRight } from '../model/tokens.ts';
+import { addressOf, isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 
 /** These functions derive the effective settings from `secure`. An explicit `tls` or `anonymous` has priority over `secure`. */
@@ -16,6 +17,12 @@ export function tlsOf({ secure, tls, tlsCert }: TlsOptions): 'files' | 'auto' | 
  */
 export function schemeOf(options: TlsOptions): 'http' | 'https' {
   return tlsOf(options) === 'off' || options.allowsPlaintext ? 'http' : 'https';
+}
+
+/** The URL at which a command on the member's machine reaches the member. */
+export function ownUrlOf(options: MemberOptions): string {
+  const { host, restPort } = options;
+  return `${schemeOf(options)}://${addressOf(isEveryInterface(host) ? 'localhost' : host, restPort)}`;
 }
 
 export function anonymousOf({ anonymous, secure, authTokens }: MemberOptions): AnonymousRight {

@@ -7,6 +7,7 @@ import { afterEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import type { WatchEvent, WatchedRecord } from '../../src/model/records.ts';
 import { Cluster, clusterSecret, fastProgram } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from './python.ts';
 import { registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -42,7 +43,7 @@ afterEach(async () => {
 });
 
 async function run(command: string | undefined, dataDirectory = ''): Promise<string> {
-  const env = { PATH: `${folder}:${process.env.PATH}`, MANIFEST_URL: cluster.urls.join(',') };
+  const env = { ...noInstallation, PATH: `${folder}:${process.env.PATH}`, MANIFEST_URL: cluster.urls.join(',') };
   const local = `${command}`.replaceAll('/var/lib/manifest', dataDirectory).replaceAll('/etc/manifest', folder);
   return (await promisify(execFile)('bash', ['-c', local], { cwd: folder, env })).stdout;
 }

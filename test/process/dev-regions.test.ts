@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { fastProgram, freePorts } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { call } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -19,7 +20,10 @@ function isRunning(processId: number): boolean {
 test('dev --regions prints the commands for a failover, restarts a sync, and stops its syncs', async () => {
   // The second region is 1,000 ports higher, in another test's range. So both regions use ports below all ranges.
   const port = 12_000 + (((await freePorts(1))[0] ?? 0) % 6_000);
-  const place = { cwd: mkdtempSync(join(tmpdir(), 'manifest-regions-')), env: { PATH: process.env.PATH ?? '' } };
+  const place = {
+    cwd: mkdtempSync(join(tmpdir(), 'manifest-regions-')),
+    env: { ...noInstallation, PATH: process.env.PATH ?? '' },
+  };
   const flags = ['--regions', '2', '--nodes', '1', '--base-port', `${port}`];
   const dev = spawn(process.execPath, [fastProgram(), 'dev', ...flags], place);
   const exited = once(dev, 'exit');

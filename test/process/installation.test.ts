@@ -11,6 +11,7 @@ import { parseAllDocuments } from 'yaml';
 import { units } from '../../scripts/release/linux/tree.ts';
 import { readBackup } from '../../src/node/backup/backup-files.ts';
 import { Cluster, fastProgram, freePorts } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from './python.ts';
 import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 import { call, registration } from './rest.ts';
@@ -27,7 +28,7 @@ function blocksOf(page: string, language: string): string[] {
 /** Stands for the root directory of the machine. */
 let root = '';
 const local = (text = '') => text.replaceAll(/(?<=[ "]|^)\/(?=etc|var|run)/g, `${root}/`);
-const path = () => ({ PATH: `${root}/bin:${process.env.PATH}` });
+const path = () => ({ ...noInstallation, PATH: `${root}/bin:${process.env.PATH}` });
 const run = async (script = '') =>
   (await promisify(execFile)('bash', ['-ec', local(script)], { cwd: root, env: path() })).stdout;
 

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { clusterSecret, fastProgram, patientRequests } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from './python.ts';
 import { blocksIn, sectionOf } from './recipes/pages.ts';
 import { call, registration } from './rest.ts';
@@ -42,7 +43,7 @@ test.runIf(process.platform === 'linux')('the commands that change members work 
   const network = `127.${randomInt(1, 255)}.${randomInt(255)}.`;
   const url = (host: number) => `http://${network}${host}:8500`;
   const local = (text = '') => text.replaceAll('10.0.0.', network).replaceAll(/ \/(?=etc|var)/g, ` ${root}/`);
-  const env = { PATH: `${root}:${process.env.PATH}`, ...patientRequests };
+  const env = { ...noInstallation, PATH: `${root}:${process.env.PATH}`, ...patientRequests };
   const run = async (command?: string) => {
     const options = { cwd: root, env: { ...env, MANIFEST_URL: url(1) } };
     return (await promisify(execFile)('bash', ['-ec', local(command)], options)).stdout;

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Cluster, clusterSecret, fastProgram, freePorts, patientRequests, startCluster } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { call } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -63,6 +64,7 @@ test('two machines take the places of two others while the third is away, and no
 /** `chora-manifest`, for any of the members that stay. */
 async function run(...words: readonly string[]): Promise<{ readonly status: number; readonly output: string }> {
   const env = {
+    ...noInstallation,
     PATH: process.env.PATH ?? '',
     MANIFEST_URL: [3, 4].map((i) => cluster.url(i)).join(','),
     MANIFEST_CLUSTER_SECRET: clusterSecret,

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packNpmPackages } from '../../scripts/release/artifacts.ts';
 import { v8Flags } from '../v8-flags.ts';
 import { freePorts } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { npmEnvironment } from './npm-environment.ts';
 import { expectWholePackage, filesBelow } from './package-files.ts';
 import { projectDirectory } from './python.ts';
@@ -123,7 +124,7 @@ test('the links of the README lead to files of the package', () => {
 test('the installed program runs a member, and both clients use it', async () => {
   const program = join(both(), 'node_modules/.bin/chora-manifest');
   expect(statSync(program).mode & 0o111).toBe(0o111);
-  const env = { PATH: process.env.PATH ?? '' };
+  const env = { ...noInstallation, PATH: process.env.PATH ?? '' };
   const cli = (...parameters: readonly string[]) => run(program, parameters, { cwd: both(), env, timeout: 60_000 });
   const { version } = JSON.parse(readFileSync(from('package.json'), 'utf8'));
   expect((await cli('--version')).stdout).toBe(`${version}\n`);

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { Cluster, clusterSecret, fastProgram, freePorts } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
 import { toolPath } from './tools.ts';
@@ -20,7 +21,7 @@ let rest = '';
 let grpc = '';
 
 async function run(script: string): Promise<string> {
-  const env = { PATH: process.env.PATH, MANIFEST_CLUSTER_SECRET: clusterSecret };
+  const env = { ...noInstallation, PATH: process.env.PATH, MANIFEST_CLUSTER_SECRET: clusterSecret };
   return (await promisify(execFile)('bash', ['-ec', script], { cwd: cluster.directory, env })).stdout;
 }
 

@@ -12,6 +12,7 @@ import { ManifestClient } from '../../src/client/index.ts';
 import { clientAuthorities } from '../../src/transport/tls/client-certificates.ts';
 import { adminToken, ask, ca as caOfTests, instanceOf, temporaryDirectory } from '../server/security/secured.ts';
 import { Cluster, clusterSecret, fastProgram, freePorts, patientRequests } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { waitFor } from './wait-for.ts';
 
 const until = (what: string, look: () => Promise<unknown> | unknown) =>
@@ -67,7 +68,7 @@ test.runIf(process.platform === 'linux')(
     let printed = '';
     const on = (i: number) => ({
       cwd: join(directory.path, `machine-${i}`),
-      env: { PATH: process.env.PATH, ...patientRequests },
+      env: { ...noInstallation, PATH: process.env.PATH, ...patientRequests },
     });
     const start = (i: number, ...args: string[]) => {
       mkdirSync(on(i).cwd, { recursive: true });

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { fastProgram, freePorts } from './cluster.ts';
+import { noInstallation } from './no-installation.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -25,7 +26,7 @@ function serve(ports: readonly number[], env: Readonly<Record<string, string>>) 
   const parameters = ['serve', '--rest-port', rest ?? '', '--grpc-port', grpc ?? '', '--peer-port', peer ?? ''];
   const child = spawn(process.execPath, [fastProgram(), ...parameters], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { PATH: process.env.PATH ?? '', MANIFEST_DATA_DIR: join(directory, 'data'), ...env },
+    env: { ...noInstallation, PATH: process.env.PATH ?? '', MANIFEST_DATA_DIR: join(directory, 'data'), ...env },
   });
   undo.push(() => child.kill('SIGKILL'));
   const said = { out: '', err: '' };
@@ -187,7 +188,7 @@ test.skipIf(process.platform === 'win32')('no instance expires while a member st
 test('dev finds its leader if the members are secured, and prints a command that works', async () => {
   // `dev` also uses the ports up to 3 above its base port.
   const [port = 0] = await freePorts(4);
-  const place = { cwd: directory, env: { PATH: process.env.PATH ?? '' } };
+  const place = { cwd: directory, env: { ...noInstallation, PATH: process.env.PATH ?? '' } };
   const child = spawn(process.execPath, [fastProgram(), 'dev', '--nodes', '1', '--base-port', `${port}`], {
     ...place,
     env: { ...place.env, MANIFEST_SECURE: 'true' },

@@ -1,8 +1,10 @@
+import { isUntrusted } from '../../client/calls/call-errors.ts';
 import { inviteCommand, memberCommand, names, removeCommand, useRecover } from '../../model/advice/advice-text.ts';
 import { canCommit } from '../../model/advice/commit-ability.ts';
 import { findingsOf, has, problemTextOf, reminderOf } from '../../model/advice/findings.ts';
 import { isStandbyOrReplica, roleOf } from '../../model/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
+import { asksForToken } from '../options/member-token.ts';
 import { differenceOf, renderTolerance, type Survey, type View } from './member-views.ts';
 
 /** The result of one check of `chora-manifest doctor`. */
@@ -18,8 +20,9 @@ type Verdict = readonly [Check['result'], details: string];
 /**
  * Derives the results of `doctor` from the statuses of all members. Each member reports the problems of its own disk,
  * clock and connections. This function adds the problems that only a comparison of the members shows.
+ * @param isThroughAgent whether the command calls a host agent, which keeps the CA and the token to itself
  */
-export function checksOf({ cluster, given, discovered }: Survey): Check[] {
+export function checksOf({ cluster, given, discovered }: Survey, isThroughAgent = false): Check[] {
   const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
   const unmatched = given.filter(
     (view) => !cluster.members.some((member) => viewOf(member.id) === view || isStopped(member, view)),
@@ -34,7 +37,10 @@ export function checksOf({ cluster, given, discovered }: Survey): Check[] {
   const ofMembers = (isReachable: boolean) =>
     cluster.members
       .filter(({ reachable }) => reachable === isReachable)
-      .map((member) => [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id))] as const);
+      .map(
+        (member) =>
+          [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id), isThroughAgent)] as const,
+      );
   const verdicts: (readonly [check: string, Verdict | null])[] = [
     // Unreachable members are listed first, because they often cause the other problems.
     ...ofMembers(false),
@@ -98,6 +104,7 @@ function ofMember(
   view: View | undefined,
   cluster: ClusterStatus,
   isDiscovered: boolean,
+  isThroughAgent: boolean,
 ): Verdict {
   const { id, reachable, rest_address: address } = member;
   // A member that has not joined a cluster yet has the identity `null`, and does not count as part of another cluster.
@@ -132,13 +139,21 @@ function ofMember(
   if (slowness !== null) return ['problem', `${slowness}: ${describe(member)}`];
   const reminder = view?.status && reminderOf(view.status);
   if (isItself && reminder) return ['warning', reminder];
-  if (isItself) return [cluster.leader === null ? 'warning' : 'ok', describe(member)];
+  const result = cluster.leader === null ? 'warning' : 'ok';
+  if (isItself) return [result, describe(member)];
+  if (isThroughAgent && view && needsCredentials(view))
+    return [result, `${describe(member)}, as ${cluster.node} reports`];
   return [
     'warning',
     `${id} runs, but does not respond at ${address || 'a known address'} on this machine, so it was not checked. Add its address to --url. ` +
       'Clients on this machine find it by themselves only with a correct --rest-address' +
       (address.startsWith('https:') ? ', and a certificate that they trust.' : '.'),
   ];
+}
+
+/** Whether a server runs at the address, but the command lacks the CA or the token for it. */
+export function needsCredentials(view: View): boolean {
+  return view.status === null && (isUntrusted(view.error) || asksForToken(view.error));
 }
 
 /** The check "cluster" has the advice for these problems, but the member's own row must not contradict it. */

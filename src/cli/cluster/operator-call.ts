@@ -24,6 +24,7 @@ export type OperatorFlags = AddressFlags & { readonly hasTokenFlag?: boolean };
  * Adds the connection options of an admin command, which needs the cluster secret or a token with the right `admin`.
  */
 export function addOperatorOptions(command: Command, needsAddress = () => true): Command {
+  command.setOptionValue('isForOperators', true);
   return addAddressOptions(command, needsAddress).hook('preAction', (hooked) => {
     hooked.setOptionValue(
       'hasTokenFlag',

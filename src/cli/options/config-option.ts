@@ -1,10 +1,11 @@
 import { type Command, Option } from 'commander';
 import type { CaSource } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
-import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/member-options.ts';
-import { schemeOf } from '../../config/security.ts';
+import { ownUrlOf } from '../../config/security.ts';
 import { connectionHeading } from '../terminal/help.ts';
+import { installedFiles } from './installed-files.ts';
+import type { Purpose } from './local-registry.ts';
 
 export interface MemberFlags {
   readonly config?: string | undefined;
@@ -49,7 +50,46 @@ export function addSecretOptions(command: Command): Command {
     ),
   ];
   for (const option of options) command.addOption(option.helpGroup(connectionHeading));
-  return command;
+  return command.hook('preAction', useInstalledSecret);
+}
+
+/** A command that only derives something from the cluster secret uses the member of this machine, if it has no other secret. */
+async function useInstalledSecret(command: Command): Promise<void> {
+  const flags = command.opts<MemberFlags>();
+  if ('url' in flags || flags.config || process.env.MANIFEST_CONFIG) return;
+  const { memberConfig } = installedFiles();
+  const { optionsOfMembers } = await import('./member-flags.ts');
+  if (memberConfig && !optionsOfMembers(flags).some(({ clusterSecrets }) => clusterSecrets))
+    command.setOptionValue('config', memberConfig);
+}
+
+function isForWrites(command: Command): boolean {
+  return writingCommands.includes(command.name()) || (command.name() === 'locks' && command.args[0] === 'revoke');
+}
+
+function purposeOf(command: Command): Purpose {
+  if (command.getOptionValue('isForOperators') || ['status', 'doctor'].includes(command.name())) return 'members';
+  return isForWrites(command) ? 'write' : 'read';
+}
+
+/**
+ * Directs a command to the member or the agent of this machine. A command with a given address is left alone, so a secret
+ * that the user has not named goes only to the member that it belongs to.
+ * @returns the configuration file of the member, if the command is to call that member
+ */
+async function useLocalRegistry(command: Command, givenCa: () => CaSource): Promise<string | undefined> {
+  if (command.getOptionValueSource('url') !== 'default') return undefined;
+  const files = installedFiles();
+  if (!files.memberConfig && !files.agentDirectory) return undefined;
+  const { url: defaultUrl, token, tokenFile } = command.opts();
+  const hasToken = Boolean(token || tokenFile);
+  const { findLocalRegistry } = await import('./local-registry.ts');
+  const search = { defaultUrl, ca: givenCa(), hasToken, purpose: purposeOf(command) };
+  const { config, url } = await findLocalRegistry(files, search);
+  if (url) command.setOptionValueWithSource('url', url, 'config');
+  // Admin commands prefer the admin token of `--config`, which must not replace the token of a user who named no file.
+  if (config && !hasToken) command.setOptionValue('config', config);
+  return config;
 }
 
 /**
@@ -57,9 +97,10 @@ export function addSecretOptions(command: Command): Command {
  * and a token. What the user has given with `--url`, `--ca`, a token or their variables has priority.
  * @throws CommandError if a file that the user named on the command line cannot be used
  */
-export async function useMemberOptions(command: Command): Promise<void> {
+export async function useMemberOptions(command: Command, givenCa: () => CaSource): Promise<void> {
   const { config: configFlag, clusterSecretFile } = command.opts<MemberFlags>();
-  const config = configFlag ?? process.env.MANIFEST_CONFIG;
+  const named = configFlag ?? process.env.MANIFEST_CONFIG;
+  const config = named || (await useLocalRegistry(command, givenCa));
   // Most commands use no member configuration. They start faster if they do not load the code that reads it.
   if (!config && !clusterSecretFile && !mayFindSecret(command.getOptionValue('url'))) return;
   const { optionsOfMembers } = await import('./member-flags.ts');
@@ -75,16 +116,14 @@ export async function useMemberOptions(command: Command): Promise<void> {
   }
   const [own] = members;
   if (own && config && command.getOptionValueSource('url') === 'default') {
-    const address = addressOf(isEveryInterface(own.host) ? 'localhost' : own.host, own.restPort);
-    command.setOptionValueWithSource('url', `${schemeOf(own)}://${address}`, 'config');
+    command.setOptionValueWithSource('url', ownUrlOf(own), 'config');
   }
   const secrets = members.flatMap(({ clusterSecrets }) => clusterSecrets ?? []);
   const credentials: MemberCredentials = {
     ca: secrets.length > 0 ? (await import('./authorities.ts')).authoritiesWith(secrets) : undefined,
     token:
       own?.authTokens?.[0] ?? (secrets[0] && (await import('../../api/access/secrets.ts')).adminTokenOf(secrets[0])),
-    isForWrites:
-      writingCommands.includes(command.name()) || (command.name() === 'locks' && command.args[0] === 'revoke'),
+    isForWrites: isForWrites(command),
   };
   command.setOptionValue('ofMember', credentials);
 }

@@ -87,7 +87,7 @@ export function addAddressOptions(command: Command, needsAddress = (): boolean =
     if (hasTls && hooked.getOptionValueSource('url') === 'default') {
       hooked.setOptionValueWithSource('url', 'https://localhost:8500', 'default');
     }
-    if (needsAddress()) await useMemberOptions(hooked);
+    if (needsAddress()) await useMemberOptions(hooked, () => caOf(hooked.opts()));
   });
 }
 

@@ -48,15 +48,18 @@ export function memberOptionsFrom(
  * has stored data there. `clusterSecretFile` replaces the cluster secret in both.
  * @throws CommandError
  */
-export function optionsOfMembers({ config, clusterSecretFile }: MemberFlags): readonly MemberOptions[] {
+export function optionsOfMembers({
+  config,
+  clusterSecretFile,
+}: MemberFlags): readonly [MemberOptions, ...MemberOptions[]] {
   const ofDev = existsSync(secretFileIn(devDirectory)) ? [{ dataDir: devDirectory }] : [];
   // If a configuration file is used, the token variables hold the user's own token. They are cleared here, so that they
   // do not conflict with the member's token in the file.
   const ofUser = config || process.env[configVariable] ? { MANIFEST_AUTH_TOKEN: '', MANIFEST_AUTH_TOKEN_FILE: '' } : {};
   const environment = { ...process.env, ...ofUser };
-  return [{}, ...ofDev].map((place) =>
-    memberOptionsFrom({ ...(config && { config }), clusterSecretFile, ...place }, environment),
-  );
+  const optionsAt = (place: ServeFlags): MemberOptions =>
+    memberOptionsFrom({ ...(config && { config }), clusterSecretFile, ...place }, environment);
+  return [optionsAt({}), ...ofDev.map(optionsAt)];
 }
 
 /** @throws CommandError if the options are invalid */

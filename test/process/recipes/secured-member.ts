@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
 import { Cluster, clusterSecret, fastProgram } from '../cluster.ts';
+import { noInstallation } from '../no-installation.ts';
 import { call } from '../rest.ts';
 import { waitFor } from '../wait-for.ts';
 
@@ -22,7 +23,12 @@ export async function startSecuredMember(env: Readonly<Record<string, string>> =
   writeFileSync(join(directory, 'cluster-secret'), clusterSecret);
   const shell = async (commands: string) => {
     const script = `chora-manifest() { '${process.execPath}' '${fastProgram()}' "$@"; }\n${commands}`;
-    const variables = { PATH: process.env.PATH, MANIFEST_URL: url, MANIFEST_CLUSTER_SECRET_FILE: 'cluster-secret' };
+    const variables = {
+      ...noInstallation,
+      PATH: process.env.PATH,
+      MANIFEST_URL: url,
+      MANIFEST_CLUSTER_SECRET_FILE: 'cluster-secret',
+    };
     return (await promisify(execFile)('bash', ['-ec', script], { cwd: directory, env: variables })).stdout.trim();
   };
   await shell('chora-manifest ca > ca.pem');

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { fastProgram } from '../cluster.ts';
+import { noInstallation } from '../no-installation.ts';
 import { waitFor } from '../wait-for.ts';
 import { adapted, blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
@@ -10,6 +11,7 @@ test('a running service survives the steps of "Replace a token" in docs/access.m
   const { url, directory, shell } = await startSecuredMember({ MANIFEST_HEARTBEAT_INTERVAL: '1' });
   await shell('chora-manifest token create billing --write billing > token');
   const env = {
+    ...noInstallation,
     PATH: process.env.PATH,
     MANIFEST_URL: url,
     MANIFEST_CA_FILE: 'ca.pem',

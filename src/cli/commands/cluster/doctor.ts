@@ -1,9 +1,10 @@
 import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { z } from 'zod';
 import { version } from '../../../base/runtime/version.ts';
-import { ConsulApi } from '../../../sync/consul/consul-api.ts';
-import { type Check, checksOf } from '../../cluster/checks.ts';
+import { bodyOf, ConsulApi } from '../../../sync/consul/consul-api.ts';
+import { type Check, checksOf, needsCredentials } from '../../cluster/checks.ts';
 import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
 import { metaChecks } from '../../cluster/meta-checks.ts';
 import { addConnectionOptions, type ConnectionFlags, caOf } from '../../options/connection-options.ts';
@@ -53,16 +54,22 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   if (flags.bundle !== undefined && given.every(({ status }) => status === null))
     await writeBundle(flags.bundle, [], given);
   const all = await survey(given, flags, timeoutMs);
-  const findings = checksOf(all);
+  const apiAt = ({ address, options }: View): ConsulApi =>
+    new ConsulApi([address], { ...options, ca: caOf(flags) }, 'use a token that may read');
+  const [first] = all.verified;
+  const isThroughAgent = first && [...all.discovered.values()].some(needsCredentials) && (await isAgent(apiAt(first)));
+  const findings = checksOf(all, isThroughAgent);
   const asked = all.verified.find(({ status }) => status?.leader);
-  if (asked) {
-    const api = new ConsulApi([asked.address], { ...asked.options, ca: caOf(flags) }, 'use a token that may read');
-    findings.push(...(await metaChecks(api, timeoutMs)));
-  }
+  if (asked) findings.push(...(await metaChecks(apiAt(asked), timeoutMs)));
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
   if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...all.discovered.values()]);
   const { length } = findings.filter(({ result }) => result === 'problem');
   if (length > 0) throw new CommandError(`found ${length} ${length === 1 ? 'problem' : 'problems'}`);
+}
+
+async function isAgent(api: ConsulApi): Promise<boolean> {
+  const self = z.object({ Config: z.object({ Server: z.boolean() }) });
+  return bodyOf(await api.attempt({ method: 'GET', path: '/v1/agent/self' }), self)?.Config.Server === false;
 }
 
 async function writeBundle(file: string, findings: readonly Check[], views: readonly View[]): Promise<void> {
