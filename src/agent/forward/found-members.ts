@@ -12,7 +12,7 @@ const content = z.object({
 
 export const foundMembersPath = (dataDirectory: string): string => join(dataDirectory, 'members.json');
 
-/** Keeps the discovered members in a file, so that an agent can restart while the member of its only URL is down. */
+/** Keeps the discovered members in a file, so that an agent can restart although the members of its URLs are gone. */
 export class FoundMembersFile {
   readonly #path: string;
   readonly #urls: readonly string[];

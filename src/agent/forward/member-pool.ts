@@ -72,8 +72,7 @@ export class MemberPool {
       isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
       isAsSafe: (address, discovered) => /^https:/i.test(discovered) || !/^https:/i.test(address),
     };
-    const everyMs = urls.length === 1 ? discoverEveryMs : null;
-    this.#members = new Members(transport, urls, everyMs, async () => token(), environment);
+    this.#members = new Members(transport, urls, discoverEveryMs, async () => token(), environment);
     this.#environment = environment;
     this.#log = log;
     this.#onFound = onFound;
@@ -170,6 +169,8 @@ export class MemberPool {
         const rejection = new RegistryError('service_unavailable', reason, { retryAfterSeconds: 0 });
         this.#members.failed(known, sentAtMs, finding === 'unready' ? rejection : undefined);
       }
+      // A member that was just replaced serves nothing, but still knows its successors.
+      if (finding === 'unready' && !this.hasWorking) this.served(known);
       this.#note(known, finding, reason);
       for (const waiter of [...observation.waiters.keys()]) waiter.found(finding);
     };

@@ -58,6 +58,12 @@ export function busyError(): RegistryError {
   return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
 }
 
+/**
+ * Matches the error codes of Node.js for a certificate from an unknown CA. All clusters name their CA alike, so the CA of
+ * another cluster can also cause a failed signature.
+ */
+export const untrustedCodes = /LEAF_SIGNATURE|ISSUER_CERT|SELF_SIGNED|CERT_SIGNATURE_FAILURE/;
+
 export function isUntrusted({ problem }: RegistryError): boolean {
   return problem === 'untrusted_certificate';
 }

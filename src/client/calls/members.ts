@@ -284,7 +284,8 @@ export class Members<M extends Reachable = Member> {
       const isListed = members.some(
         (member) => member.id === known.node && ['', known.address].includes(this.#transport.addressOf(member)),
       );
-      if (!known.isGiven && !isListed) this.#remove(known);
+      // A member without a leader may have been removed long ago, and then does not know the present members.
+      if (!known.isGiven && !isListed && status.leader !== null) this.#remove(known);
     }
     // Members in containers advertise `localhost`. On another machine this is a different program, which could copy the
     // public identity of the cluster and collect tokens.

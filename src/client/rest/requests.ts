@@ -1,5 +1,6 @@
 import { type ErrorCode, type ErrorProblem, isErrorCode, RegistryError } from '../../model/errors.ts';
 import type { CallOptions } from '../../model/service.ts';
+import { untrustedCodes } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { fetchTrusting } from './fetch-trusting.ts';
@@ -42,9 +43,6 @@ const neverSent: ReadonlySet<string> = new Set([
 
 /** The certificate is wrong, or the server does not use TLS. */
 const failedHandshake = /CERT|LEAF_SIGNATURE|WRONG_VERSION|EPROTO/;
-
-/** All clusters name their CA alike, so the CA of another cluster can also cause a failed signature. */
-const untrusted = /LEAF_SIGNATURE|ISSUER_CERT|SELF_SIGNED|CERT_SIGNATURE_FAILURE/;
 
 /** The last sentence of the error for an untrusted certificate. */
 export const caAdvice = ' Set MANIFEST_CA_FILE to a file with its CA, which "chora-manifest ca" prints.';
@@ -199,7 +197,7 @@ export function failureOf(url: string, error: unknown, timeoutMs: number | undef
   const { code, name: causeName, message: causeMessage } = (cause ?? {}) as Partial<NodeJS.ErrnoException>;
   const reason = code ?? causeMessage ?? message;
   if (neverSent.has(reason) || failedHandshake.test(code ?? '')) {
-    const problem: ErrorProblem = untrusted.test(reason) ? 'untrusted_certificate' : 'unreachable';
+    const problem: ErrorProblem = untrustedCodes.test(reason) ? 'untrusted_certificate' : 'unreachable';
     return new RegistryError('service_unavailable', `${url} cannot be reached (${reason}).${tlsAdvice(url, reason)}`, {
       details: { url, code, problem },
     });
@@ -217,7 +215,7 @@ function tlsAdvice(url: string, reason: string): string {
   if (/WRONG_VERSION|EPROTO/.test(reason)) return ` It does not use TLS: try ${url.replace(/^https/i, 'http')}.`;
   if (reason.includes('ALTNAME'))
     return ' Its certificate is for other names: add this one to --allowed-hosts of the member.';
-  return untrusted.test(reason) ? caAdvice : '';
+  return untrustedCodes.test(reason) ? caAdvice : '';
 }
 
 /** Returns `undefined` if the text is not JSON, and `null` if it is empty. */
