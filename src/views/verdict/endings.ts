@@ -7,14 +7,16 @@ import { holdersOf } from '../../model/maintenance.ts';
 /** An instance that stops so soon after its registration has probably crashed. */
 export const shortLifeMs = 60_000;
 
+const isRestart = (holder: string): boolean => holder === 'restart' || holder === 'node-restart';
+
 /** Returns whether an instance left the catalog because it crashed or expired. */
 export function isLoss({ type, reason }: RegistryEvent): boolean {
   return type === 'expired' || (type === 'deregistered' && isCrashReason(readReason(reason)));
 }
 
-/** Returns whether an instance left during a safe restart, so that it is expected to register again. */
+/** Returns whether an instance left during its own safe restart or that of its node, so that it is expected to register again. */
 export function leftToRestart({ type, previous }: RegistryEvent): boolean {
-  return type === 'deregistered' && holdersOf(previous?.maintenance).includes('restart');
+  return type === 'deregistered' && holdersOf(previous?.maintenance).some(isRestart);
 }
 
 /** Returns whether the process ended with exit code 0, as a short job does. */
@@ -26,7 +28,7 @@ export function hasSucceeded(event: RegistryEvent): boolean {
 /** Returns whether an operator had drained an instance before the event. A restart expects its instance back. */
 export function wasRetired({ previous }: RegistryEvent): boolean {
   const holders = holdersOf(previous?.maintenance);
-  return holders.length > 0 && !holders.includes('restart') && !holders.includes('node-restart');
+  return holders.length > 0 && !holders.some(isRestart);
 }
 
 export function isShortLife(event: RegistryEvent): boolean {

@@ -218,6 +218,17 @@ describe('a drained node', () => {
     },
   );
 
+  test('misses a service that its agent drops at the boot, and that does not register again', async () => {
+    host();
+    drain(true, true);
+    for (const instance of onNode.filter((each) => each.startsWith('front/'))) stage.stop(instance);
+    stage.wait(60);
+    expect((await stage.why('front')).verdict).toMatchObject({ needs_attention: false });
+    stage.wait(600);
+    expect(status()).toMatch(/front.*down/);
+    expect((await stage.why('front')).verdict).toMatchObject({ needs_attention: true, failure: { kind: 'restart' } });
+  });
+
   test('has 10 minutes for its reboot', async () => {
     host();
     drain();
