@@ -96,7 +96,9 @@ function changesIn(change: PastChange): string {
   // The reason is omitted if it only repeats the result of a check that the differences show.
   const check = checkIn(reason);
   const isRepeated = check !== undefined && differences.some(({ field }) => field === `checks.${check}`);
-  return [...parts, isRepeated ? '' : reason].filter(Boolean).join(', ');
+  const text = [...parts, isRepeated ? '' : reason].filter(Boolean).join(', ');
+  // The output of a script often has several lines.
+  return text.replace(/[\t\r\n]+/g, ' ');
 }
 
 /** Returns the id of the check that a reason is about. */

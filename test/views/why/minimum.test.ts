@@ -96,6 +96,12 @@ test('groups the drains of a rolling restart only if they overlapped', () => {
   expect(groupsOf(events).map(({ instances }) => instances)).toEqual([2, 2, 2, 2, 1, 1, 1, 1]);
 });
 
+test('shows an output with line breaks in one row', () => {
+  stage.report('api/a', 'critical', 'disk\r\nfull');
+  const changes = groupsOf([...stage.history.recent.ofService('api')].slice(0, 1));
+  expect(renderHistory(changes, [], true, { colour: false } as CommandIo)).toContain('disk full');
+});
+
 test('shows the drain of a node as one action, and a forced service beside it', async () => {
   const node = { name: 'db-1', address: '10.0.0.1', meta: {}, version: '0.3.0' };
   for (const Name of [null, 'db', 'mail', 'queue']) {
