@@ -87,6 +87,7 @@ export const slow: readonly string[] = [
   'registry/key-store',
   'registry/whole-state',
   'server/security/client-tls',
+  'server/security/open-access',
   'server/sign-in/providers',
   'server/sign-in/sign-in',
   'simulation/simulation',

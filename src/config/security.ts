@@ -4,6 +4,7 @@ import type { MemberOptions } from './member-options.ts';
 
 /** These functions derive the effective settings from `secure`. An explicit `tls` or `anonymous` has priority over `secure`. */
 
+type AccessOptions = Pick<MemberOptions, 'anonymous' | 'secure' | 'authTokens'>;
 type TlsOptions = Pick<MemberOptions, 'secure' | 'tls' | 'tlsCert' | 'allowsPlaintext'>;
 
 /** Where the certificate of the client ports comes from. */
@@ -25,7 +26,7 @@ export function ownUrlOf(options: MemberOptions): string {
   return `${schemeOf(options)}://${addressOf(isEveryInterface(host) ? 'localhost' : host, restPort)}`;
 }
 
-export function anonymousOf({ anonymous, secure, authTokens }: MemberOptions): AnonymousRight {
+export function anonymousOf({ anonymous, secure, authTokens }: AccessOptions): AnonymousRight {
   return anonymous || (secure ? 'none' : authTokens ? 'read' : 'write');
 }
 

@@ -11,6 +11,7 @@ import { readClusterSecretFile, readTokenFile, secretFileIn } from '../../config
 import type { MemberPlace } from '../../node/backup/backup.ts';
 import type { Backup } from '../../node/backup/backup-files.ts';
 import { type Fingerprints, fingerprintsOf } from '../../node/backup/fingerprints.ts';
+import { restoreFileIn } from '../../node/backup/restore-file.ts';
 import { restorePauseMs } from '../../registry/locks/locks.ts';
 import { publicAddress } from '../../server/inviter.ts';
 import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
@@ -119,6 +120,9 @@ export class RestoredMember {
     const dnsWarnings = await this.#moveDnsPort(stored, backup);
     for (const [name, lines] of this.#secrets) writeSecretFile(join(this.#dataDir, name), lines);
     storeOptions(this.#dataDir, stored);
+    // The member may be started with other options than the stored ones, and must then know that its data was secured.
+    const recorded = { options: origin?.options, hasToken: origin?.hasToken };
+    writeSecretFile(restoreFileIn(this.#dataDir), [JSON.stringify(recorded)]);
     const warnings = restoreWarningsOf({
       origin,
       fingerprints: origin?.fingerprints ?? this.#fingerprintsInOldDirectory(),

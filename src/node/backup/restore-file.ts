@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { RecordedOptions } from './backup.ts';
 
 /**
- * This file has the options that a backup would record. Without it, `recover` could turn a protected cluster into an open
- * cluster.
+ * This file has the options that a backup would record. Without it, `recover` or a restart could turn a protected
+ * cluster into an open cluster.
  */
 export const restoreFileIn = (directory: string): string => join(directory, 'restore.json');
 

@@ -3,8 +3,9 @@ import type { Clock, Random } from '../../base/clock.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import type { EventArchive } from '../../history/archive/event-archive.ts';
 import type { Probes } from '../../model/checks/probes.ts';
+import type { NodeId } from '../../raft/types.ts';
 import type { Storage } from '../../storage/storage.ts';
-import type { Transport } from '../../transport/transport.ts';
+import type { PeerMessage, Transport } from '../../transport/transport.ts';
 import type { MemberMetrics } from './member-metrics.ts';
 
 /**
@@ -25,6 +26,8 @@ export interface MemberEnvironment {
   readonly scheduler?: Scheduler | undefined;
   /** Is called once, when the member has caught up with its leader for the first time since its start. */
   readonly caughtUp?: (() => void) | undefined;
+  /** Decides whether a member with an empty log handles a message. It throws if the member must not join at all. */
+  readonly admitsWhileEmpty?: ((from: NodeId, message: PeerMessage) => boolean) | undefined;
   /** Runs the probes of health checks. If it is absent, no check gets a result. */
   readonly probes?: Probes | undefined;
   /** Stores the history on disk. If it is absent, the member has only the recent events in memory. */

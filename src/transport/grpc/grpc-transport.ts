@@ -29,6 +29,8 @@ export interface GrpcTransportOptions {
    * The cluster secrets with which members authenticate each other (see `issuePeerCertificates`); `null` for plaintext.
    */
   readonly secrets: readonly string[] | null;
+  /** Connections that are meant for this former member are refused without a report. */
+  readonly replaces?: NodeId;
   readonly limits?: Partial<TransportLimits>;
   readonly timings?: Partial<TransportTimings>;
   /** Overrides `PROTOCOL_VERSION`, so that a test can act as a member of another release. */
@@ -76,7 +78,7 @@ export class GrpcTransport implements Transport {
     const timings = { ...defaultTimings, ...this.#options.timings };
     const { listenAddress, protocolVersion = PROTOCOL_VERSION } = this.#options;
     const peers = [...this.#options.peers].filter(([peer]) => peer !== identity.nodeId);
-    const tls = peerTls(secrets, identity.clusterId, identity.nodeId);
+    const tls = peerTls(secrets, identity.clusterId, identity.nodeId, this.#options.replaces);
     this.#peerOptions = { identity, tls, protocolVersion, limits, timings };
     const { maxReceiveBytes } = limits;
     const isPeer = (id: NodeId) => this.#connections.has(id);

@@ -123,16 +123,19 @@ export class PeerListener {
       this.#noteHandshake(this.#unchecked, socket);
       socket.on('error', () => socket.destroy());
       socket.setTimeout(this.#options.handshakeTimeoutMs, () => socket.destroy());
-      const { serverNames } = options;
+      const { serverNames, replaces } = options;
+      let isForReplaced = false;
       let invited: Invited = null;
       const accept = (name: string) => {
         if (serverNames.accept(name)) return true;
+        if (replaces) isForReplaced = serverNames.isFor(replaces, name);
         invited = this.#options.invitations?.accept(name) ?? null;
         return invited !== null;
       };
       void checkClientHello(socket, { accept, wasUsed: (name) => serverNames.wasUsed(name) }, (problem) => {
         socket.setTimeout(0);
-        if (problem !== null) this.#end(socket, problem);
+        if (isForReplaced) socket.destroy();
+        else if (problem !== null) this.#end(socket, problem);
         else if (this.#suspended.has(socket.remoteAddress)) socket.destroy();
         else this.#authenticate(socket, options, invited ? contextForInvited : context, invited);
       });

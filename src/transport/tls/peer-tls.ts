@@ -9,15 +9,23 @@ export type PeerTls = SecureContextOptions & {
   readonly serverNames: ServerNames;
   /** The certificate and its CA, for a new member that has only the hash of the CA. */
   readonly chain: string;
+  /** The member that this member has replaced, possibly at the same address. */
+  readonly replaces?: NodeId | undefined;
 };
 
 /** @param secrets the cluster secrets; `null` for plaintext */
-export function peerTls(secrets: readonly string[] | null, clusterId: string, nodeId: NodeId): PeerTls | null {
+export function peerTls(
+  secrets: readonly string[] | null,
+  clusterId: string,
+  nodeId: NodeId,
+  replaces?: NodeId,
+): PeerTls | null {
   if (secrets === null) return null;
   const { certificate, privateKey, authorities } = issuePeerCertificates(secrets, clusterId, nodeId);
   return {
     cert: certificate,
     chain: `${certificate}${authorities[0]}`,
+    replaces,
     key: privateKey,
     ca: [...authorities],
     minVersion: 'TLSv1.3',

@@ -38,14 +38,19 @@ export class ServerNames {
 
   /** Whether a handshake with this name may continue. Each name is accepted only once. */
   accept(name: string): boolean {
-    const [, nonce, proof = ''] = /^([0-9a-f]{32})\.([0-9a-f]{32})\.peer\.manifest$/.exec(name) ?? [];
-    if (nonce === undefined || this.#used.has(nonce)) return false;
-    const sent = Buffer.from(proof, 'hex');
-    if (!this.#keys.some((key) => timingSafeEqual(proofOf(nonce, this.#nodeId, key), sent))) return false;
+    const [nonce = ''] = name.split('.', 1);
+    if (this.#used.has(nonce) || !this.isFor(this.#nodeId, name)) return false;
     this.#used.add(nonce);
     const [oldest = ''] = this.#used;
     if (this.#used.size > mostUsedNames) this.#used.delete(oldest);
     return true;
+  }
+
+  /** Whether a member of this cluster has created the name for a handshake with `receiver`. */
+  isFor(receiver: NodeId, name: string): boolean {
+    const [, nonce, proof = ''] = /^([0-9a-f]{32})\.([0-9a-f]{32})\.peer\.manifest$/.exec(name) ?? [];
+    const sent = Buffer.from(proof, 'hex');
+    return nonce !== undefined && this.#keys.some((key) => timingSafeEqual(proofOf(nonce, receiver, key), sent));
   }
 
   wasUsed(name: string): boolean {
