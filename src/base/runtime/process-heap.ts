@@ -54,12 +54,17 @@ export function tuneHeapForServing(): void {
   setFlagsFromString('--no-allocation-site-pretenuring');
 }
 
+/** A process with more long-lived objects than this is large. */
+const largeStateBytes = 128 * mebibyte;
+
+/** A process is busy once it is this many collections ahead of a process that collects once a second. */
+const busyCollections = 32;
+
 let youngGenerationObserver: PerformanceObserver | undefined;
 
 /**
- * Keeps the young generation in proportion to the state, unless the user has chosen its size. Node.js 24 lets two
- * semi-spaces grow to 64 MiB each, even in a small process. Here, a semi-space grows beyond the usual size only up to a
- * quarter of the long-lived objects, so that a large member still gains from fewer collections.
+ * Keeps the young generation small in a small and calm process, unless the user has chosen its size. Node.js 24 lets two
+ * semi-spaces grow to 64 MiB each in every process. Only a large or busy process gains enough from the fewer collections.
  *
  * A running process cannot change V8's maximum, so this function turns the growth off and on after collections.
  */
@@ -67,13 +72,19 @@ export function limitYoungGeneration(): void {
   const isSmallAnyway = reportedBytes === heapLimitBytes;
   if (youngGenerationObserver || isSmallAnyway || /semi[-_]space/.test(nodeOptions)) return;
   let growthFactor = 2;
+  let collectionsAhead = 0;
+  let adjustedMs = performance.now();
   const adjust = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
     if (!young) return;
     const bytes = young.space_used_size + young.space_available_size;
     // After V8 has shrunk the space, doubling may not lead to exactly the usual size.
     const isBelowUsual = bytes < 0.75 * usualSemiSpaceBytes;
-    const factor = isBelowUsual || 2 * bytes <= usedByLongLived() / 4 ? 2 : 1;
+    const nowMs = performance.now();
+    const ahead = Math.max(0, collectionsAhead - (nowMs - adjustedMs) / 1_000) + 1;
+    collectionsAhead = isBelowUsual ? 0 : Math.min(ahead, 2 * busyCollections);
+    adjustedMs = nowMs;
+    const factor = isBelowUsual || collectionsAhead > busyCollections || usedByLongLived() > largeStateBytes ? 2 : 1;
     if (factor !== growthFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
     growthFactor = factor;
   };

@@ -5,14 +5,14 @@ import { expect, test } from 'vitest';
  * Returns the size of a semi-space, in MiB, in a process whose requests survive some collections. It is the median,
  * because V8 exceeds the size during a full collection.
  */
-function semiSpaceMiB(preparation: string, nodeOptions = ''): number {
+function semiSpaceMiB(preparation: string, nodeOptions = '', requests = 40_000): number {
   const program = `import { getHeapSpaceStatistics } from 'node:v8';
     import { limitYoungGeneration, tuneHeapForServing } from './src/base/runtime/process-heap.ts';
     tuneHeapForServing();
     ${preparation};
     const waiting = [];
     const sizes = [];
-    for (let n = 0; n < 40_000; n++) {
+    for (let n = 0; n < ${requests}; n++) {
       waiting[n % 2_000] = new Array(1_000);
       if (n % 100 > 0) continue;
       await new Promise(setImmediate);
@@ -36,4 +36,8 @@ test('the young generation grows to the size that the user has chosen', () => {
 test('a process with a large state has the young generation that Node.js gives it', () => {
   const load = 'globalThis.state = Array.from({ length: 3 }, () => new Array(12e6))';
   expect(semiSpaceMiB(`limitYoungGeneration(); ${load}`)).toBe(semiSpaceMiB(load));
+});
+
+test('a process under lasting load has the young generation that Node.js gives it', () => {
+  expect(semiSpaceMiB('limitYoungGeneration()', '', 200_000)).toBe(semiSpaceMiB('', '', 200_000));
 });
