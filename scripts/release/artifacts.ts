@@ -19,11 +19,14 @@ const sources = ['bin', 'src', ...buildScripts, 'proto', 'docs', 'deploy', 'exam
 const texts = ['README.md', 'LICENSE', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'];
 const generated: ReadonlySet<string> = new Set(['dist', 'node_modules', 'build', '__pycache__']);
 
-/** Both npm packages as `npm publish` would send them. @returns their files in `directory` */
-export function packNpmPackages(directory: string): Promise<readonly string[]> {
+/** The npm packages as `npm publish` would send them. @returns their files in `directory` */
+export function packNpmPackages(
+  directory: string,
+  folders: readonly string[] = npmPackages,
+): Promise<readonly string[]> {
   return inCopy(async (copy) => {
     symlinkSync(join(project, 'node_modules'), join(copy, 'node_modules'));
-    for (const folder of npmPackages)
+    for (const folder of folders)
       await run('npm', ['pack', '--pack-destination', directory], { cwd: join(copy, folder) });
     return filesIn(directory, '.tgz');
   });

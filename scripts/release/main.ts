@@ -6,13 +6,14 @@ import { parseArgs } from 'node:util';
 import { whyNoDebianRoot } from '../../test/process/debian-root.ts';
 import { findDockerHost } from '../../test/process/docker-host.ts';
 import { buildWheel, packNpmPackages, project } from './artifacts.ts';
-import { buildLinuxPackages } from './linux/packages.ts';
+import { buildDebianPackage, buildLinuxPackages } from './linux/packages.ts';
 import { otherNodeWarning, pinnedNode } from './pinned-node.ts';
 
 const help = `Builds and checks everything that a release publishes.
 
   npm run release -- --dry-run    builds and tests the npm packages, the Python wheel, the container image, and a
                                   .tar.gz and a .deb that contain this machine's Node.js
+  npm run release -- --deb        builds only the .deb, which needs no Python, and runs no tests
   npm run release                 prints the commands that publish them; it never publishes anything itself
 `;
 
@@ -67,6 +68,13 @@ async function dryRun(version: string): Promise<void> {
   if (untestedLinux) console.log(`${untestedLinux}\n`);
 }
 
+async function buildOnlyDeb(version: string): Promise<void> {
+  const warning = otherNodeWarning();
+  if (warning) console.log(warning);
+  console.log(`Building version ${version} in release/ …`);
+  console.log(`  ${basename(await buildDebianPackage(join(project, 'release'), version))}`);
+}
+
 function publishingCommands(version: string): string {
   return `To publish version ${version}, after a dry run:
 
@@ -83,8 +91,11 @@ The tag starts the release workflow, which builds the .deb and the .tar.gz for a
 }
 
 try {
-  const { values } = parseArgs({ options: { 'dry-run': { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } });
+  const { values } = parseArgs({
+    options: { deb: { type: 'boolean' }, 'dry-run': { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+  });
   if (values.help) console.log(help);
+  else if (values.deb) await buildOnlyDeb(commonVersion());
   else {
     const version = commonVersion();
     if (values['dry-run']) await dryRun(version);

@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
+import { packNpmPackages } from '../artifacts.ts';
 import { addDebianFiles, requireDpkgDeb } from './debian.ts';
 import { ownRuntime, UnsuitableMachine } from './runtime.ts';
 import { layOutTree } from './tree.ts';
@@ -13,8 +14,9 @@ interface Options {
   /** The folder that receives the packages, and that has the npm package of `version`. */
   readonly directory: string;
   readonly version: string;
-  /** Tests choose `fast`, because the smallest packages take minutes. */
+  /** Only a release chooses `smallest`, which takes minutes. */
   readonly compression: 'smallest' | 'fast';
+  readonly hasArchive?: boolean;
 }
 
 export interface LinuxPackages {
@@ -29,7 +31,12 @@ const compressions = {
 } as const;
 
 /** Builds a .tar.gz and a .deb for this machine's architecture, with the Node.js that runs this script. */
-export async function buildLinuxPackages({ directory, version, compression }: Options): Promise<LinuxPackages> {
+export async function buildLinuxPackages({
+  directory,
+  version,
+  compression,
+  hasArchive = true,
+}: Options): Promise<LinuxPackages> {
   const files: string[] = [];
   const work = mkdtempSync(join(tmpdir(), 'manifest-linux-'));
   try {
@@ -37,11 +44,13 @@ export async function buildLinuxPackages({ directory, version, compression }: Op
     const name = `chora-manifest-${version}-linux-${runtime.architecture}`;
     await layOutTree(join(work, name), join(directory, `chora-manifest-${version}.tgz`), runtime);
 
-    const archive = join(directory, `${name}.tar.gz`);
-    await setFolderModes(work);
-    const neutral = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner'];
-    await run('tar', ['-cf', archive, '-I', compressions[compression].tar, ...neutral, '-C', work, name]);
-    files.push(archive);
+    if (hasArchive) {
+      const archive = join(directory, `${name}.tar.gz`);
+      await setFolderModes(work);
+      const neutral = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner'];
+      await run('tar', ['-cf', archive, '-I', compressions[compression].tar, ...neutral, '-C', work, name]);
+      files.push(archive);
+    }
 
     requireDpkgDeb();
     const root = join(work, 'root');
@@ -54,8 +63,33 @@ export async function buildLinuxPackages({ directory, version, compression }: Op
     return { files: [...files, deb], problem: null };
   } catch (error) {
     if (!(error instanceof UnsuitableMachine)) throw error;
-    const missing = files.length === 0 ? 'The .tar.gz and the .deb were' : 'The .deb was';
+    const missing = hasArchive && files.length === 0 ? 'The .tar.gz and the .deb were' : 'The .deb was';
     return { files, problem: `${missing} not built. ${error.message}` };
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+/** Builds only the .deb, from the source. @returns its file in `directory` @throws UnsuitableMachine */
+export async function buildDebianPackage(directory: string, version: string): Promise<string> {
+  // An unsuitable machine is refused before the long build.
+  ownRuntime();
+  requireDpkgDeb();
+  const work = mkdtempSync(join(tmpdir(), 'manifest-deb-'));
+  try {
+    await packNpmPackages(work, ['.']);
+    const { files, problem } = await buildLinuxPackages({
+      directory: work,
+      version,
+      compression: 'fast',
+      hasArchive: false,
+    });
+    const [built] = files;
+    if (!built) throw new UnsuitableMachine(`${problem}`);
+    const deb = join(directory, basename(built));
+    mkdirSync(directory, { recursive: true });
+    copyFileSync(built, deb);
+    return deb;
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
