@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs';
 import { type DestinationStream, type Logger, levels, pino } from 'pino';
 import { whereToRead } from '../base/runtime/installed-manual.ts';
 import { printable } from '../base/text/printable.ts';
@@ -51,7 +52,23 @@ function withManualField(line: string): string {
 /** Returns the destination for a log on standard output. A terminal gets readable lines; pipes and files get JSON. */
 export function standardLog(): DestinationStream {
   const output = new LogOutput(process.stdout.fd);
+  if (isJournal(process.stdout.fd)) return { write: (line) => output.write(withPriority(line)) };
   return process.stdout.isTTY ? { write: (line) => output.write(readableLine(line)) } : output;
+}
+
+/** A process with a redirected output inherits systemd's variable too, so the variable must name this very file. */
+function isJournal(fd: number): boolean {
+  if (!process.env.JOURNAL_STREAM) return false;
+  const { dev, ino } = fstatSync(fd, { bigint: true });
+  return process.env.JOURNAL_STREAM === `${dev}:${ino}`;
+}
+
+const syslogPriorities: Readonly<Record<string, number>> = { fatal: 2, error: 3, warn: 4, info: 6, debug: 7, trace: 7 };
+
+/** The journal takes the prefix as the line's priority, and stores only the JSON. */
+function withPriority(json: string): string {
+  const level = levels.labels[Number(/(?<="level":)\d+/.exec(json))] ?? 'info';
+  return `<${syslogPriorities[level]}>${json}`;
 }
 
 /**

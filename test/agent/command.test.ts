@@ -40,6 +40,16 @@ test('a dry run needs no member', async () => {
   expect([code, out]).toEqual([0, expect.stringMatching(/^node web-4 at .*\nweb +web +web\.hcl/s)]);
 });
 
+test.each([
+  ['a valid file', 'service { name = "web" }', 0],
+  ['a setting that the agent only warns about', 'connect { enabled = true }', 0],
+  ['a broken file', 'service { name = "web" port = ', 2],
+])('the check before a reload judges %s as a start would', async (_file, text, code) => {
+  const [file, { url }] = [fileWith('web.hcl', text), await scriptedMember()];
+  const result = await run(['agent', '--url', url, '--config-file', file, '--check-restart-of', `${process.pid}`]);
+  expect([result.code, result.err.includes(file)]).toEqual([code, code !== 0]);
+});
+
 test('the token follows its file, and stays while the file is empty', () => {
   const [file, time] = [fileWith('token', 'first\n'), new SteppedTime()];
   const token = followTokenFile(file, time);

@@ -49,3 +49,16 @@ it('a reader that stops for a while does not block the process, and gets all lin
     .map((line) => JSON.parse(line).i);
   expect(numbers).toEqual(Array.from({ length: lines }, (_, i) => i));
 }, 30_000);
+
+it.each([
+  ['the journal', 1, ['<6>', '<4>', '<3>']],
+  ['another stream than the journal', 2, ['', '', '']],
+])('a log on %s has the prefixes that its reader expects', async (_stream, journal, prefixes) => {
+  const { stdout } = start(
+    `const { dev, ino } = (await import('node:fs')).fstatSync(${journal}); process.env.JOURNAL_STREAM = dev + ':' + ino;
+    const log = createLogger('info'); log.info('a'); log.warn('b'); log.error('c');`,
+    'pipe',
+  );
+  if (!stdout) throw new Error('no pipe');
+  expect((await text(stdout)).match(/^.*(?={"level")/gm)).toEqual(prefixes);
+});

@@ -7,7 +7,10 @@ import { toolPath } from './tools.ts';
 
 const run = promisify(execFile);
 const tools = ['debootstrap', 'lintian', 'ip', 'unshare', 'nsenter'];
-const env = { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', DEBIAN_FRONTEND: 'noninteractive' };
+export const env = {
+  PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+  DEBIAN_FRONTEND: 'noninteractive',
+};
 
 /** Says why this machine cannot test the Linux packages, or returns `null` if it can. */
 export function whyNoDebianRoot(): string | null {
@@ -17,12 +20,12 @@ export function whyNoDebianRoot(): string | null {
     : `The .tar.gz and the .deb were not tested. Their test needs: ${missing.join(', ')}.`;
 }
 
-/** Installs the smallest system of this machine's release from its own mirror, plus systemd's programs. */
-async function bootstrap(path: string): Promise<void> {
+/** Installs the smallest system of this machine's release from its own mirror, plus `packages`. */
+export async function bootstrap(path: string, packages: readonly string[] = ['systemd']): Promise<void> {
   const suite = /^VERSION_CODENAME=(.+)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'stable';
   const sources = execFileSync('apt-get', ['indextargets', '--format', '$(REPO_URI)', `Release: ${suite}`]);
   const mirror = /^https?:\S+/m.exec(`${sources}`) ?? [];
-  await run(toolPath('debootstrap'), ['--variant=minbase', '--include=systemd', suite, path, ...mirror]);
+  await run(toolPath('debootstrap'), ['--variant=minbase', `--include=${packages}`, suite, path, ...mirror]);
 }
 
 /**
@@ -80,23 +83,25 @@ export class DebianRoot {
   }
 
   #asUserOf(unit: string): string {
+    const files = this.#settings(unit, 'EnvironmentFile').map((file) => file.replace(/^-/, ''));
     const [user] = this.#settings(unit, 'User');
-    return `exec setpriv --reuid=${user} --regid=${user} --init-groups`;
+    return `set -a
+      for file in ${files.join(' ')}; do [ ! -e $file ] || . $file; done
+      exec setpriv --reuid=${user} --regid=${user} --init-groups`;
   }
 
   /** Starts the command line of an installed unit, with the unit's user, state directory and environment files. */
   startUnit(unit: string): ChildProcess {
     const one = (key: string) => this.#settings(unit, key)[0];
-    const files = this.#settings(unit, 'EnvironmentFile').map((file) => file.replace(/^-/, ''));
     return this.start(`
       install -d -o ${one('User')} -m ${one('StateDirectoryMode')} /var/lib/${one('StateDirectory')}
-      set -a
-      for file in ${files.join(' ')}; do [ ! -e $file ] || . $file; done
       ${this.#asUserOf(unit)} ${one('ExecStart')}`);
   }
 
   async reloadUnit(unit: string, main: ChildProcess): Promise<void> {
-    await this.run(`MAINPID=${main.pid} ${this.#asUserOf(unit)} ${this.#settings(unit, 'ExecReload')[0]}`);
+    for (const line of this.#settings(unit, 'ExecReload')) {
+      await this.run(`export MAINPID=${main.pid}; ${this.#asUserOf(unit)} ${line}`);
+    }
   }
 
   async close(): Promise<void> {

@@ -31,6 +31,8 @@ export function addAgentCommand(program: Command, io: CommandIo): void {
       .default('', 'localhost and IP addresses'),
     new Option('--log-level <LEVEL>', 'least severe level to log').choices(logLevels).default('info'),
     new Option('--dry-run', 'show what the files define and what would not work, and start nothing'),
+    // The systemd unit runs this before a reload. Unlike a dry run, it accepts settings that the agent only warns about.
+    new Option('--check-restart-of <PID>', 'fail if the running agent could not start again').hideHelp(),
   ];
   const command = program
     .command('agent')

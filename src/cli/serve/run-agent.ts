@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { type AgentConfig, ConfigError } from '../../agent/config/agent-config.ts';
 import { dryRunText, problemLines, worksCompletely } from '../../agent/config/dry-run.ts';
@@ -5,6 +6,7 @@ import { readConfiguration } from '../../agent/config/read-configuration.ts';
 import { HostAgent } from '../../agent/host-agent.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
 import { addressAtStart } from '../../agent/own-address.ts';
+import { Inventory } from '../../agent/services/inventory.ts';
 import { StartError } from '../../agent/start-error.ts';
 import { takeoverText } from '../../agent/takeover/takeover.ts';
 import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
@@ -17,6 +19,7 @@ import { nodeNames } from '../../model/nodes/nodes.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
+import { takeStartNotifier } from './systemd.ts';
 
 export interface AgentFlags {
   readonly url?: string;
@@ -29,6 +32,8 @@ export interface AgentFlags {
   readonly allowedHosts: string;
   readonly logLevel: string;
   readonly dryRun?: boolean;
+  /** The process id of the running agent, if this process only checks whether that agent could start again. */
+  readonly checkRestartOf?: string;
 }
 
 const urlHint = 'set MANIFEST_URL or --url to the members, such as http://10.0.0.1:8500,http://10.0.0.2:8500';
@@ -50,10 +55,15 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     if (worksCompletely(config)) return;
     throw new CommandEnded(exitCodes.failure);
   }
-  if (urls.length === 0)
+  if (urls.length === 0 && !(flags.checkRestartOf && hasUrlArgument(flags.checkRestartOf)))
     throw new CommandError('the agent does not know where the members are', exitCodes.usage, urlHint);
+  if (flags.checkRestartOf !== undefined) {
+    usable('', () => new Inventory().withFiles(config));
+    return;
+  }
 
   const log = createLogger(flags.logLevel, { node: config.nodeName });
+  const notifyStarted = takeStartNotifier(log);
   const withProblemsLogged = (read: AgentConfig) => {
     for (const line of problemLines(read, report)) log.warn(line);
     return read;
@@ -82,10 +92,16 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     throw new CommandError(errorText(error), exitCodes.failure, error instanceof StartError ? error.hint : null);
   });
   log.info({ address: agent.address, http: agent.httpPort, dns: agent.dnsPort }, 'the agent is ready');
+  void notifyStarted?.();
   const reason = await Promise.race([signals.first, terminalClosed, agent.left.then(() => null)]);
   if (reason === null) log.info('stopping; the node has left');
   else log.info({ reason }, 'stopping; the services stay registered');
   await Promise.race([agent.stop(), signals.again]);
+}
+
+/** A drop-in can name the members in its own `ExecStart`, whose arguments the unit's `ExecReload` does not get. */
+function hasUrlArgument(pid: string): boolean {
+  return usable('--check-restart-of: ', () => readFileSync(`/proc/${pid}/cmdline`, 'utf8')).includes('\0--url');
 }
 
 /** @throws ConfigError */

@@ -1,6 +1,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { DestinationStream, Logger } from 'pino';
+import { systemClock } from '../../base/runtime/system-environment.ts';
 import { version } from '../../base/runtime/version.ts';
 import { describeOptions, warningsOf } from '../../config/describe-options.ts';
 import { gatherOptions } from '../../config/given-options.ts';
@@ -19,6 +20,8 @@ import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/st
 import { servingOptionsFrom } from './client-token.ts';
 import { availableHost, checkPorts, portsOf } from './ports.ts';
 import { explainStartFailure } from './start-failure.ts';
+import { takeStartNotifier } from './systemd.ts';
+import { untilStarted } from './until-started.ts';
 
 /** Runs a member in this process, until a signal stops it. @throws CommandError */
 export async function runMember(
@@ -31,6 +34,7 @@ export async function runMember(
   process.umask(privateUmask);
   const options = given.clusterSecrets === null && needsClusterSecret(given) ? await withNewSecret(given) : given;
   const logger = createLogger(options.logLevel, { node: options.nodeId }, logDestination?.(options));
+  const notifyStarted = takeStartNotifier(logger);
   const signals = watchStopSignals();
   // Log rotation sends SIGUSR1. Without a handler, Node would start its debugger, through which every local user could read
   // the secrets.
@@ -47,6 +51,12 @@ export async function runMember(
       logger.warn(`data-dir: other users of this machine can open ${dataDir}; run: chmod 700 ${dataDir}`);
     }
     started?.(member, options);
+    if (notifyStarted) {
+      void untilStarted(() => member.member.cluster.health(), systemClock).then(({ status, reason }) => {
+        if (status !== 'healthy') logger.warn({ reason }, 'started, but not ready; do not stop another member now');
+        return notifyStarted();
+      });
+    }
     return member;
   });
 
