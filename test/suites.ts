@@ -190,6 +190,11 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: null,
   },
   {
+    file: 'process/systemd/cluster',
+    coveredBy: ['cli/serve/until-started', 'agent/command', 'process/installation'],
+    knownBug: null,
+  },
+  {
     file: 'process/install-from-git',
     titles: ['a global install from a git URL'],
     coveredBy: ['process/package-contents'],
