@@ -52,6 +52,7 @@ export const slow: readonly string[] = [
   'agent/services/host-services',
   'agent/services/keeping',
   'api/access',
+  'api/access/nodes/every-write',
   'api/admission/long-answers',
   'api/admission/places',
   'api/consul/nodes',

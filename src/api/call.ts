@@ -6,7 +6,7 @@ import type { Consistency, LongPoll, ServedOptions, Source } from '../model/serv
 import { isWriteRight } from './access/access.ts';
 import { callerOf, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
-import { idempotencyKeyOf, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
+import { idempotencyKeyOf, nodeLimitFor, senderOf, tokenToPassOn } from './access/forwarded-headers.ts';
 import { environmentsOf, nameIn } from './access/grants.ts';
 import { actorOf, type Identity } from './access/identity.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
@@ -341,6 +341,7 @@ export class Call implements Permissions {
       // A gateway passes on the source of heartbeats too, so that the members can tell their senders apart.
       source: right === 'write' && (lane !== 'heartbeat' || passTokenOn) ? this.source : undefined,
       environments: right === 'write' ? environmentsOf(this.#identity, service) : undefined,
+      onNode: isWriteRight(right) ? nodeLimitFor(this.#identity, this.arrival) : undefined,
       authToken: passTokenOn ? tokenToPassOn(this.arrival) : undefined,
       overLimit: this.#ticket?.overLimit,
       consistency: freshness?.consistency,

@@ -1,4 +1,5 @@
 import { crossingOf, outsideEnvironments } from '../model/access/environments.ts';
+import { refusalOutsideNode } from '../model/access/node-limits.ts';
 import { asOutput, type CheckResult, maxChecks } from '../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { unknown } from '../model/consul/agent-api.ts';
@@ -32,7 +33,10 @@ export class ConsulAgent {
   readonly #options: ServedOptions;
   readonly #caller: Permissions;
 
+  /** @throws RegistryError `forbidden` for the token of another node, also if the request would write nothing */
   constructor(services: Services, compat: CompatService, agent: string, options: ServedOptions, caller: Permissions) {
+    const refusal = refusalOutsideNode(options.onNode, 'node', agent || undefined);
+    if (refusal) throw refusal;
     this.#services = services;
     this.#compat = compat;
     this.#agent = agent;

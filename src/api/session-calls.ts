@@ -1,6 +1,7 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
 import { createHash, randomUUID } from 'node:crypto';
+import { refusalOutsideNode } from '../model/access/node-limits.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { type SessionBody, termsOf } from '../model/consul/session-body.ts';
@@ -34,10 +35,11 @@ export async function createSession(
   { identity }: Permissions,
 ): Promise<Session> {
   const { service, sessions, nodeId } = compatOf(services);
-  const named = input.node || (input.isOfHostAgent ? input.agent : '');
+  const asked = input.node || (input.isOfHostAgent ? input.agent : '');
   // `agent/self` of this member tells its callers this name, although they do not run where a node of that name is.
-  const meansMember = named === '' || (!input.isOfHostAgent && named.toLowerCase() === nodeId.toLowerCase());
-  const host = meansMember ? undefined : await findNode(service, named, options);
+  const meansMember = asked === '' || (!input.isOfHostAgent && asked.toLowerCase() === nodeId.toLowerCase());
+  const named = (meansMember && identity.node) || asked;
+  const host = meansMember && !identity.node ? undefined : await findNode(service, named, options);
   if (host && named.toLowerCase() === input.agent.toLowerCase()) refuseSessionOfRival(named, host, input.claim);
   const terms = termsOf(input, host !== undefined);
   const own = { id: randomUUID(), ...terms, creator: creatorOf(identity) };
@@ -109,7 +111,12 @@ export function renewSession(
   options: ServedOptions,
   caller: Permissions,
 ): Promise<Session | null> {
-  return compatOf(services).sessions.renew(id, guardFor(caller, 'renew'), options);
+  const guard: SessionGuard = (session, heldKeys) => {
+    const refusal = refusalOutsideNode(options.onNode, 'session', session.node);
+    if (refusal) throw refusal;
+    guardFor(caller, 'renew')(session, heldKeys);
+  };
+  return compatOf(services).sessions.renew(id, guard, options);
 }
 
 export function destroySession(

@@ -6,6 +6,7 @@
 import type { AuditReport } from './access/audit.ts';
 import type { Crossing } from './access/environments.ts';
 import type { Enrolment, EnrolmentRefusal, NodeOffer } from './access/node-invitations.ts';
+import type { NodeCrossing } from './access/node-limits.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
 import type { Shortfall } from './drains/guard.ts';
@@ -335,6 +336,7 @@ export type Refusal = { readonly type: 'refused' } & (
   /** `datacenter` is present if the instance is a copy from another region. */
   | { readonly code: 'owned_by_source'; readonly details: { readonly source: string; readonly datacenter?: string } }
   | { readonly code: 'forbidden'; readonly details: Crossing }
+  | { readonly code: 'other_node'; readonly details: NodeCrossing }
   | { readonly code: 'too_few_instances'; readonly details: Shortfall; readonly decidedAtIndex?: number }
   | { readonly code: 'lease_mismatch'; readonly details: { readonly current_lease_id: number } }
   | {
@@ -417,6 +419,8 @@ export interface Tombstone {
   readonly cause: 'deregistered' | 'expired';
   readonly atWallMs: number;
   readonly atLeaseMs: number;
+  /** The node to which the instance belonged, if it can have left a drain or a handover behind. */
+  readonly node?: string;
   /** The drain of a restart, which the next registration of the id gets. The environment decides who may end it. */
   readonly drain?: {
     readonly settings: StoredMaintenance;

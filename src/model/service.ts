@@ -1,4 +1,5 @@
 import type { Eventually } from '../base/eventually.ts';
+import type { NodeLimit } from './access/node-limits.ts';
 import type { Finding } from './advice/findings.ts';
 import type { Explanation, WhyQuery } from './causes/explanation.ts';
 import type { RefusedHeartbeats } from './causes/refused-heartbeats.ts';
@@ -82,6 +83,8 @@ export interface ServedOptions extends ReadOptions {
   readonly actor?: string | undefined;
   /** If present, a write may touch only instances of these environments, both before and after the change. */
   readonly environments?: readonly string[] | undefined;
+  /** If present, a write is limited to the node of its caller. */
+  readonly onNode?: NodeLimit | undefined;
   /** When the request was read from its socket, on the monotonic clock of the process. */
   readonly arrivedMs?: number | undefined;
   /**

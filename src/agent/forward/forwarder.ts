@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
+import { forwardingNodeHeader } from '../../api/access/agent-protocol.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Environment, sleep } from '../../client/calls/environment.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -84,6 +85,8 @@ export class Forwarder {
     // With a key, the members carry out a write of keys only once, however often it is sent.
     const isKeyWrite = !isRead && isForKeys && !path.startsWith('/v1/session');
     const key = isKeyWrite ? { 'idempotency-key': headers['idempotency-key'] ?? randomUUID() } : {};
+    // A write with its own token is marked too, because an open cluster accepts any text as a token.
+    const mark = isRead ? {} : { [forwardingNodeHeader]: nodeName };
     const targetNow = () => {
       if (waitMs === null || waitMs - leftMs(waitMs) < 1_000) return named;
       return withParameter(named, 'wait', `${Math.max(1, Math.ceil(leftMs(waitMs) / 1_000))}s`);
@@ -94,7 +97,7 @@ export class Forwarder {
       request: () => ({
         method,
         target: targetNow(),
-        headers: { ...headers, ...key, ...bearer(token === undefined ? defaultToken() : undefined) },
+        headers: { ...headers, ...key, ...mark, ...bearer(token === undefined ? defaultToken() : undefined) },
         body,
         isFromOwnPage,
         bufferBytes,

@@ -52,14 +52,20 @@ export class Callers {
   /**
    * Checks a token that is not the owner's.
    * @param service is `null` for the node
+   * @param node the name of this agent's node
    * @throws Refusal unless the token may change the service
    */
-  async requireRight(token: string | undefined, service: OwnedService | null): Promise<void> {
+  async requireRight(token: string | undefined, service: OwnedService | null, node: string): Promise<void> {
     const record = await this.#identityOf(token);
     if (!record) {
       const owner = service ? 'the token that registered the service' : 'the token of the agent';
       throw new Refusal(503, `No member can check this token now. Try again later, or use ${owner}.`);
     }
+    if (record.node !== undefined && record.node.toLowerCase() !== node.toLowerCase())
+      throw new Refusal(
+        403,
+        `This token is limited to the node ${record.node}, and this is ${node}. Use another token.`,
+      );
     const identity = { ...record, expiresAtMs: null } as Identity;
     const name = service ? nativeName(service.name) : agentService;
     const environments = environmentsOf(identity, name);

@@ -144,7 +144,7 @@ export class Access {
       if (identity === this.anonymous && this.#anonymousRight === 'none') throw this.#needsToken('Requests', caller);
     } else if (right === 'write-keys') {
       if (!identity.write_keys?.length) throw this.refusalTo('write keys', identity, caller);
-    } else if (identity.write.length === 0) {
+    } else if (identity.write.length === 0 && identity.node === undefined) {
       throw isShared ? this.#needsToken('Writes', caller) : lacksRight(identity, 'change services');
     }
     return identity;

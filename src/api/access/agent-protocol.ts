@@ -14,3 +14,6 @@ export const outageHeader = 'x-manifest-outage';
  * take such a caller for a local operator.
  */
 export const remoteCallerMark = '(remote caller)';
+
+/** An agent names its node in this header of each write that it forwards. The header can only take rights away. */
+export const forwardingNodeHeader = 'x-manifest-node';

@@ -1,6 +1,10 @@
+import type { NodeLimit } from '../../model/access/node-limits.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { nodeNames } from '../../model/nodes/nodes.ts';
 import { idempotencyKeyHeader } from '../request-id.ts';
+import { forwardingNodeHeader } from './agent-protocol.ts';
 import { type Caller, tokenOf } from './credentials.ts';
+import type { Identity } from './identity.ts';
 
 /**
  * The longest header value that a gateway forwards. Members reject more than 16 KiB of headers, and the gateway would
@@ -36,4 +40,14 @@ const senderCharacters = 64;
 export function senderOf(caller: Pick<Caller, 'header'>, client: string): string {
   const forwarded = caller.header('x-forwarded-for');
   return forwarded === undefined ? client : `${client} ${forwarded.slice(-senderCharacters)}`;
+}
+
+/** Returns the limit of the caller's token, or else that of the host agent which has forwarded the request. */
+export function nodeLimitFor({ node }: Identity, caller: Caller): NodeLimit | undefined {
+  if (node !== undefined) return { node: node.toLowerCase(), isOfToken: true };
+  const forwarding = caller.header(forwardingNodeHeader);
+  if (forwarding === undefined) return undefined;
+  if (nodeNames.pattern.test(forwarding)) return { node: forwarding.toLowerCase(), isOfToken: false };
+  const message = `The header "${forwardingNodeHeader}" ${nodeNames.rule}. Omit it, because only host agents need it.`;
+  throw new RegistryError('validation_error', message, { field: forwardingNodeHeader });
 }

@@ -1,10 +1,12 @@
+import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { matchesPattern, type Rights, rightsText } from '../../model/tokens.ts';
 import type { Permissions } from '../operation-context.ts';
 import type { Identity } from './identity.ts';
 
-export function mayChange({ admin, grants, write }: Identity, service: string): boolean {
-  if (admin) return true;
+/** The token of a node needs no pattern for the node's own instance. The registry keeps it away from other nodes. */
+export function mayChange({ admin, grants, write, node }: Identity, service: string): boolean {
+  if (admin || (node && standsForNodes(service))) return true;
   return grants ? grants.some((grant) => matches(grant.write, service)) : matches(write, service);
 }
 
@@ -13,10 +15,10 @@ export function mayChange({ admin, grants, write }: Identity, service: string): 
  * @param service if it is unknown, the result has only the environments that every limited grant allows
  */
 export function environmentsOf(
-  { admin, grants, environments }: Identity,
+  { admin, grants, environments, node }: Identity,
   service: string | undefined,
 ): readonly string[] | undefined {
-  if (admin) return undefined;
+  if (admin || (node && standsForNodes(service))) return undefined;
   if (!grants) return environments;
   if (service === undefined) {
     const lists = grants.flatMap((grant) => (grant.environments ? [grant.environments] : []));
@@ -42,13 +44,18 @@ export function nameIn(target: unknown): string | undefined {
   return typeof name === 'string' ? name : undefined;
 }
 
+/** Whether the environments of an identity depend on the service. They never apply to the node of a node's token. */
+export function variesByService({ grants, node, environments }: Identity): boolean {
+  return Boolean(grants ?? (node && environments));
+}
+
 /** Splits a batch into parts for whose services the caller has the same environments, each with its own options. */
 export function byEnvironments<T>(
   targets: readonly T[],
   options: ServedOptions,
   caller: Permissions,
 ): { readonly targets: readonly T[]; readonly options: ServedOptions }[] {
-  if (!caller.identity.grants || targets.length === 0) return [{ targets, options }];
+  if (!variesByService(caller.identity) || targets.length === 0) return [{ targets, options }];
   const parts = new Map<string | undefined, { targets: T[]; options: ServedOptions }>();
   for (const target of targets) {
     const environments = environmentsOf(caller.identity, nameIn(target));

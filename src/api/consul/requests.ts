@@ -105,13 +105,15 @@ export function hostedNodeOf(request: RestRequest): string | undefined {
 
 /**
  * Returns the agent within which the ids of a request are unique: its source address, or this member's name for loopback.
- * A host agent has its own ids in any cluster.
+ * A host agent and the token of a node have the ids of their node in any cluster.
  */
 export function agentOf(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
   const node = hostedNodeOf(request);
   if (node !== undefined) return node;
-  if (consulIds === 'cluster') return '';
   const [named] = valuesOf(request, 'agent');
+  const { node: ofToken } = request.call.identity;
+  if (ofToken !== undefined && !named) return ofToken.toLowerCase();
+  if (ofToken === undefined && consulIds === 'cluster') return '';
   if (named && !/^[\w.:-]{1,253}$/.test(named)) {
     throw new RegistryError('invalid_parameter', 'Invalid value for ?agent. Use the address of the machine.');
   }

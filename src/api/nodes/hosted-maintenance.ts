@@ -62,7 +62,7 @@ async function drainNode(
   };
   try {
     const update = { node, draining: true, reason: asReason(reason) };
-    await registry.setNodeMaintenance(update, { ...options, limitsFor, isOfAgent: true });
+    await registry.setNodeMaintenance(update, { ...options, environments: undefined, limitsFor, isOfAgent: true });
     return undefined;
   } catch (error) {
     if (error instanceof RegistryError && error.code === 'forbidden') return error.message;

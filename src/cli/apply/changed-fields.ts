@@ -1,4 +1,5 @@
 import { isLoopback } from '../../base/loopback.ts';
+import { owningNodeKey } from '../../model/access/node-limits.ts';
 import { type Check, type CheckRecord, isProbed } from '../../model/checks/checks.ts';
 import { foundKeys } from '../../model/checks/mcp-findings.ts';
 import { positionOfMcp } from '../../model/checks/mcp-tools.ts';
@@ -12,11 +13,12 @@ import type { FileEntry } from './services-file.ts';
 export function changedFields({ body, complete }: FileEntry, record: InstanceRecord): readonly string[] {
   const [checks, listed] = [complete.checks ?? [], record.checks ?? []];
   const probed = positionOfMcp(checks) < 0 ? {} : Object.fromEntries(foundKeys.map((key) => [key, undefined]));
+  const added = owningNodeKey in complete.metadata ? probed : { ...probed, [owningNodeKey]: undefined };
   const isSame = {
     version: complete.version === record.version,
     interfaces: sortedJson(complete.interfaces) === sortedJson(record.interfaces),
     // The registry counts another order of the metadata's keys as a change, so the keys are not sorted here.
-    metadata: JSON.stringify({ ...complete.metadata, ...probed }) === JSON.stringify({ ...record.metadata, ...probed }),
+    metadata: JSON.stringify({ ...complete.metadata, ...added }) === JSON.stringify({ ...record.metadata, ...added }),
     ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
     permanent: record.permanent === true,
     candidate: complete.candidate === record.candidate,
@@ -50,10 +52,12 @@ export function differencesBetween(field: string, from: unknown, to: unknown): r
   return keys.flatMap((key) => differencesBetween(`${field}.${key}`, before.get(key), after.get(key)));
 }
 
-/** An unchanged entry keeps the metadata that its MCP check has written. Without that metadata, the registry would see a change. */
+/** An unchanged entry keeps the metadata that its MCP check or the token of a node has added. Without that metadata, the registry would see a change. */
 export function bodyToSend(entry: FileEntry, record: InstanceRecord | undefined): FileEntry['body'] {
   const keepsFindings =
-    record && foundKeys.some((key) => key in record.metadata) && changedFields(entry, record).length === 0;
+    record &&
+    [...foundKeys, owningNodeKey].some((key) => key in record.metadata) &&
+    changedFields(entry, record).length === 0;
   return keepsFindings ? { ...entry.body, metadata: record.metadata } : entry.body;
 }
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
+import { nodeNames } from '../../model/nodes/nodes.ts';
 import { environments } from '../../model/validation/registration-schemas.ts';
 import { keyPrefix, maxPatterns, namePattern, sourcePattern } from '../../model/validation/token-request.ts';
 import {
@@ -65,6 +66,13 @@ const fields = z.strictObject({
     .array(z.enum(environments, `use one of ${environments.join(', ')}`))
     .min(1, 'name at least one environment, or omit the field to allow all')
     .optional(),
+  node: z
+    .string()
+    .refine(
+      (text) => nodeNames.pattern.test(text.replace(placeholder, 'x')),
+      'use the name of one node, such as "{name}"',
+    )
+    .optional(),
   'read-keys': keyPrefixes,
   'write-keys': keyPrefixes,
   sources: z
@@ -121,8 +129,13 @@ function* problemsOfClaims(rule: JwtIssuer): Generator<Problem> {
   }
   const captured = conditions.flatMap(({ alternatives }) => placeholdersIn(String(alternatives[0])));
   if (new Set(captured).size < captured.length) return yield [['claims'], 'use each {placeholder} only once'];
-  for (const field of ['write', 'read-keys', 'write-keys', 'sources'] as const) {
-    if (rule[field]?.flatMap(placeholdersIn).some((each) => !captured.includes(each))) {
+  for (const field of ['write', 'read-keys', 'write-keys', 'sources', 'node'] as const) {
+    if (
+      [rule[field] ?? []]
+        .flat()
+        .flatMap(placeholdersIn)
+        .some((each) => !captured.includes(each))
+    ) {
       yield [[field], 'each {placeholder} must be in one of the claims'];
     }
   }
@@ -145,6 +158,9 @@ function* problemsOf(rule: JwtIssuer): Generator<Problem> {
   yield* problemsOfClaims(rule);
   if (rule.admin && rule.environments) {
     yield [['environments'], 'an admin cannot be limited to environments; remove "admin" or "environments"'];
+  }
+  if (rule.node && (rule.admin || rule.backup || rule.sources?.length)) {
+    yield [['node'], '"admin", "backup" and "sources" reach beyond a node; remove them or "node"'];
   }
   if (rule['client-id'] === undefined) {
     for (const field of ['client-secret-file', 'scopes'] as const) {

@@ -1,6 +1,7 @@
 /** Recognises by their addresses the processes that a restart affects, whatever their ids are. */
 
 import { isLoopback } from '../../base/loopback.ts';
+import { owningNodeOf } from '../access/node-limits.ts';
 import { endpointsOf, endpointText } from '../endpoints.ts';
 import type { Instance } from '../machine.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
@@ -20,7 +21,10 @@ export function addressOf({
 export function siteOf(instance: Pick<InstanceRecord, 'interfaces' | 'metadata'>): string | undefined {
   const address = addressOf(instance);
   const environment = instance.metadata.environment ?? assumedEnvironment;
-  return address && [environment, address, nodeNameOf(instance)].join(' ').trimEnd();
+  return (
+    address &&
+    [environment, address, nodeNameOf(instance) ?? owningNodeOf({ metadata: instance.metadata })].join(' ').trimEnd()
+  );
 }
 
 /**

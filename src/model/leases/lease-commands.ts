@@ -1,5 +1,6 @@
 /** The commands for leases without an instance (claims and Consul's sessions), and their results. All need feature level 9. */
 
+import type { NodeLimited } from '../access/node-limits.ts';
 import type { Session, SessionRequest } from '../keys/sessions.ts';
 import type { ClaimRecord, LockKey, LockRecord } from '../locks/locks.ts';
 
@@ -13,7 +14,7 @@ export interface ClaimName {
  * Adds a claim, or renews it if it exists. Each request of a client needs a request id of its own: a remembered result
  * renews nothing, and the client would count its time from the later request.
  */
-export interface ClaimLockCommand extends LockKey, ClaimName {
+export interface ClaimLockCommand extends LockKey, ClaimName, NodeLimited {
   readonly type: 'claim-lock';
   readonly owner: string;
   /** How many seconds the claim lasts without a renewal. */

@@ -7,6 +7,7 @@ import { toRecord } from '../../registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
 import type { Heartbeats } from './heartbeats.ts';
+import { withOwningNode } from './writes/owning-node.ts';
 
 /** @throws RegistryError if the command is refused */
 type Submit = (command: RegisterCommand, update: InstanceUpdate, options: WriteOptions) => Promise<CommandResult>;
@@ -61,7 +62,7 @@ export class Updates {
       refuseHosted(instance.registration);
       // An update that changes nothing is written too. The registry must remember its idempotency key, or a late retry
       // could undo a newer write.
-      const command = this.#commandFor(instance, update);
+      const command = this.#commandFor(instance, update, options);
       const result = await this.#submit(command, update, { ...options, timeoutMs: untilMs - this.#context.nowMs() });
       if (result.type !== 'registered') continue;
       const written = { ...instance, registration: command.registration, revision: result.result.revision };
@@ -74,8 +75,12 @@ export class Updates {
     );
   }
 
-  #commandFor({ registration: before, revision }: Instance, update: InstanceUpdate): RegisterCommand {
-    const registration = updated(before, update);
+  #commandFor(
+    { registration: before, revision }: Instance,
+    update: InstanceUpdate,
+    options: WriteOptions,
+  ): RegisterCommand {
+    const registration = withOwningNode(updated(before, update), options);
     const isAdded = (dependency: string) => !before.metadata.dependencies?.includes(dependency);
     const validateDependencies =
       this.#context.settings.validateDependencies && (registration.metadata.dependencies ?? []).some(isAdded);

@@ -1,12 +1,13 @@
 /** What the tombstone of an instance keeps of its drain and its weight, and who gets them back. */
 
 import { createHash } from 'node:crypto';
+import { owningNodeOf } from '../../model/access/node-limits.ts';
 import { siteOf } from '../../model/drains/addresses.ts';
 import type { Instance, Tombstone } from '../../model/machine.ts';
 import { type DrainHolder, defaultWeight, holdersOf, inService, storedMaintenance } from '../../model/maintenance.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Registration } from '../../model/records.ts';
-import { runsLevel } from '../levels.ts';
+import { nodeLimitsLevel, runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';
 import { afterBoot } from './hosted-drains.ts';
@@ -25,6 +26,12 @@ export function placeOf(registration: Registration): string | undefined {
 function lastingHolders(cause: Tombstone['cause'], isNode: boolean): readonly DrainHolder[] {
   if (cause === 'deregistered') return isNode ? [] : ['node-restart'];
   return isNode ? ['operator', 'node', 'node-restart'] : ['operator', 'node-restart'];
+}
+
+/** Among the tokens of nodes, only that of the instance's own node may end the drain or the handover that it leaves. */
+export function nodeOfRemains({ registration, maintenance }: Instance, featureLevel: number): Pick<Tombstone, 'node'> {
+  const node = featureLevel >= nodeLimitsLevel && (maintenance || registration.candidate) && owningNodeOf(registration);
+  return node ? { node } : {};
 }
 
 export function remainsOf(

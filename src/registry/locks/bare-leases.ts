@@ -29,6 +29,8 @@ export interface ClaimLease extends Times, LockKey, ClaimName {
   readonly kind: 'claim';
   readonly lifeMs: number;
   readonly owner: string;
+  /** The node with whose token the claim was made. */
+  readonly node?: string;
   /** Only the claim that has the lock has a grant. `sinceMs` is the leader's wall clock. */
   readonly grant?: { readonly token: number; readonly sinceMs: number };
   readonly revoked?: true;

@@ -18,8 +18,13 @@ const shownOwners = 10;
 const bytesPerClaim = 850;
 
 /** The name and the id count three times, because the keys of the indexes contain them too. */
-function memoryOfClaim({ name, claimId, owner }: Pick<ClaimLease, 'name' | 'claimId' | 'owner'>): number {
-  return bytesPerClaim + 3 * (name.length + claimId.length) + 2 * owner.length;
+function memoryOfClaim({
+  name,
+  claimId,
+  owner,
+  node = '',
+}: Pick<ClaimLease, 'name' | 'claimId' | 'owner' | 'node'>): number {
+  return bytesPerClaim + 3 * (name.length + claimId.length) + 2 * owner.length + node.length;
 }
 
 const textOfClaim = ({ name, claimId }: ClaimName): string => `${name} ${claimId}`;
@@ -103,10 +108,11 @@ export class ClaimTable {
     }
     if (ahead >= maxClaimsPerLock) return { type: 'claim', outcome: 'full', limit: 'queue' };
     if (this.#leaseIds.size >= maxClaims) return { type: 'claim', outcome: 'full', limit: 'count' };
-    if (this.#bytes + memoryOfClaim(command) > command.maxBytes)
+    const ofNode = command.onNode && { node: command.onNode.node };
+    if (this.#bytes + memoryOfClaim({ ...command, ...ofNode }) > command.maxBytes)
       return { type: 'claim', outcome: 'full', limit: 'bytes' };
     const times = { ...this.#leases.newTimes(), lifeMs: ttl * 1_000 };
-    const lease: ClaimLease = { kind: 'claim', ...times, ...keyOf(command), claimId, owner };
+    const lease: ClaimLease = { kind: 'claim', ...times, ...keyOf(command), claimId, owner, ...ofNode };
     this.#leases.begin(lease);
     this.index(lease);
     this.grant(lease);
@@ -115,7 +121,7 @@ export class ClaimTable {
 
   /** The holder keeps its place until it releases the claim or its lease ends, because it may still be working. */
   revoke({ fencingToken, actor, ...key }: RevokeLockCommand): LockRecord | null {
-    const first = this.#firstOf(key);
+    const first = this.firstOf(key);
     if (!first?.grant) return null;
     if (fencingToken !== undefined && fencingToken !== first.grant.token) return null;
     if (!first.revoked) this.#change({ ...first, revoked: true, ...(actor && { revokedBy: actor }) });
@@ -140,7 +146,7 @@ export class ClaimTable {
 
   /** Gives a free lock to the first claim in its queue. */
   grant(key: LockKey): void {
-    const first = this.#firstOf(key);
+    const first = this.firstOf(key);
     if (!first || first.grant || this.#granting.isPaused) return;
     this.#change({ ...first, grant: { token: this.#granting.nextToken(), sinceMs: this.#counters.wallMs } });
   }
@@ -170,12 +176,12 @@ export class ClaimTable {
     return lease?.kind === 'claim' ? lease : undefined;
   }
 
-  #firstOf(key: LockKey): ClaimLease | undefined {
+  firstOf(key: LockKey): ClaimLease | undefined {
     return this.#at(this.#queues.get(textOfLock(key))?.[0]);
   }
 
   #holderOf(key: LockKey): Pick<ClaimRecord, 'holder'> {
-    const first = this.#firstOf(key);
+    const first = this.firstOf(key);
     return first?.grant ? { holder: first.owner } : {};
   }
 

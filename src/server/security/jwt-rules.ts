@@ -9,8 +9,10 @@ import {
   isMap,
   mostClaimCharacters,
   placeholder,
+  placeholdersIn,
 } from '../../config/security/jwt-claims.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
+import { nodeNames } from '../../model/nodes/nodes.ts';
 import { identityKinds, type Rights } from '../../model/tokens.ts';
 
 /** The clock of an issuer may be ahead of this member's clock by this much. */
@@ -62,8 +64,11 @@ export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
     );
     return [...new Set(texts)];
   };
+  const [node = '', ...otherNodes] = filled(rule.node ? [rule.node] : []);
+  if (rule.node && (otherNodes.length > 0 || !nodeNames.pattern.test(node))) return null;
   return {
     ...rule,
+    ...(node && { node }),
     write: filled(rule.write),
     ...(rule['read-keys'] && { 'read-keys': filled(rule['read-keys']) }),
     ...(rule['write-keys'] && { 'write-keys': filled(rule['write-keys']) }),
@@ -73,8 +78,14 @@ export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
 
 /** Returns the names of the claims that keep a rule from matching. */
 export function differingClaims(rule: JwtIssuer, claims: JWTPayload): string[] {
-  return Object.entries(rule.claims).flatMap(([name, pattern]) =>
+  const differing = Object.entries(rule.claims).flatMap(([name, pattern]) =>
     matchesOf({ [name]: pattern }, claims).length === 0 ? name : [],
+  );
+  if (differing.length > 0 || applied(rule, claims)) return differing;
+  // All claims match, but those with the placeholders of `node` do not yield exactly one name.
+  const ofNode = placeholdersIn(rule.node ?? '');
+  return Object.keys(rule.claims).filter((name) =>
+    placeholdersIn(JSON.stringify(rule.claims[name])).some((each) => ofNode.includes(each)),
   );
 }
 
@@ -84,8 +95,19 @@ export function matchesClaim(rule: JwtIssuer, name: string, value: unknown): boo
   return pattern !== undefined && matchesOf(pattern, value).length > 0;
 }
 
-/** @param rules the results of `applied` */
+/**
+ * The first rule with a node limits all rights of a caller who is no admin. Rules for other nodes then do not count.
+ * @param rules the results of `applied`
+ */
 export function rightsOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'grants'> {
+  const node = rules.find((rule) => rule.node)?.node;
+  if (node === undefined || rules.some(({ admin }) => admin)) return unionOf(rules);
+  const ofNode = rules.filter((rule) => (rule.node ?? node).toLowerCase() === node.toLowerCase());
+  const { backup: _backup, sources: _sources, ...rights } = unionOf(ofNode);
+  return { ...rights, node };
+}
+
+function unionOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'grants'> {
   const allOf = (field: 'read-keys' | 'write-keys' | 'sources') => [
     ...new Set(rules.flatMap((rule) => rule[field] ?? [])),
   ];

@@ -32,11 +32,13 @@ export async function startMember(
   probe: Probes['probe'] = async () => null,
   files = new MemoryFiles(),
   flags: Record<string, string> = {},
+  settings: { readonly featureLevel?: number } = {},
 ) {
   const clock = new MovableClock();
   const member = await Member.start(
     {
       ...settingsOf(readOptions({ flags: { ...baseFlags, ...flags }, environment: {} })),
+      ...settings,
       restAddress: '',
       grpcAddress: '',
     },

@@ -294,10 +294,18 @@ export const memberMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'The state machine ignores the node of a caller',
+    file: 'src/registry/command-executor.ts',
+    search: 'if (crossing) return',
+    replacement: 'if (false) return',
+    caughtBy: [{ test: 'test/api/access/nodes/through-agent.test.ts', named: 'from other live nodes' }],
+  },
+  {
+    problem: null,
     title: 'The leader does not check the content of a forwarded command',
     file: 'src/registry/commands.ts',
-    search: '  check(command);\n  return command as ClientCommand;',
-    replacement: '  return command as ClientCommand;',
+    search: '  check(command);\n  return ',
+    replacement: '  return ',
     caughtBy: [
       { test: 'test/registry/commands.test.ts', named: "a client's command" },
       { simulatorSeeds: 30, from: laterClientsFrom },

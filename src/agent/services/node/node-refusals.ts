@@ -10,6 +10,6 @@ export function lastingRefusalOfNode(error: unknown): Refusal | null {
     return new Refusal(status, `The members do not serve host agents. ${fix} The response was: ${message}`);
   }
   if (!error.isOfToken) return error.isLasting ? error : null;
-  const fix = `Give the agent a token that may write the service "${agentService}".`;
+  const fix = `Give the agent a token that may write the service "${agentService}", or the token of this node.`;
   return new Refusal(status, `The members refuse to register the node. ${fix} The response was: ${message}`);
 }

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { memoize } from '../../../base/memoize.ts';
 import { RecentMap } from '../../../base/recent-map.ts';
+import { forwardingNodeHeader } from '../../access/agent-protocol.ts';
 import type { EndpointSpec, RoutePath, RouteTable } from '../route.ts';
 
 const maxHeadBytes = 2_048;
@@ -36,6 +37,7 @@ const clientHeaders = [
 
 /** The headers that common proxies add. A single unknown header would keep all their requests off the fast path. */
 const proxyHeaders = [
+  forwardingNodeHeader,
   'forwarded',
   'via',
   'x-amzn-trace-id',

@@ -37,6 +37,11 @@ export function revocationRequestId(revocation: Revocation, { idempotencyKey }: 
   return hashOf(JSON.stringify(['revoke-lock', idempotencyKey, name, environment, ...holder]));
 }
 
+/** The token of a node never shares a remembered result with another caller, which may have other rights. */
+export function requestIdOnNode(requestId: string | undefined, { onNode }: ServedOptions): string | undefined {
+  return requestId !== undefined && onNode?.isOfToken ? hashOf(`${requestId} ${onNode.node}`) : requestId;
+}
+
 function hashOf(content: string | Uint8Array): string {
   return createHash('sha256').update(content).digest('base64url').slice(0, 22);
 }

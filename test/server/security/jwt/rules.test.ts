@@ -238,3 +238,21 @@ test('a rule for people without an audience refuses a token that another client 
 test('the refusal says when the token lacks a claim altogether', async () => {
   expect((await identify([{ claims: { groups: 'ops' } }])).message).toContain('The token has no claim groups');
 });
+
+test('a rule with a node limits the caller to that one node, whatever other rules add', async () => {
+  const ofHosts = { claims: { host: '{name}' }, node: '{name}', write: ['pg'] };
+  const others = [
+    { write: ['exporter'], sources: ['*'] },
+    { node: 'db-2', write: ['vault'] },
+  ];
+  const identity = await identify([ofHosts, ...others], { sub: 'someone', host: 'db-1' });
+  expect(identity).toMatchObject({ node: 'db-1', write: ['pg', 'exporter'] });
+  expect(identity).not.toHaveProperty('sources');
+  expect(await identify([ofHosts], { host: ['db-1', 'db-2'] })).toMatchObject({
+    refused: 'forbidden',
+    message: expect.stringMatching(/differs in: .?host/),
+  });
+  expect(() => normalFormOf({ ...base, node: '{name}' })).toThrow('must be in one of the claims');
+  expect(() => normalFormOf({ ...base, node: 'db-*' })).toThrow('the name of one node');
+  expect(() => normalFormOf({ ...base, node: 'db-1', admin: true })).toThrow('reach beyond a node');
+});

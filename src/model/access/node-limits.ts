@@ -1,0 +1,81 @@
+/** Says which node an instance belongs to, and how a caller can be limited to a node (docs/access.md). */
+
+import { RegistryError } from '../errors.ts';
+import type { Command } from '../machine.ts';
+import type { Registration } from '../records.ts';
+
+export interface NodeLimit {
+  /** The name of the caller's node, in lower case. */
+  readonly node: string;
+  /**
+   * If true, the caller's token belongs to the node, and changes nothing else. If false, the node's agent has forwarded
+   * the request, which only must not remove or replace what the agent of another live node has registered.
+   */
+  readonly isOfToken: boolean;
+}
+
+/** The part of a command that limits it to a node. It needs feature level 11. */
+export interface NodeLimited {
+  readonly onNode?: NodeLimit | undefined;
+}
+
+/** What a write would touch beyond the node of its caller. */
+export interface NodeCrossing {
+  readonly subject: 'instance' | 'node' | 'session' | 'lock';
+  /** The node to which the subject belongs; `null` if it belongs to none. */
+  readonly node: string | null;
+}
+
+/**
+ * The key of the metadata that names the node of an instance which a program has registered itself, with the token of
+ * that node. It differs from `nodeKey`, because no agent checks such an instance or drains it with its node.
+ */
+export const owningNodeKey = 'manifest_owner_node';
+
+/** Returns the node whose token may change the instance, in lower case. */
+export function owningNodeOf({
+  metadata,
+  compat,
+  source,
+}: Pick<Registration, 'metadata' | 'compat' | 'source'>): string | undefined {
+  const node = compat ? compat.consul.agent : metadata[owningNodeKey];
+  return source === undefined && typeof node === 'string' && node !== '' ? node.toLowerCase() : undefined;
+}
+
+/** Returns `null` unless the caller's token belongs to a node, and `owner` is another node or none. */
+export function crossingTo(
+  limit: NodeLimit | undefined,
+  subject: NodeCrossing['subject'],
+  owner: string | undefined,
+): NodeCrossing | null {
+  return limit?.isOfToken && owner?.toLowerCase() !== limit.node ? { subject, node: owner ?? null } : null;
+}
+
+/** Returns the error for `crossingTo`. A member uses it where no command carries the limit, as with a renewal. */
+export function refusalOutsideNode(
+  limit: NodeLimit | undefined,
+  subject: NodeCrossing['subject'],
+  owner: string | undefined,
+): RegistryError | null {
+  const crossing = crossingTo(limit, subject, owner);
+  return crossing && outsideNode(limit, crossing);
+}
+
+export function outsideNode(limit: NodeLimit | undefined, { subject, node }: NodeCrossing): RegistryError {
+  if (!limit?.isOfToken) {
+    const message = `The node ${node} is alive, so the agent of another host does not remove or replace it or its services. Send the request to the agent of ${node}, or to a member.`;
+    return new RegistryError('forbidden', message);
+  }
+  const owner = node === null ? 'no node' : `the node ${node}`;
+  const fact =
+    subject === 'node'
+      ? `cannot change ${node === null ? 'anything outside it' : owner}`
+      : `the ${subject} belongs to ${owner}`;
+  const otherId = subject === 'instance' ? ', or give your own instance another id' : '';
+  const message = `This token is limited to the node ${limit.node}, and ${fact}. Use another token${otherId}.`;
+  return new RegistryError('forbidden', message);
+}
+
+export function nodeLimitOf(command: Command): NodeLimit | undefined {
+  return (command as NodeLimited).onNode;
+}

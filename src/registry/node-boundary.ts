@@ -1,0 +1,152 @@
+/**
+ * Decides whether a command reaches beyond the node of its caller. The state machine does this, so that no other write
+ * can come between the check and the change.
+ */
+
+import { crossingTo, type NodeCrossing, type NodeLimit, owningNodeOf } from '../model/access/node-limits.ts';
+import type { KeyEntry, KeyOperation } from '../model/keys/keys.ts';
+import { isOnTree, isWrite } from '../model/keys/transactions.ts';
+import type { Command, SetMaintenanceCommand } from '../model/machine.ts';
+import { nodeNameOf, silentSince, standsForNodes } from '../model/nodes/nodes.ts';
+import { isHosted } from '../model/owners.ts';
+import type { Registration } from '../model/records.ts';
+import type { InstanceKey } from '../model/service.ts';
+import type { ReadonlyCatalog } from './catalog/catalog.ts';
+import { nodeNamed } from './catalog/node-instances.ts';
+import type { InstanceDrains } from './drains/instance-drains.ts';
+import type { KeyStore } from './keys/key-store.ts';
+import type { Locks } from './locks/locks.ts';
+import type { Tombstones } from './memories.ts';
+import type { ReadonlyCopies } from './sources/copies.ts';
+
+interface State {
+  readonly catalog: ReadonlyCatalog;
+  readonly copies: ReadonlyCopies;
+  readonly tombstones: Pick<Tombstones, 'find'>;
+  readonly drains: Pick<InstanceDrains, 'restartingOf'>;
+  readonly keys: Pick<KeyStore, 'select'>;
+  readonly locks: Pick<Locks, 'claims' | 'sessions'>;
+}
+
+type Replacing = Extract<Command, { readonly type: 'register' | 'deregister' | 'set-check' }>;
+
+/** Whether the command can remove or replace an instance, or end the sessions that are bound to its checks. */
+export function canReplace(command: Command): command is Replacing {
+  return command.type === 'register' || command.type === 'deregister' || command.type === 'set-check';
+}
+
+/** Applies the rule for the requests that the agent of `node` has forwarded, whatever their token is. */
+export function crossingToLiveNode(command: Command, node: string, catalog: ReadonlyCatalog): NodeCrossing | null {
+  if (!canReplace(command)) return null;
+  const after = command.type === 'register' ? command.registration : undefined;
+  const { name, id } = command.type === 'register' ? command.registration : command;
+  for (const each of [catalog.registrationOf(name, id), after]) {
+    const other = each && (isHosted(each) || standsForNodes(name)) ? nodeNameOf(each) : undefined;
+    if (other === undefined || other.toLowerCase() === node) continue;
+    const holder = nodeNamed(catalog, other);
+    if (holder && silentSince(holder) === undefined) return { subject: 'node', node: other };
+  }
+  return null;
+}
+
+/** This class has no state of its own. */
+export class NodeBoundary {
+  readonly #state: State;
+
+  constructor(state: State) {
+    this.#state = state;
+  }
+
+  crossingOf(command: Command, limit: NodeLimit): NodeCrossing | null {
+    const { catalog, locks } = this.#state;
+    if (!limit.isOfToken) return crossingToLiveNode(command, limit.node, catalog);
+    switch (command.type) {
+      case 'register':
+        return this.#ofRegistration(command.registration, limit);
+      case 'deregister':
+      case 'set-check':
+        return this.#ofInstance(command, limit);
+      case 'resign':
+        return this.#ofInstance(command, limit, true);
+      case 'set-maintenance':
+        return this.#ofInstance(command, limit) ?? this.#ofRun(command, limit);
+      case 'set-node-maintenance':
+        return crossingTo(limit, 'node', command.node);
+      case 'create-session':
+        return crossingTo(limit, 'session', command.session.node);
+      case 'destroy-session':
+        return this.#ofSession(command.id, 'session', limit);
+      case 'transact-keys':
+        return firstOf(command.operations, (step) => this.#ofStep(step, limit));
+      case 'claim-lock':
+      case 'release-claim':
+        // The secret id is enough for a claim of no node, so that a program keeps its lock when it gets a node's token.
+        return crossingTo(limit, 'lock', locks.claims.find(command)?.node ?? limit.node);
+      case 'revoke-lock': {
+        const holder = locks.claims.firstOf(command);
+        return holder ? crossingTo(limit, 'lock', holder.node) : null;
+      }
+      default:
+        // A command without a rule here is closed to the tokens of nodes.
+        return { subject: 'instance', node: null };
+    }
+  }
+
+  #ofRegistration(registration: Registration, limit: NodeLimit): NodeCrossing | null {
+    const { name, id } = registration;
+    const crossing =
+      crossingTo(limit, 'instance', owningNodeOf(registration)) ??
+      crossingTo(limit, 'instance', nodeNameOf(registration) ?? limit.node);
+    if (crossing) return crossing;
+    const { catalog, copies, tombstones } = this.#state;
+    const listed = catalog.registrationOf(name, id);
+    // An agent's ids follow from the name of its node, so nobody can block them by registering them first.
+    if (isHosted(registration)) return listed && isHosted(listed) ? this.#ofInstance(listed, limit) : null;
+    if (standsForNodes(name)) return { subject: 'instance', node: null };
+    // A program of no node can restart with the token of its node, and then gets its drain back.
+    const isTaken = listed ?? copies.find(name, id) ?? tombstones.find(name, id)?.node;
+    return isTaken ? this.#ofInstance(registration, limit) : null;
+  }
+
+  /** A removed instance counts while its drain lasts. @param endsHandover if true, every removed instance counts */
+  #ofInstance({ name, id }: InstanceKey, limit: NodeLimit, endsHandover = false): NodeCrossing | null {
+    const { catalog, copies, tombstones } = this.#state;
+    const listed = catalog.registrationOf(name, id) ?? copies.find(name, id)?.registration;
+    if (listed) return crossingTo(limit, 'instance', owningNodeOf(listed));
+    const removed = tombstones.find(name, id);
+    return removed && (endsHandover || removed.drain || removed.kept)
+      ? crossingTo(limit, 'instance', removed.node)
+      : null;
+  }
+
+  /** A command with a run can reach the instance that has this run, whichever id the command names. */
+  #ofRun({ name, run }: SetMaintenanceCommand, limit: NodeLimit): NodeCrossing | null {
+    if (!run) return null;
+    const held = this.#state.drains.restartingOf(name).filter(({ settings }) => settings.run?.id === run.id);
+    return firstOf(held, (instance) => this.#ofInstance(instance, limit));
+  }
+
+  #ofSession(id: string, subject: NodeCrossing['subject'], limit: NodeLimit): NodeCrossing | null {
+    const lease = this.#state.locks.sessions.find(id);
+    return lease ? crossingTo(limit, subject, lease.session.node) : null;
+  }
+
+  #ofStep(step: KeyOperation, limit: NodeLimit): NodeCrossing | null {
+    if (step.verb === 'lock' || step.verb === 'unlock') return this.#ofSession(step.session, 'session', limit);
+    if (!isWrite(step)) return null;
+    // A comparison that fails changes nothing, and its client expects `false` and no error.
+    const isChanged = ({ modifyIndex }: KeyEntry): boolean =>
+      (step.verb !== 'cas' && step.verb !== 'delete-cas') || step.index === modifyIndex;
+    return firstOf(this.#state.keys.select({ key: step.key, isPrefix: isOnTree(step) }), (entry) =>
+      entry.session !== undefined && isChanged(entry) ? this.#ofSession(entry.session, 'lock', limit) : null,
+    );
+  }
+}
+
+function firstOf<T>(items: readonly T[], crossingOf: (item: T) => NodeCrossing | null): NodeCrossing | null {
+  for (const item of items) {
+    const crossing = crossingOf(item);
+    if (crossing) return crossing;
+  }
+  return null;
+}
