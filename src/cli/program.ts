@@ -61,6 +61,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     status: async () => (await import('./commands/cluster/status.ts')).addStatusCommand,
     nodes: async () => (await import('./commands/cluster/nodes.ts')).addNodesCommand,
     doctor: async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand,
+    setup: async () => (await import('./commands/cluster/setup.ts')).addSetupCommand,
     serve: async () => (await import('./commands/cluster/serve.ts')).addServeCommand,
     join: async () => (await import('./commands/cluster/join.ts')).addJoinCommand,
     agent: async () => (await import('./commands/agent.ts')).addAgentCommand,

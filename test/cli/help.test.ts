@@ -59,6 +59,7 @@ describe('help', () => {
       'status',
       'nodes',
       'doctor',
+      'setup',
       'serve',
       'join',
       'agent',

@@ -88,7 +88,7 @@ function stepOf({ node, leader, members, state }: ClusterStatus): readonly [step
   return [`Receiving the data from ${leader}`, share];
 }
 
-function summaryOf(voters: number): string {
+export function summaryOf(voters: number): string {
   if (voters === 1) return 'It is the only voter.';
   return `There are ${voters} voters.${voters % 2 === 0 ? ' Add another one: use an odd number.' : ''}`;
 }

@@ -36,7 +36,7 @@ const ofCluster = [
 ];
 export const joinOptions = (optionTable as readonly OptionSpec[]).filter(({ name }) => !ofCluster.includes(name));
 const listenFlags = ['host', 'peer-host', 'peer-port'];
-const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file', 'tls-cert', 'tls-key'];
+export const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file', 'tls-cert', 'tls-key'];
 
 /**
  * A new member shows this note if it inherits `tls: auto`. It also inherits that value from a member with certificate
@@ -44,6 +44,8 @@ const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file', 'tls-cert', 'tls
  */
 export const certificateNote =
   'note: this member gets its certificate from the CA of the cluster. If clients trust only another CA, start it with --tls-cert and --tls-key.';
+
+const digestOf = (invitation: string): string => createHash('sha256').update(invitation).digest('hex');
 
 export type JoinFlags = ServeFlags & { readonly peerAddress?: string };
 
@@ -77,26 +79,30 @@ export class InvitedMember {
     rmSync(this.#joiningFile, { force: true });
   }
 
+  hasAccepted(invitation: string): boolean {
+    const usedFile = invitationFileIn(this.#options.dataDir);
+    return existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === digestOf(invitation);
+  }
+
   /**
    * Redeems the invitation and stores the member's options. If an earlier start has redeemed it, only updates the
    * stored paths and the peer address.
+   * @param host the address on which the client ports must be free. A host agent can have the same ports on loopback.
    * @returns notes for the operator about the inherited options, or `null` if the invitation was already redeemed
    * @throws CommandError
    */
-  async accept(address: string, invitation: string): Promise<readonly string[] | null> {
-    const usedFile = invitationFileIn(this.#options.dataDir);
-    const digest = createHash('sha256').update(invitation).digest('hex');
-    if (existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === digest) {
+  async accept(address: string, invitation: string, host = this.#options.host): Promise<readonly string[] | null> {
+    if (this.hasAccepted(invitation)) {
       this.#storeNewDirectory();
       this.#storeNewAddress();
       return null;
     }
     try {
-      await prepare(this.#options);
+      await prepare({ ...this.#options, host });
       const notes = await this.#redeem(address, invitation);
       writeSecretFile(this.#joiningFile, []);
       // This file is written last, so that an interrupted first start never counts as complete.
-      writeSecretFile(usedFile, [digest]);
+      writeSecretFile(invitationFileIn(this.#options.dataDir), [digestOf(invitation)]);
       return notes;
     } catch (error) {
       throw error instanceof CommandError ? error : new CommandError((error as Error).message);

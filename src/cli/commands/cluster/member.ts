@@ -198,6 +198,8 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   const where = isLocal ? 'in another terminal on the machine of the cluster' : 'on the new machine';
   io.writeError(`To add ${node}${replaces ? ` in place of ${replaces}` : ''}, run this ${where}:\n\n`);
   io.write(`chora-manifest join ${shellWord(address)} ${token}${options}\n`);
+  // The invitation is not printed a second time, because standard error often ends up in a log.
+  if (!isLocal) io.writeError('\nTo run the member as a systemd service, write "setup" in place of "join".\n');
   io.writeError(
     `\nIt works once, until ${expires_at}, while the member at ${address} keeps running.\nKeep it secret: whoever runs it gets the cluster secret.\n`,
   );

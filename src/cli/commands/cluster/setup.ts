@@ -1,0 +1,91 @@
+import type { Command } from 'commander';
+import { isEveryInterface } from '../../../config/addresses.ts';
+import { isHostAndPort } from '../../../config/option-schemas.ts';
+import { flagOf } from '../../options/member-flags.ts';
+import { type JoinFlags, joinOptions } from '../../serve/invited-member.ts';
+import { enrolHost } from '../../setup/enrol-host.ts';
+import { isHostInvitation } from '../../setup/enrolment.ts';
+import { foundCluster } from '../../setup/found-cluster.ts';
+import { givenInvitation } from '../../setup/given-invitation.ts';
+import { joinCluster } from '../../setup/join-cluster.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+
+type SetupFlags = JoinFlags & { readonly host?: string; readonly members?: string; readonly invitationFile?: string };
+
+export function addSetupCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('setup')
+    .argument('[ADDRESS]', 'HOST:PORT of a member, as printed with the invitation')
+    .argument('[INVITATION]', 'from the first "setup", "member invite", "member replace" or "nodes invite"')
+    // The action counts the arguments, so that no error quotes an invitation.
+    .allowExcessArguments()
+    .summary('set up this machine as a member or as a host with an agent')
+    .description(
+      'Founds a secured cluster, or uses an invitation to add this machine as a member or as a host with an agent. The command ' +
+        'writes the files, enables the systemd unit, and waits until it serves. Without systemd, it prints the command to run. ' +
+        'You can repeat it after a failure. It never overwrites data, or a configuration that it did not write.',
+    )
+    .option('--host <ADDRESS>', 'address at which other machines reach this member; required to found a cluster')
+    .option('--members <COUNT>', 'number of members of a new cluster: 1, 3, 5 or 7; default 3')
+    .option('--invitation-file <FILE>', 'file with the invitation, or with the whole printed command')
+    .option('--peer-address <HOST:PORT>', 'address of an invited member for the other members, if it is behind NAT');
+  for (const spec of joinOptions) {
+    if (spec.name !== 'host' && spec.name !== 'data-dir') command.addOption(flagOf(spec).hideHelp());
+  }
+  command
+    .addHelpText(
+      'after',
+      `
+A member also takes the options of "chora-manifest join", except --data-dir.
+
+Examples:
+  Found a cluster. This prints the commands for the other two members:
+  $ chora-manifest setup --host 10.0.0.1
+
+  Add this machine as a member:
+  $ chora-manifest setup 10.0.0.1:8503 mjt_…
+
+  Run a host agent here, with the saved output of "chora-manifest nodes invite":
+  $ chora-manifest setup --invitation-file invitation.txt
+${exitCodesHelp}`,
+    )
+    .action(() =>
+      setUp(command.args, command.opts<SetupFlags>(), io).catch((error: NodeJS.ErrnoException) => {
+        if (!error.syscall) throw error;
+        throw new CommandError(error.message, exitCodes.failure, 'correct that, and repeat this command');
+      }),
+    );
+}
+
+async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): Promise<void> {
+  const { members, invitationFile, ...flags } = all;
+  const refuse = (problem: string, hint?: string) => new CommandError(problem, exitCodes.usage, hint);
+  // The unit will not see the variables of this shell, which may even belong to another cluster.
+  for (const name of Object.keys(process.env)) if (name.startsWith('MANIFEST_')) delete process.env[name];
+
+  if (args.length === 0 && invitationFile === undefined) {
+    if (!flags.host || (isEveryInterface(flags.host) && !flags.restAddress)) {
+      throw refuse(
+        'a new cluster needs the address at which other machines reach this machine, such as --host 10.0.0.1',
+        'to add this machine to a cluster instead, run the command that "member invite" or "nodes invite" prints',
+      );
+    }
+    if (flags.peerAddress) throw refuse('--peer-address is only for an invited member', 'use --host or --peer-host');
+    if (members !== undefined && !/^[1357]$/.test(members)) throw refuse('--members must be 1, 3, 5 or 7');
+    return foundCluster(flags, members === undefined ? undefined : Number(members), io);
+  }
+  const given = givenInvitation(args, invitationFile);
+  if (members !== undefined) throw refuse('--members is only for a new cluster', 'omit it');
+  if (isHostInvitation(given.invitation)) {
+    if (Object.keys(flags).length === 0) return enrolHost(given, io);
+    throw refuse(
+      'this invitation is for a host, which takes no options of a member',
+      "put the agent's settings, such as node_name or advertise_addr, into a file in /etc/consul.d",
+    );
+  }
+  if (flags.peerAddress !== undefined && !isHostAndPort(flags.peerAddress)) {
+    throw refuse('--peer-address must be HOST:PORT, such as 10.0.0.2:8503');
+  }
+  return joinCluster(given, flags, io);
+}

@@ -1,0 +1,86 @@
+import { errorText } from '../../base/text/error-text.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { allNodes, nodeOfRecord } from '../../model/nodes/nodes.ts';
+import { type IdentityRecord, matchesPattern } from '../../model/tokens.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import type { GivenInvitation } from './given-invitation.ts';
+import { InstalledAgent } from './installed-agent.ts';
+import { commandLine, run, type Show } from './service.ts';
+
+/** Sets up the host agent. A running Consul is stopped last, when all that can be checked is right. @throws CommandError */
+export async function enrolHost(given: GivenInvitation, io: CommandIo): Promise<void> {
+  const show: Show = (line) => io.writeError(`${line}\n`);
+  const agent = new InstalledAgent();
+  const { service } = agent;
+  agent.prepare();
+  const { node, services, report } = agent.dryRun();
+  show(report);
+  const earlier = agent.isEnrolled ? await validIdentityOf(agent) : null;
+  if (earlier) show(`${node} is already enrolled at ${agent.url}, so the invitation is not used.`);
+  else await agent.enrol(given, node);
+
+  const hasConsul = service.isManaged && run(['systemctl', 'is-active', 'consul']).ok;
+  const identity = earlier ?? (await service.waitFor(() => agent.identity(), show));
+  const lack = lackOfRights(identity, services);
+  if (lack && hasConsul) {
+    const hint = `${lack.fix}\nThen repeat this command. To switch without that right, stop Consul first.`;
+    throw new CommandError(`Consul keeps running, because ${lack.problem}`, exitCodes.unauthorized, hint);
+  }
+  if (lack) show(`warning: ${lack.problem}; ${lack.fix}`);
+  if (!service.isManaged) {
+    show('The files are ready, but no systemd unit can run the agent here. Stop Consul if it runs, and start this:\n');
+    return io.write(commandLine(agent.command));
+  }
+
+  try {
+    // The unit conflicts with Consul's unit, so systemd stops Consul now.
+    service.systemctl(earlier ? 'start' : 'restart');
+    await service.waitFor(() => checkRegistered(agent, node), show);
+  } catch (error) {
+    if (hasConsul) {
+      agent.undoStart();
+      service.systemctl('start', 'consul');
+      show('The agent does not serve, so Consul was started again.');
+    }
+    throw error;
+  }
+  service.systemctl('enable');
+  if (run(['systemctl', 'is-enabled', 'consul']).ok) {
+    service.systemctl('disable', 'consul');
+    show('Consul is stopped and disabled.');
+  }
+  show(`The agent serves, and ${node} is a node of the cluster. To see all nodes, run: chora-manifest nodes`);
+}
+
+/** Returns `null` if the cluster has deleted the token, as it does when it removes the node. @throws CommandError */
+async function validIdentityOf(agent: InstalledAgent): Promise<IdentityRecord | null> {
+  try {
+    return await agent.identity();
+  } catch (error) {
+    if (error instanceof CommandError && error.exitCode === exitCodes.unauthorized) return null;
+    throw new CommandError(
+      `this host is already enrolled at ${agent.url}, but cannot check its token there: ${errorText(error)}`,
+      exitCodes.unavailable,
+      `repeat this command when a member runs. To enrol the host in another cluster, delete ${agent.directory} first`,
+    );
+  }
+}
+
+function lackOfRights(
+  { name, write }: IdentityRecord,
+  services: readonly string[],
+): { readonly problem: string; readonly fix: string } | null {
+  const missing = services.filter((service) => !write.some((pattern) => matchesPattern(pattern, service)));
+  if (missing.length === 0) return null;
+  return {
+    problem: `the host's token may not write ${missing.join(', ')}`,
+    fix: `on a member, run: chora-manifest token update ${shellWord(name)} --write ${shellWord([...write, ...missing].join())}`,
+  };
+}
+
+async function checkRegistered(agent: InstalledAgent, name: string): Promise<void> {
+  const nodes = (await (await agent.client()).list(allNodes)).map((record) => nodeOfRecord(record));
+  if (nodes.some((node) => node?.name === name && !node.isSilent)) return;
+  throw new Error(`the agent has not registered ${name} yet`);
+}

@@ -1,0 +1,153 @@
+import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { parseEnv } from 'node:util';
+import { newToken } from '../../api/access/secrets.ts';
+import type { ManifestClient } from '../../client/manifest-client.ts';
+import type { IdentityRecord } from '../../model/tokens.ts';
+import { writeSecretFile } from '../../server/secret-file.ts';
+import { callAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
+import { clientFor } from '../options/connection-options.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { enrol } from './enrolment.ts';
+import type { GivenInvitation } from './given-invitation.ts';
+import { entriesOf, makePublicDirectory, run, Service } from './service.ts';
+
+/** This first line of `agent.env` is written before anything else, and marks the directory as that of `setup`. */
+const heading = '# Written by "chora-manifest setup". Put your own settings into /etc/default/chora-manifest-agent.';
+
+const textOf = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
+const variablesIn = (file: string) => parseEnv(textOf(file)) as NodeJS.Dict<string>;
+
+/** The files from which `chora-manifest-agent.service` starts the host agent of this machine. */
+export class InstalledAgent {
+  readonly service = new Service('chora-manifest-agent', 'consul');
+  readonly directory = this.service.path('/etc/manifest-agent');
+  readonly #configDir = this.service.path('/etc/consul.d');
+  readonly #dataDir = this.service.path('/var/lib/chora-manifest-agent');
+  readonly #defaultsFile = this.service.path('/etc/default/chora-manifest-agent');
+  readonly #envFile = join(this.directory, 'agent.env');
+  readonly #tokenFile = join(this.directory, 'token');
+  /** The token waits here until the enrolment is stored, so that a repetition presents the same token. */
+  readonly #pendingFile = join(this.directory, 'token.pending');
+  readonly #hadData = entriesOf(this.#dataDir).length > 0;
+
+  /** @throws CommandError if the agent was configured in another way */
+  constructor() {
+    if (entriesOf(this.directory).length > 0 && !textOf(this.#envFile).startsWith(heading)) {
+      const problem = `${this.directory} has files that "setup" did not write`;
+      throw new CommandError(problem, exitCodes.failure, 'move them away, and repeat this command');
+    }
+    const own = variablesIn(this.#defaultsFile);
+    const overriding = [
+      ...['MANIFEST_URL', 'MANIFEST_CA_FILE'].filter((name) => name in own),
+      ...(own.AGENT_OPTIONS?.match(/--(url|ca|token-file)\b/g) ?? []),
+    ];
+    if (overriding.length === 0) return;
+    throw new CommandError(
+      `${this.#defaultsFile} already connects the agent to a cluster`,
+      exitCodes.failure,
+      `to use the invitation instead, remove ${overriding.join(' and ')} from that file, and repeat this command`,
+    );
+  }
+
+  get isEnrolled(): boolean {
+    return existsSync(this.#tokenFile) && !existsSync(this.#pendingFile);
+  }
+
+  /** The variables that the unit gives to the agent. */
+  get #variables(): NodeJS.Dict<string> {
+    const files = [join(this.#configDir, 'consul.env'), this.#envFile, this.#defaultsFile];
+    return Object.assign({}, ...files.map(variablesIn));
+  }
+
+  /** The command that starts the agent as its unit would. It has no variable that may hold a secret. */
+  get command(): readonly string[] {
+    const variables = this.#variables;
+    const shown = ['MANIFEST_URL', 'MANIFEST_CA_FILE', 'MANIFEST_AGENT_NODE'].filter((name) => variables[name]);
+    const ownOptions = variables.AGENT_OPTIONS?.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [];
+    const args = [
+      ...['agent', '--config-dir', this.#configDir, '--data-dir', this.#dataDir],
+      ...(this.isEnrolled ? ['--token-file', this.#tokenFile] : []),
+      ...ownOptions.map((word) => word.replace(/(["'])(.*?)\1/g, '$2')),
+    ];
+    return ['env', ...shown.map((name) => `${name}=${variables[name]}`), ...this.service.command(args)];
+  }
+
+  prepare(): void {
+    makePublicDirectory(this.#configDir);
+    this.service.makePrivateDirectory(this.#dataDir);
+    if (this.isEnrolled) this.service.own(this.#tokenFile);
+  }
+
+  /**
+   * Lets the agent read the host's files as its own user, who may be unable to read what root can.
+   * @throws CommandError if the agent could not start, or would omit something
+   */
+  dryRun(): { readonly node: string; readonly services: readonly string[]; readonly report: string } {
+    const { ok, output } = run([...this.command, '--dry-run'], { ...process.env, ...this.#variables });
+    const node = /^node (\S+) at /.exec(output)?.[1];
+    if (ok && node) return { node, services: servicesIn(output), report: output };
+    throw new CommandError(
+      `the agent's dry run has failed, so nothing was started or stopped:\n${output.replace(/^/gm, '  ')}`,
+      exitCodes.failure,
+      'correct that, and repeat this command',
+    );
+  }
+
+  async enrol(given: GivenInvitation, node: string): Promise<void> {
+    makePublicDirectory(this.directory);
+    if (!existsSync(this.#envFile)) writePublicFile(this.#envFile, [heading]);
+    if (!existsSync(this.#pendingFile)) writeSecretFile(this.#pendingFile, [newToken()]);
+    const { ca, members } = await enrol({ ...given, node, token: textOf(this.#pendingFile).trim() });
+    const caFile = join(this.directory, 'ca.pem');
+    if (ca) writePublicFile(caFile, [ca.trim()]);
+    writePublicFile(this.#envFile, [
+      heading,
+      `MANIFEST_URL="${members.join(',')}"`,
+      ...(ca ? [`MANIFEST_CA_FILE="${caFile}"`] : []),
+      '# The token works only for this node, so the name must not follow a change of the host name.',
+      `MANIFEST_AGENT_NODE=${node}`,
+      `SETUP_OPTIONS="--token-file ${this.#tokenFile}"`,
+    ]);
+    this.service.own(this.#pendingFile);
+    renameSync(this.#pendingFile, this.#tokenFile);
+  }
+
+  /** Stops the agent. The data of a first start is deleted, so that the next start takes over Consul's data again. */
+  undoStart(): void {
+    this.service.systemctl('stop');
+    if (this.#hadData) return;
+    for (const name of entriesOf(this.#dataDir)) rmSync(join(this.#dataDir, name), { recursive: true });
+  }
+
+  get url(): string {
+    return this.#variables.MANIFEST_URL ?? '';
+  }
+
+  get #connection(): OperatorFlags {
+    return { url: this.url, ca: this.#variables.MANIFEST_CA_FILE, tokenFile: this.#tokenFile, hasTokenFlag: true };
+  }
+
+  /** Asks the members for the rights of the agent's token. */
+  async identity(): Promise<IdentityRecord> {
+    const response = await callAsOperator(this.#connection, { method: 'GET', path: '/v1/whoami' });
+    return (await json(response)) as IdentityRecord;
+  }
+
+  /** Returns a client that calls the members as the agent does. */
+  client(): Promise<ManifestClient> {
+    return clientFor({ ...this.#connection, timeout: '5s', output: 'json' });
+  }
+}
+
+/** Returns the services that a dry run lists in its table, or as taken over from Consul. */
+function servicesIn(report: string): readonly string[] {
+  const rows = report.match(/^\S+(?= {2,}\S.* {2,}\S)/gm)?.slice(1) ?? [];
+  return [...new Set([...rows, ...(report.match(/(?<=^From Consul's data: service )[^\s,]+/gm) ?? [])])];
+}
+
+function writePublicFile(file: string, lines: readonly string[]): void {
+  writeSecretFile(file, lines);
+  chmodSync(file, 0o644);
+}

@@ -1,0 +1,139 @@
+import { existsSync, lstatSync, readlinkSync, symlinkSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { shellWord } from '../../base/text/shell-word.ts';
+import type { RestRequest } from '../../client/rest/requests.ts';
+import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import { parseConfig } from '../../config/config-file.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { readSavedFile } from '../../config/saved-file.ts';
+import { schemeOf } from '../../config/security.ts';
+import type { ClusterStatus } from '../../model/service.ts';
+import { movingAway, optionsFileIn, storeOptions } from '../../server/member-files.ts';
+import { callAsOperator } from '../cluster/operator-call.ts';
+import { authoritiesWith } from '../options/authorities.ts';
+import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { pathFlags } from '../serve/invited-member.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { commandLine, entriesOf, makePublicDirectory, Service } from './service.ts';
+
+/**
+ * The member of this machine. Its options and secrets are in its data directory, and its configuration file is a link to
+ * them. So a member that has lost its disk cannot start, where it might otherwise found a second, empty cluster.
+ */
+export class InstalledMember {
+  readonly service = new Service('manifest', 'manifest');
+  readonly config = this.service.path('/etc/manifest/manifest.json');
+  readonly dataDir = this.service.path('/var/lib/manifest');
+  readonly backupDir = this.service.path('/var/backups/manifest');
+  readonly optionsFile = optionsFileIn(this.dataDir);
+  /** Whether a member has been set up here before, even if its data is gone. */
+  readonly wasLinked: boolean;
+
+  /** @throws CommandError if the machine has another configuration */
+  constructor() {
+    const { config } = this;
+    const found = lstatSync(config, { throwIfNoEntry: false });
+    this.wasLinked = found !== undefined;
+    if (!found || (found.isSymbolicLink() && resolve(dirname(config), readlinkSync(config)) === this.optionsFile))
+      return;
+    throw new CommandError(
+      `${config} exists, and "setup" did not write it`,
+      exitCodes.failure,
+      'if its member has left the cluster or is being replaced, stop that member, move the file away, and repeat this command',
+    );
+  }
+
+  get options(): MemberOptions {
+    return memberOptionsFrom({ config: this.optionsFile });
+  }
+
+  /** @throws CommandError unless the data directory is empty */
+  refuseData(): void {
+    if (entriesOf(this.dataDir).length === 0) return;
+    throw new CommandError(
+      `${this.dataDir} has data that is not from this command`,
+      exitCodes.failure,
+      'to complete an earlier "setup", repeat it with its original arguments. If the member of this data has left the cluster ' +
+        `or is being replaced, stop it, run this, and repeat the command:\n  ${movingAway(this.dataDir).command}`,
+    );
+  }
+
+  /**
+   * Adds `flags` to the stored options, so that a repetition can correct the cause of a failure.
+   * @param isFinal whether the member is in use, and only its operator may change its options
+   * @throws CommandError
+   */
+  store(flags: ServeFlags, isFinal: boolean): void {
+    const file = this.optionsFile;
+    const exists = existsSync(file);
+    const stored = (exists ? parseConfig(readSavedFile(file), file, () => {}) : {}) as Record<string, unknown>;
+    const changes = Object.entries(givenFlags(flags))
+      .map(([name, value]) => [name, value && pathFlags.includes(name) ? resolve(value) : value] as const)
+      .filter(([name, value]) => String(stored[name]) !== value);
+    if (changes.length === 0) return;
+    if (isFinal) {
+      throw new CommandError(
+        `this member is already set up, with another value of ${changes.map(([name]) => `--${name}`).join(', ')}`,
+        exitCodes.usage,
+        `to change an option, edit ${file}, and restart the member`,
+      );
+    }
+    memberOptionsFrom({ ...flags, ...(exists && { config: file }) });
+    storeOptions(this.dataDir, { ...stored, ...Object.fromEntries(changes) });
+  }
+
+  /**
+   * Gives the files to the member's user, starts the member, and waits until it has its place in the cluster.
+   * @returns `null` if the operator has to start the member
+   * @throws CommandError
+   */
+  async start(verb: 'start' | 'restart', io: CommandIo): Promise<ClusterStatus | null> {
+    const { service, config, dataDir, options } = this;
+    for (const name of ['.', ...entriesOf(dataDir)]) service.own(join(dataDir, name));
+    if (options.backupDir) service.makePrivateDirectory(options.backupDir);
+    makePublicDirectory(dirname(config));
+    if (!this.wasLinked) symlinkSync(this.optionsFile, config);
+    const status = () => this.call<ClusterStatus>({ method: 'GET', path: '/v1/cluster' });
+    if (service.isManaged) {
+      io.writeError(`Starting ${options.nodeId} as ${service.unit}.service.\n`);
+      service.systemctl('enable');
+      service.systemctl(verb);
+    } else if (!(await status().catch(() => null))) {
+      io.writeError(`The files are ready, but no systemd unit can run ${options.nodeId} here. Start it with:\n\n`);
+      io.write(commandLine(service.command(['serve', '--config', config])));
+      return null;
+    }
+    return service.waitFor(
+      async () => checkJoined(await status(), options),
+      (line) => io.writeError(`${line}\n`),
+    );
+  }
+
+  /** Sends a request to this member as its admin. */
+  async call<T>(request: RestRequest): Promise<T> {
+    const { options, config } = this;
+    const address = addressOf(isEveryInterface(options.host) ? 'localhost' : options.host, options.restPort);
+    // An operator's own certificate usually has only the name that the member advertises.
+    const url = options.tlsCert ? options.restAddress : `${schemeOf(options)}://${address}`;
+    const ofMember = { ca: authoritiesWith(options.clusterSecrets ?? []), token: undefined, isForWrites: false };
+    const response = await callAsOperator({ url, config, ofMember }, request);
+    return (request.method === 'DELETE' ? undefined : await json(response)) as T;
+  }
+
+  get nextStep(): string {
+    const config = this.service.isPersonal ? ` --config ${shellWord(this.config)}` : '';
+    return `To add a host with an agent, run this here: chora-manifest nodes invite NAME --write SERVICE,…${config}\n`;
+  }
+}
+
+/** @throws Error that says what the member still waits for */
+function checkJoined(status: ClusterStatus, { nodeId, replaces, peers }: MemberOptions): ClusterStatus {
+  const own = status.members.find(({ id }) => id === nodeId);
+  const hasRole = own?.member_role === 'voter' ? own.voter : own?.lag === 0;
+  if (status.leader && hasRole && !status.members.some(({ id }) => id === replaces)) return status;
+  const unreached = `Check that the members can connect to ${peers.get(nodeId)}, or correct that address with --peer-address.`;
+  const advice = status.cluster_identity === null ? unreached : (status.advice ?? '');
+  throw new Error(`${nodeId} does not serve yet. ${advice}`.trim());
+}

@@ -1,0 +1,55 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { existsSync, readFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
+import { parseAddress } from '../../transport/address.ts';
+import { summaryOf } from '../cluster/join-progress.ts';
+import { InvitedMember, type JoinFlags } from '../serve/invited-member.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import type { GivenInvitation } from './given-invitation.ts';
+import { InstalledMember } from './installed-member.ts';
+
+/** Sets up a further member, or the replacement of a member. @throws CommandError */
+export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: CommandIo): Promise<void> {
+  const { address, invitation } = given;
+  const member = new InstalledMember();
+  const { dataDir, backupDir, optionsFile, service } = member;
+  // Only root can create the backup directory that the cluster passes on.
+  const invited = new InvitedMember({ ...(service.isPersonal && { backupDir }), ...flags, dataDir });
+  const storedText = () => (existsSync(optionsFile) ? readFileSync(optionsFile, 'utf8') : '');
+  const before = storedText();
+  const isNew = !invited.hasAccepted(invitation);
+  if (isNew) {
+    member.refuseData();
+    service.makePrivateDirectory(dataDir);
+  }
+  if (isNew || invited.isJoining) {
+    const notes = await invited.accept(address, invitation, flags.host ? undefined : await addressTowards(address));
+    for (const note of notes ?? []) io.writeError(`${note}\n`);
+  }
+  member.store(flags, !invited.isJoining);
+
+  const status = await member.start(storedText() === before ? 'start' : 'restart', io);
+  if (!status) return;
+  invited.joined();
+  const { replaces } = member.options;
+  const voters = status.members.filter(({ voter }) => voter).length;
+  io.writeError(`${status.node} has joined the cluster. ${summaryOf(voters)}\n`);
+  if (replaces) io.writeError(`${replaces} has left the cluster. If it still runs, stop it for good.\n`);
+  else if (voters % 2 === 1) io.writeError(member.nextStep);
+}
+
+/** Returns the address from which this machine reaches `address`, if there is a route. It sends no packet there. */
+async function addressTowards(address: string): Promise<string | undefined> {
+  const { host, port } = parseAddress(address);
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
+  try {
+    socket.connect(port, host);
+    await once(socket, 'connect');
+    return socket.address().address;
+  } catch {
+    return undefined;
+  } finally {
+    socket.close();
+  }
+}

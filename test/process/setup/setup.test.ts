@@ -1,0 +1,191 @@
+/** Each test builds on those before it. They need root, because they give files to another user. */
+
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { blocksIn, sectionOf } from '../recipes/pages.ts';
+import { call } from '../rest.ts';
+import { waitFor } from '../wait-for.ts';
+import { asNobody, canRunAsNobody, Machine, type Result } from './machine.ts';
+
+const network = `127.${randomInt(1, 255)}.${randomInt(255)}.`;
+const config = 'etc/manifest/manifest.json';
+const secret = 'var/lib/manifest/cluster-secret';
+const machines: Machine[] = [];
+afterAll(() => Promise.all(machines.map((machine) => machine.close())));
+
+function newMachine(options?: { hasSystemd: boolean }): Machine {
+  const machine = new Machine(options);
+  machines.push(machine);
+  return machine;
+}
+
+async function succeeds(machine: Machine, command: string): Promise<Result> {
+  const result = await machine.run(command);
+  expect(result.code, result.err).toBe(0);
+  expect(result.err).not.toMatch(/m[jn]t_/);
+  return result;
+}
+
+async function fails(machine: Machine, command: string, problem: string): Promise<string> {
+  const { code, out, err } = await machine.run(command);
+  expect(err).toContain(problem);
+  expect(out + err).not.toMatch(/m[jn]t_|\n +at /);
+  expect(code).not.toBe(0);
+  return err;
+}
+
+/** Puts a foreign file in the way, and checks that the command fails and leaves the file alone. */
+async function failsWith(machine: Machine, command: string, file: string, problem: string, text = 'x'): Promise<void> {
+  machine.write(file, text);
+  await fails(machine, command, problem);
+  expect([machine.read(file), machine.access(file)]).toEqual([text, 'root 644']);
+  machine.remove(file);
+}
+
+const until = (what: string, look: () => Promise<boolean>) =>
+  waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, everyMs: 300, what });
+
+function addService(machine: Machine, host: number): void {
+  const settings = { node_name: `db-${host}`, client_addr: `${network}${host}`, advertise_addr: `10.0.0.${host}` };
+  machine.write('etc/consul.d/pg.json', JSON.stringify({ ...settings, service: { name: 'pg', port: 5432 } }));
+}
+
+const servesPg = (host: number) =>
+  until(`pg on db-${host}`, async () => {
+    const { body } = await call(`http://${network}${host}:8500`, 'GET', '/v1/catalog/service/pg?consistent');
+    return JSON.stringify(body).includes(`"db-${host}"`);
+  });
+
+describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every user can read)', () => {
+  const [shown = ''] = blocksIn(sectionOf('linux.md', 'Set up three members'), 'sh');
+  const found = shown.trim().replace('10.0.0.', network);
+  let first: Machine;
+  let second: Machine;
+  let joins: string[] = [];
+  const admin = async (command: string) =>
+    (await succeeds(second, `chora-manifest ${command} --config ${config}`)).out.trim();
+  beforeAll(() => {
+    [first, second] = [newMachine(), newMachine()];
+  });
+
+  test('founds a secured cluster after a failure at each step', async () => {
+    await fails(first, `${asNobody} ${found}`, 'with sudo');
+    await failsWith(first, found, config, 'did not write it');
+    await failsWith(first, found, 'var/lib/manifest/data', 'has data');
+    const other = createServer().listen(8503, `${network}1`);
+    onTestFinished(() => void other.close());
+    await once(other, 'listening');
+    await fails(first, found, 'port 8503 is in use');
+    other.close();
+    await failsWith(first, found, 'var/backups', 'ENOTDIR');
+    const firstSecret = first.read(secret);
+    for (const verb of ['enable', 'start']) {
+      first.write(`run/fail-${verb}-manifest`);
+      await fails(first, found, 'journalctl -u manifest');
+    }
+    joins = (await succeeds(first, `MANIFEST_REST_PORT=1 ${found} --datacenter eu`)).out.trim().split('\n');
+
+    expect([joins.length, first.read(secret), first.has('run/manifest.enabled')]).toEqual([2, firstSecret, true]);
+    expect([secret, config].map((file) => first.access(file))).toEqual(['service 600', 'service 600']);
+    for (const name of ['lib', 'backups']) expect(first.access(`var/${name}/manifest`)).toBe('service 700');
+    await fails(first, `${found} --datacenter us`, 'another value of --datacenter');
+  });
+
+  test('adds a member after failures that follow the use of its invitation', async () => {
+    const join = `${joins[0]} --host ${network}2`;
+    await failsWith(second, join, 'var/lib/manifest/data', 'has data');
+    await failsWith(second, `${join} --backup-dir file/backups`, 'file', 'ENOTDIR');
+    expect(second.read(secret)).toBe(first.read(secret));
+    second.write('run/fail-restart-manifest');
+    await fails(second, `${join} --backup-dir backups`, 'journalctl');
+    expect((await succeeds(second, join)).err).toContain('node-2 has joined the cluster. There are 2 voters.');
+
+    const pid = second.read('run/manifest.active');
+    await succeeds(second, join);
+    expect(second.read('run/manifest.active')).toBe(pid);
+    expect(JSON.parse(second.read(config))).toMatchObject({
+      secure: true,
+      datacenter: 'eu',
+      'mass-silence-grace': 600,
+    });
+    expect(['etc/manifest', secret, 'backups'].map((path) => second.access(path))).toEqual([
+      'root 755',
+      'service 600',
+      'service 700',
+    ]);
+    await fails(second, found, 'has data');
+  });
+
+  test('renews the missing invitation, and prints a working command for a user without root and systemd', async () => {
+    const third = newMachine({ hasSystemd: false });
+    third.write('invitation', (await succeeds(first, found)).out);
+    await fails(third, `${asNobody} ${joins[1]} --host ${network}3`, 'does not accept the invitation');
+    const join = `${asNobody} chora-manifest setup --invitation-file invitation --host ${network}3`;
+    third.start(`${asNobody} ${(await succeeds(third, join)).out}`);
+    await until('three voters', async () => JSON.parse(await admin('status -o json')).failures_tolerated === 1);
+    expect((await succeeds(first, found)).out).toBe('');
+  });
+
+  test('replaces a founder that has lost its disk, and founds no second cluster', async () => {
+    await succeeds(first, 'systemctl stop manifest');
+    first.remove('var/lib/manifest');
+    await fails(first, 'sh run/manifest.sh', 'manifest.json');
+    await fails(first, found, 'member replace');
+    const printed = await waitFor(() => admin('member replace node-1'), { timeoutMs: 60_000, what: 'a new leader' });
+    first.write('invitation', printed);
+    const { err } = await succeeds(first, `chora-manifest setup --invitation-file invitation --host ${network}1`);
+    expect(err).toMatch(/node-4 has joined the cluster. There are 3 voters.\nnode-1 has left/);
+    expect(first.read('run/journal')).not.toContain(first.read(secret).trim());
+  });
+
+  test("replaces Consul on a member's machine, and keeps Consul running through each failure", async () => {
+    const enrol = await admin('nodes invite db-7 --write shop');
+    const consul = () => ['active', 'enabled'].filter((state) => first.has(`run/consul.${state}`));
+    await succeeds(first, 'systemctl enable consul; systemctl start consul');
+    addService(first, 7);
+    await failsWith(first, enrol, 'etc/manifest-agent/token', 'did not write');
+    await failsWith(first, enrol, 'etc/default/chora-manifest-agent', 'remove MANIFEST_URL', 'MANIFEST_URL=x');
+    first.write('etc/consul.d/only-root.json', '{}', 0o600);
+    await fails(first, enrol, 'only-root.json');
+    first.remove('etc/consul.d/only-root.json');
+    await fails(first, enrol.replace(':8500', ':8509'), ':8509');
+    // The only use of the invitation is spent, and the response cannot be stored.
+    await failsWith(first, enrol, 'etc/manifest-agent/ca.pem/file', 'EISDIR');
+    first.remove('etc/manifest-agent/ca.pem');
+    const refusal = await fails(first, enrol, 'may not write pg');
+    expect(consul()).toEqual(['active', 'enabled']);
+    await admin(`${/token update .*/.exec(refusal)}`);
+    first.write('run/fail-start-chora-manifest-agent');
+    await fails(first, enrol, 'Consul was started again');
+    expect([consul(), first.has('run/chora-manifest-agent.enabled')]).toEqual([['active', 'enabled'], false]);
+
+    const { err } = await succeeds(first, enrol);
+    expect([consul(), first.has('run/chora-manifest-agent.enabled')]).toEqual([[], true]);
+    await servesPg(7);
+    const access = ['token', 'ca.pem', 'agent.env'].map((name) => first.access(`etc/manifest-agent/${name}`));
+    expect(access).toEqual(['service 600', 'root 644', 'root 644']);
+    expect(err + first.read('run/journal')).not.toContain(first.read('etc/manifest-agent/token').trim());
+  });
+
+  test('enrols a host again after its token was deleted, and prints a working command without systemd', async () => {
+    const host = newMachine({ hasSystemd: false });
+    const [invite = ''] = blocksIn(sectionOf('host-agent.md', 'Set up a host'), 'sh');
+    const enrol = await admin(invite.trim().replace('chora-manifest ', ''));
+    addService(host, 8);
+    await succeeds(host, enrol);
+    const token = host.read('etc/manifest-agent/token').trim();
+    await admin(`token delete ${JSON.parse(await admin(`whoami -o json --token ${token}`)).name}`);
+    host.start((await succeeds(host, enrol)).out);
+    await servesPg(8);
+    expect(host.read('etc/manifest-agent/token')).not.toContain(token);
+  });
+
+  test('founds a cluster without systemd, and prints the invitations once the member runs', async () => {
+    const machine = newMachine({ hasSystemd: false });
+    const command = `chora-manifest setup --host ${network}9`;
+    machine.start((await succeeds(machine, `${command} --members 5`)).out);
+    await until('four invitations', async () => (await machine.run(command)).out.match(/ mjt_/g)?.length === 4);
+  });
+});
