@@ -78,8 +78,8 @@ test.skipIf(spawnSync('systemd-analyze', ['--version']).status !== 0)(
 );
 
 test('the installation on Linux starts a member that saves backups and stops cleanly', async () => {
-  const [prepare, createSecrets, start, check] = blocksOf('linux.md', 'sh');
-  await run(`${prepare}${createSecrets}`);
+  const [prepare, start] = blocksIn(sectionOf('linux.md', 'Without setup'), 'sh');
+  await run(prepare);
   const [rest, grpc, peer] = await freePorts(3);
   const shown = JSON.parse(local(blocksOf('linux.md', 'json')[0]));
   const addresses = { host: '127.0.0.1', 'rest-port': rest, 'grpc-port': grpc, 'peer-port': peer };
@@ -98,7 +98,9 @@ test('the installation on Linux starts a member that saves backups and stops cle
     what: 'a scheduled backup',
   });
   expect((await readBackup(join(backups, backup))).meta.membership.voters).toEqual(['node-1']);
-  expect(await run(check)).toMatch(/^1 of 1 member, leader node-1/);
+  expect(await run('chora-manifest status --config /etc/manifest/manifest.json')).toMatch(
+    /^1 of 1 member, leader node-1/,
+  );
   const callSecured = await securedCalls(rest);
   expect((await callSecured('GET', '/v1/metrics')).text).toMatch(/^manifest_backup_age_seconds \d/m);
   member.kill('SIGTERM');
@@ -138,7 +140,7 @@ test('a member that joined with an invitation rejoins with an empty data directo
   const stop = await start(1, `${invitation.trim()} ${portOptions(1)} --data-dir ${data} --rejoin true`);
   await stop();
 
-  await run(blocksIn(sectionOf('linux.md', 'Run an invited member'), 'sh')[0]);
+  await run('ln -sf /var/lib/manifest/options.json /etc/manifest/manifest.json');
   await run(blocksOf('members.md', 'sh').find((block) => block.includes('systemctl restart')));
   rmSync(data, { recursive: true });
   await start(1, `chora-manifest serve --config ${config}`);
@@ -146,8 +148,8 @@ test('a member that joined with an invitation rejoins with an empty data directo
 
 test('after the steps for a lost majority, the unit serves the old data without the lost members', async () => {
   await run('rm -rf /etc/manifest /var/lib/manifest');
-  const [prepare, createSecrets] = blocksOf('linux.md', 'sh');
-  await run(`${prepare}${createSecrets}`);
+  const [prepare] = blocksIn(sectionOf('linux.md', 'Without setup'), 'sh');
+  await run(prepare);
   const secret = readFileSync(local('/etc/manifest/cluster-secret'), 'utf8').trim();
   const env = { MANIFEST_CLUSTER_ID: 'manifest', MANIFEST_CLUSTER_SECRET: secret };
   const cluster = await Cluster.start({ manual: true, env });

@@ -101,9 +101,9 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
   });
 
   test('the unit of the member serves the first registration of the tutorial', async () => {
-    const page = read('docs/linux.md');
-    const [prepare, createSecret, start] = blocksIn(page, 'sh');
-    await root.run(`${prepare}${createSecret}`);
+    const page = sectionOf('linux.md', 'Without setup');
+    const [prepare, start] = blocksIn(page, 'sh');
+    await root.run(prepare);
     const options = { ...JSON.parse(blocksIn(page, 'json')[0] ?? ''), peers: 'node-1=10.0.0.1:8503' };
     writeInto(root.path, 'etc/manifest/manifest.json', JSON.stringify(options));
     await root.run(adapted(start ?? '', { ' --now': '' }));
@@ -135,7 +135,7 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
   });
 
   test('the unit of the agent runs beside the member, runs a script check, and reloads', async () => {
-    const section = sectionOf('host-agent.md', 'A secured cluster');
+    const section = sectionOf('linux.md', 'Without setup');
     const variables = adapted(blocksIn(section, 'ini')[0] ?? '', {
       ',https://10.0.0.2:8500,https://10.0.0.3:8500': '',
     });
@@ -145,10 +145,7 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
     await configure('consul.hcl', 'node_name = "db-1"\nbind_addr = "10.0.0.1"\nenable_local_script_checks = true');
     const check = 'check { args = ["chora-manifest", "--version"], interval = "5s" }';
     await configure('pg.hcl', `service { name = "pg", port = 5432, ${check} }`);
-    const start = blocksIn(sectionOf('host-agent.md', 'Switch one host'), 'sh').find((block) =>
-      block.includes('enable'),
-    );
-    await root.run(adapted(start ?? '', { 'systemctl disable --now consul && ': '', ' --now': '' }));
+    await root.run(adapted(`${/systemctl enable --now chora[\w-]+/.exec(section)}`, { ' --now': '' }));
     agent = root.startUnit('chora-manifest-agent');
     await untilPrinted(cli('get pg'), /^pg +\S+ +up /m);
     const request = `exec 3<>/dev/tcp/127.0.0.1/8500

@@ -9,7 +9,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import { clusterSecret, fastProgram, patientRequests } from './cluster.ts';
 import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from './python.ts';
-import { blocksIn, sectionOf } from './recipes/pages.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -74,7 +73,7 @@ test.runIf(process.platform === 'linux')('the commands that change members work 
   const invited = start(6, accept?.replace('mjt_…', `${/mjt_\S+/.exec(await run(invite))}`));
   await servesWithToken(6);
   await stop(invited);
-  await run(blocksIn(sectionOf('linux.md', 'Run an invited member'), 'sh')[0]);
+  await run('ln -sf /var/lib/manifest/options.json /etc/manifest/manifest.json');
   start(6, 'env -u MANIFEST_DATA_DIR chora-manifest serve --config /etc/manifest/manifest.json');
   await servesWithToken(6);
   await until('five voters', async () => (await call(url(1), 'GET', '/v1/cluster')).body.failures_tolerated === 2);
