@@ -75,7 +75,7 @@ function lackOfRights(
   if (missing.length === 0) return null;
   return {
     problem: `the host's token may not write ${missing.join(', ')}`,
-    fix: `on a member, run: chora-manifest token update ${shellWord(name)} --write ${shellWord([...write, ...missing].join())}`,
+    fix: `on a member, run: chora-manifest token update ${shellWord(name)} --add-write ${shellWord(missing.join())}`,
   };
 }
 

@@ -59,6 +59,7 @@ export async function foundCluster(flags: ServeFlags, members: number | undefine
   }
   if (invitations.length > 0) {
     io.writeError('On the machine of each further member, run one of these commands as root:\n\n');
+    io.protectOutput?.();
     for (const { address, token } of invitations) io.write(commandLine(['chora-manifest', 'setup', address, token]));
     io.writeError('\nKeep them secret. Each works once, for an hour. To get new ones, repeat this command.\n');
   }
