@@ -66,6 +66,7 @@ test.each([
   ['status', 'm2'],
   ['list', 'manifest'],
   ['token list', 'host'],
+  ['nodes invite db-* --write pg', 'mnt_'],
   ['member token', adminToken],
   ['ca', 'BEGIN CERTIFICATE'],
 ])('"%s" finds the member of its machine', async (line, shown) => {
@@ -103,7 +104,7 @@ test('sends no found secret to a given address, or to another cluster at the def
   );
   const here = await machine(other.url);
   here.installMember();
-  await here.run(`token list --url ${other.url}`);
+  await here.run(`nodes invitations --url ${other.url}`);
   await here.run('token list', { MANIFEST_URL: other.url });
   await here.run('token list');
   expect(other.requests.map(({ headers }) => headers.authorization)).toEqual([undefined, undefined, undefined]);
