@@ -2,14 +2,13 @@ import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
-import { newToken } from '../../api/access/secrets.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 import { writeSecretFile } from '../../server/secret-file.ts';
 import { callAsOperator, type OperatorFlags } from '../cluster/operator-call.ts';
 import { clientFor } from '../options/connection-options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { enrol } from './enrolment.ts';
+import { enrol, newHostToken } from './enrolment.ts';
 import type { GivenInvitation } from './given-invitation.ts';
 import { entriesOf, makePublicDirectory, run, Service } from './service.ts';
 
@@ -98,7 +97,7 @@ export class InstalledAgent {
   async enrol(given: GivenInvitation, node: string): Promise<void> {
     makePublicDirectory(this.directory);
     if (!existsSync(this.#envFile)) writePublicFile(this.#envFile, [heading]);
-    if (!existsSync(this.#pendingFile)) writeSecretFile(this.#pendingFile, [newToken()]);
+    if (!existsSync(this.#pendingFile)) writeSecretFile(this.#pendingFile, [newHostToken()]);
     const { ca, members } = await enrol({ ...given, node, token: textOf(this.#pendingFile).trim() });
     const caFile = join(this.directory, 'ca.pem');
     if (ca) writePublicFile(caFile, [ca.trim()]);
