@@ -316,9 +316,16 @@ export class RandomLog {
     ],
     'update-token': [
       1,
-      () => {
-        const name = this.random.oneOf(tokenNames);
-        return { name, hash: hashOfToken(name), write: ['web'], admin: false, updates: this.random.integer(2) };
+      (state) => {
+        const other = this.random.oneOf(tokenNames);
+        const { name = other, updates = 0 } = state.tokens.all()[0] ?? {};
+        return {
+          name,
+          hash: hashOfToken(name),
+          write: ['web'],
+          admin: false,
+          updates: this.random.integer(4) === 0 ? 7 : updates,
+        };
       },
     ],
     'invite-nodes': [
@@ -328,9 +335,10 @@ export class RandomLog {
     'revoke-node-invitation': [1, () => ({ id: this.#someHash().slice(0, 12) })],
     'enrol-node': [
       2,
-      () => {
-        const name = this.random.oneOf(tokenNames);
-        return { invitation: this.#someHash(), node: name, name, hash: hashOfToken(name) };
+      (state) => {
+        const name = `host-${this.random.oneOf(tokenNames)}`;
+        const { hash = this.#someHash() } = state.nodeInvitations.all().at(-1) ?? {};
+        return { invitation: hash, node: name, name, hash: hashOfToken(name) };
       },
     ],
     'delete-token': [2, () => ({ name: this.random.oneOf(tokenNames) })],

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { pino } from 'pino';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Right } from '../../../src/api/access/access.ts';
 import { consulRoutes } from '../../../src/api/consul/routes.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
@@ -79,15 +79,6 @@ beforeAll(async () => {
     'of the cluster secret': adminToken,
   };
   await member.remove('revoked');
-  // The drain of an unknown node gets 404 before any right is checked.
-  const node = { name: target.id, address: '10.0.0.7', meta: metadata, version: '1.0.0' };
-  const hosted = await member.ask(adminToken, 'PUT', hostedPath, {
-    node,
-    service: null,
-    checks: [],
-    maintenance: null,
-  });
-  expect(hosted.status).toBe(200);
   const isExpired = async () => (await member.ask(tokens.expired, 'GET', '/v1/whoami')).status === 401 || undefined;
   await waitFor(isExpired, { timeoutMs: 10_000, what: 'the expiry' });
 
@@ -105,6 +96,19 @@ beforeAll(async () => {
     await member.stop();
     directory.remove();
   };
+});
+
+// The test of `removeNode` removes the node if it has become silent.
+beforeEach(async () => {
+  // The drain of an unknown node gets 404 before any right is checked.
+  const node = { name: target.id, address: '10.0.0.7', meta: metadata, version: '1.0.0' };
+  const hosted = await member.ask(adminToken, 'PUT', hostedPath, {
+    node,
+    service: null,
+    checks: [],
+    maintenance: null,
+  });
+  expect(hosted.status).toBe(200);
 });
 
 /** Calls with each token. The tokens that must be refused go first, while the instance exists, and must not change it. */
