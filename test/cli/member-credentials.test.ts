@@ -16,9 +16,9 @@ const program = await createProgram({ ...output, readInput: () => new Uint8Array
 
 function leavesOf(command: Command, parents: readonly string[]): [string, Command][] {
   const words = [...parents, command.name()];
-  return command.commands.length > 0
-    ? command.commands.flatMap((each) => leavesOf(each, words))
-    : [[words.join(' '), command]];
+  const below = command.commands.flatMap((each) => leavesOf(each, words));
+  // `nodes` has subcommands, and also runs by itself.
+  return below.length > 0 && command.name() !== 'nodes' ? below : [[words.join(' '), command], ...below];
 }
 
 /**
@@ -71,8 +71,12 @@ const runs: Readonly<Record<string, readonly [args: string, exitCode?: number]>>
   'member remove': ['nobody', 3],
   'member drain': ['node-1 --undo'],
   'member transfer-leader': ['node-1'],
+  'nodes invite': ['db-1'],
+  'nodes revoke': ['0123456789ab', 3],
+  'nodes remove': ['nobody', 3],
   snapshot: [`save ${join(directory.path, 'backup')}`],
   'token create': ['made --read'],
+  'token update': ['made --backup'],
   'token delete': ['made'],
   watch: ['--initial'],
 };

@@ -15,7 +15,7 @@ import { caOf } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import { addServiceRightOptions, type RightFlags, rightsIn } from '../../options/right-flags.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
 
 type OutputFlags = OperatorFlags & { readonly output: OutputFormat };
@@ -114,7 +114,12 @@ async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise
     .concat('\n');
   const body = { nodes, write, environments, read_keys, write_keys, uses: Number(flags.uses), valid_seconds, ca };
   parseNodeInvitationRequest(body);
-  const created = (await json(await callAsOperator(flags, { method: 'POST', path, body }))) as CreatedNodeInvitation;
+  const response = await callAsOperator(flags, { method: 'POST', path, body }).catch((error: unknown) => {
+    if (!(error instanceof CommandError) || error.exitCode !== exitCodes.notFound) throw error;
+    const hint = 'give --url the address of a member, and upgrade all members first: see docs/upgrade.md';
+    throw new CommandError('a gateway or a member of an earlier release cannot invite hosts', exitCodes.failure, hint);
+  });
+  const created = (await json(response)) as CreatedNodeInvitation;
   const { id, address, invitation, uses_left, expires_at } = created;
   const data = await renderData(created, flags.output);
   io.protectOutput?.();

@@ -1,6 +1,7 @@
 import { json } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { isUnknownRight } from '../../../client/older-errors.ts';
+import { RegistryError } from '../../../model/errors.ts';
 import {
   type CreatedToken,
   type Rights,
@@ -41,6 +42,8 @@ const fieldsOfFlags = new Map<string, keyof Rights>([
 ]);
 
 const clearable = [...fieldsOfFlags.keys()].join(', ');
+
+const upgradeHint = 'upgrade all members first: see docs/upgrade.md';
 
 const tenYearsMs = 3_660 * 86_400_000;
 
@@ -209,7 +212,11 @@ async function update(name: string, flags: UpdateFlags, io: CommandIo): Promise<
   }
   parseRequest(tokenUpdate, body);
   const path = `/v1/tokens/${parseRequest(tokenName, name, 'NAME')}`;
-  const updated = (await json(await callAsOperator(flags, { method: 'PATCH', path, body }))) as TokenRecord;
+  const response = await callAsOperator(flags, { method: 'PATCH', path, body }).catch((error: unknown) => {
+    if (!(error instanceof RegistryError) || error.code !== 'method_not_allowed') throw error;
+    throw new CommandError('The member cannot update tokens.', exitCodes.failure, upgradeHint);
+  });
+  const updated = (await json(response)) as TokenRecord;
   io.write(`The token ${name} now has these rights: ${rightsText(updated)}.\n`);
 }
 
@@ -238,9 +245,5 @@ async function withdraw(asked: TokenRequest, flags: OperatorFlags): Promise<Comm
 function tooOld({ read_keys, write_keys, sources, node }: Rights, outcome: string): CommandError {
   const earlierOptions = read_keys || write_keys ? '--read-keys and --write-keys' : '--environment and --backup';
   const options = node ? '--node' : sources ? '--source' : earlierOptions;
-  return new CommandError(
-    `The member does not support ${options}. ${outcome}`,
-    exitCodes.failure,
-    'upgrade all members first: see docs/upgrade.md',
-  );
+  return new CommandError(`The member does not support ${options}. ${outcome}`, exitCodes.failure, upgradeHint);
 }
