@@ -57,15 +57,17 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     lock: async () => (await import('./commands/locks/lock.ts')).addLockCommand,
     locks: async () => (await import('./commands/locks/locks.ts')).addLocksCommand,
   },
-  Cluster: {
-    status: async () => (await import('./commands/cluster/status.ts')).addStatusCommand,
-    nodes: async () => (await import('./commands/cluster/nodes.ts')).addNodesCommand,
-    doctor: async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand,
+  'Running servers': {
     setup: async () => (await import('./commands/cluster/setup.ts')).addSetupCommand,
     serve: async () => (await import('./commands/cluster/serve.ts')).addServeCommand,
     join: async () => (await import('./commands/cluster/join.ts')).addJoinCommand,
     agent: async () => (await import('./commands/agent.ts')).addAgentCommand,
     gateway: async () => (await import('./commands/cluster/gateway.ts')).addGatewayCommand,
+  },
+  Cluster: {
+    status: async () => (await import('./commands/cluster/status.ts')).addStatusCommand,
+    nodes: async () => (await import('./commands/cluster/nodes.ts')).addNodesCommand,
+    doctor: async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand,
     member: async () => (await import('./commands/cluster/member.ts')).addMemberCommand,
     snapshot: async () => (await import('./commands/cluster/snapshot.ts')).addSnapshotCommand,
     recover: async () => (await import('./commands/cluster/snapshot.ts')).addRecoverCommand,
