@@ -38,6 +38,7 @@ const skipped = new Set([
   'SourceInstances.#catalog',
   'Copies.#revisions',
   // These fields are other names for parts of the executor.
+  'NodeBoundary.#state',
   'RegistryState.position',
   'RegistryState.tokens',
   'RegistryState.nodeInvitations',
