@@ -25,7 +25,7 @@ function leavesOf(command: Command, parents: readonly string[]): [string, Comman
  * These commands run a member or work with files. A gateway passes on the tokens of its clients, and must not have its own.
  * A host agent gives its token to every program of its machine, so it must not derive one from the cluster secret.
  */
-const withoutRegistry = 'dev,serve,join,gateway,agent,recover,secret,member token,ca,completion'.split(',');
+const withoutRegistry = 'dev,serve,setup,join,gateway,agent,recover,secret,member token,ca,completion'.split(',');
 const commands = program.commands
   .flatMap((each) => leavesOf(each, []))
   .filter(([name]) => !withoutRegistry.includes(name));
