@@ -15,7 +15,7 @@ if (obstacle && process.env.TEST_TOOLS_REQUIRED) throw new Error(obstacle);
 const agent = 'chora-manifest-agent';
 const curl = 'curl --silent --show-error --fail-with-body --max-time 20';
 const lookUp = (service: string) => `${curl} 'localhost:8500/v1/health/service/${service}?passing&consistent'`;
-const cli = (command: string) => `chora-manifest ${command} --config /etc/manifest/manifest.json`;
+const cli = (command: string) => `chora-manifest ${command}`;
 const eventually = (system: System, script: string) =>
   expect.poll(async () => (await system.attempt(script)).output, { timeout: 60_000, interval: 500 });
 
@@ -44,7 +44,7 @@ describe.skipIf(obstacle).each([
     host = await systems.add('db-1');
   }, 1_800_000);
 
-  afterAll(() => systems?.close());
+  afterAll(() => systems?.close(), 600_000);
 
   const onAll = <T>(work: (system: System) => Promise<T>) => Promise.all([...members, host].map(work));
   const agentPid = () => host.run(`systemctl show --property MainPID --value ${agent}`);
@@ -53,7 +53,7 @@ describe.skipIf(obstacle).each([
     await onAll((system) => system.run(`apt install ${deb}`));
     await setUp({ members, host });
     await eventually(members[0], cli('status')).toMatch(/^3 of 3 members, leader \S+ one more failure tolerated/);
-    await eventually(members[0], cli('nodes')).toMatch(/^db-1 /m);
+    await eventually(host, cli('nodes')).toMatch(/^db-1 /m);
     expect((await host.attempt(`${curl} --insecure https://10.0.0.1:8500/v1/services`)).output).toContain('401');
 
     await host.run(`echo 'service { name = "pg", port = 5432 }' > /etc/consul.d/pg.hcl; systemctl reload ${agent}`);

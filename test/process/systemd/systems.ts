@@ -86,7 +86,10 @@ export class System {
         --link-journal=no --resolv-conf=off --machine=$0 --directory=$0/root --bind-ro="$PWD/shared:/mnt" \\
         --network-namespace-path=/run/netns/$0`;
     const args = [...this.#outside, 'sh', '-ec', script, this.name, this.#directory, ...this.#groups];
-    const container = spawn('nsenter', args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+    const container = spawn('nsenter', args, {
+      env: { ...env, SYSTEMD_LOG_LEVEL: 'warning' },
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
     this.#container = container;
     this.#ended = once(container, 'exit');
     const hasBootedOrEnded = async () => {
