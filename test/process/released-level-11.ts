@@ -20,8 +20,7 @@ export async function expectInvitations(
     };
     expect((await enrol('revoked', 2)).message).toContain('was revoked');
     expect((await enrol('usedUp', 2)).message).toContain('is used up');
-    // An invitation lasts a year at most, and the data is kept for longer.
-    const { token_name, message } = await enrol('open', 2);
-    expect(token_name ?? message).toMatch(new RegExp(`^host-${prefix}-2$|expired at`));
+    // Only an open invitation gets as far as the name. It lasts a year at most, and the data is kept for longer.
+    expect((await enrol('open', 1)).message).toMatch(/already has a token|expired at/);
   }
 }
