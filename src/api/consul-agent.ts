@@ -4,7 +4,7 @@ import { asOutput, type CheckResult, maxChecks } from '../model/checks/checks.ts
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { unknown } from '../model/consul/agent-api.ts';
 import { copyView } from '../model/consul/copy-view.ts';
-import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
+import { type CheckDefinition, type ServiceDefinition, withChecks } from '../model/consul/definitions.ts';
 import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { RegistryError } from '../model/errors.ts';
@@ -23,7 +23,9 @@ import { findNode, leaseToReplace, refuseTakenName, requireDeadNode } from './no
 import type { Permissions, Services } from './operation-context.ts';
 
 /** How often a write is tried while other writes change the same instance. */
-const maxAttempts = 10;
+export const maxAttempts = 10;
+
+type Change = (service: ServiceDefinition) => ServiceDefinition;
 
 /** Carries out the writes of one client of Consul's API. The client's ids find only the instances of its own agent. */
 export class ConsulAgent {
@@ -44,15 +46,28 @@ export class ConsulAgent {
     this.#caller = caller;
   }
 
-  /** @param keepsChecks whether checks of the earlier registration stay if the new one does not have them */
-  register(service: ServiceDefinition, keepsChecks: boolean): Promise<void> {
+  /**
+   * @param keepsChecks whether checks of the earlier registration stay if the new one does not have them
+   * @param complete adds what the service gets from its external node
+   */
+  register(service: ServiceDefinition, keepsChecks: boolean, complete: Change = (each) => each): Promise<void> {
     // An instance can have only one TTL check. If an earlier TTL check with another id stayed, every registration would fail.
     const isReplaced = ({ check }: CheckDefinition) =>
       check.type === 'ttl' && service.checks.some((each) => each.check.type === 'ttl' && each.check.id !== check.id);
     return this.#change('service', service.id, (before) => {
-      const kept = keepsChecks ? (before?.checks.filter((each) => !isReplaced(each)) ?? []) : [];
-      return withChecks({ ...service, checks: kept }, service.checks);
+      const kept = keepsChecks ? (before?.checks.filter((each) => !each.ofNode && !isReplaced(each)) ?? []) : [];
+      return complete(withChecks({ ...service, checks: kept }, service.checks));
     });
+  }
+
+  /** Changes a service if it is registered, and returns whether it is. */
+  async update(id: string, change: Change): Promise<boolean> {
+    let isListed = false;
+    await this.#change('service', id, (before) => {
+      isListed = before !== null;
+      return before && change(before);
+    });
+    return isListed;
   }
 
   /** Makes an instance of a host agent as the agent describes it, and writes only what differs. */
@@ -79,7 +94,7 @@ export class ConsulAgent {
         if (hasCode(error, 'lease_mismatch')) refuseTakenName(hosted, await findHolder(), this.#services.registry);
         throw error;
       }
-      if (isRenamed) await this.#remove(before);
+      if (isRenamed) await this.remove(before);
       // This member has applied its own write, so it need not ask the leader.
       instance = await this.#compat.find(consulKey(agent, 'service', serviceId), { ...options, consistency: 'stale' });
     }
@@ -124,7 +139,7 @@ export class ConsulAgent {
 
   async deregister(id: string): Promise<void> {
     const instance = await this.#find('service', id);
-    if (instance) return this.#remove(instance);
+    if (instance) return this.remove(instance);
     // An unknown id is no error, but the client must not believe that it has removed the instance of a source.
     const { value: copy } = await this.#compat.listing({ of: 'registrations' }, copyView(id), this.#options);
     if (copy) throw ownedBySource(copy, copy.source);
@@ -208,12 +223,13 @@ export class ConsulAgent {
   async #change(
     kind: 'service' | 'check',
     id: string,
-    change: (before: ServiceDefinition | null) => ServiceDefinition,
+    change: (before: ServiceDefinition | null) => ServiceDefinition | null,
   ): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const before = await this.#find(kind, id);
       refuseHosted(before?.registration);
       const service = change(before ? toDefinition(before.registration) : null);
+      if (!service) return;
       const { body, compat } = toRegistration(service);
       const refusal = this.#caller.refusalToChange(body) ?? this.#refusalAtBoundary(body, 'after');
       if (refusal) throw refusal;
@@ -226,7 +242,7 @@ export class ConsulAgent {
           this.#optionsFor(body.name),
         );
         // The instance with the old name is removed last, so that it stays if the new registration is rejected.
-        if (isRenamed) await this.#remove(before);
+        if (isRenamed) await this.remove(before);
         return;
       } catch (error) {
         if (error instanceof RegistryError && error.field?.startsWith('ttl')) throw ttlOutOfRange();
@@ -248,7 +264,7 @@ export class ConsulAgent {
     await Promise.all(added.slice(0, maxChecks).map(refuse));
   }
 
-  async #remove({ registration: { name, id } }: Instance): Promise<void> {
+  async remove({ registration: { name, id } }: Instance): Promise<void> {
     try {
       await this.#services.registry.deregister({ name, id }, this.#optionsFor(name));
     } catch (error) {
@@ -292,12 +308,6 @@ export class ConsulAgent {
   }
 }
 
-/** Adds checks to a service. A check whose id exists replaces the earlier check and keeps its position. */
-function withChecks(service: ServiceDefinition, more: readonly CheckDefinition[]): ServiceDefinition {
-  const byId = new Map([...service.checks, ...more].map((each) => [each.check.id, each]));
-  return { ...service, checks: [...byId.values()] };
-}
-
 /** The request names only an id, so the caller may not know that the id belongs to another service. */
 function heldByOther(
   kind: 'service' | 'check',
@@ -328,6 +338,6 @@ function quoted(id: string): string {
   return JSON.stringify(id.slice(0, 600));
 }
 
-function hasCode(error: unknown, ...codes: readonly RegistryError['code'][]): boolean {
+export function hasCode(error: unknown, ...codes: readonly RegistryError['code'][]): boolean {
   return error instanceof RegistryError && codes.includes(error.code);
 }

@@ -5,6 +5,7 @@ import type { CreatedNodeInvitation } from '../model/access/node-invitations.ts'
 import type { WhyQuery } from '../model/causes/explanation.ts';
 import type { CheckResult } from '../model/checks/checks.ts';
 import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
+import type { CatalogRegistration, CatalogRemoval } from '../model/consul/catalog-requests.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { ServiceLookup } from '../model/gateway.ts';
@@ -37,6 +38,7 @@ import type { CallLane } from './admission/budget.ts';
 import type { Invitation, OperatorService } from './api-options.ts';
 import { lookUpEach } from './batch-lookup.ts';
 import { ConsulAgent } from './consul-agent.ts';
+import { ConsulCatalog } from './consul-catalog.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
 import { memoryOfSteps, readKeys, transact } from './key-calls.ts';
 import { awaitClaim, lockNamedIn, locksOf } from './lock-calls.ts';
@@ -134,6 +136,16 @@ const ofAgent = <In, Out = void>(run: (agent: ConsulAgent, input: In) => Promise
     run(new ConsulAgent(services, compatOf(services), input.agent, options, caller), input),
   );
 
+interface AgentRegistration {
+  readonly agent: string;
+  readonly service: ServiceDefinition;
+  readonly keepsChecks: boolean;
+}
+
+interface NodeRemoval extends Omit<CatalogRemoval, 'datacenter'> {
+  readonly mustBeDead?: true;
+}
+
 interface CheckUpdate {
   readonly id: string;
   readonly result: CheckResult;
@@ -180,14 +192,20 @@ export const operations = {
   deleteSource: ofSource(deleteSource),
   sources: read((services, _, options) => sourcesOf(services).list(options)),
 
-  registerConsulService: ofAgent<{ service: ServiceDefinition; keepsChecks: boolean }>(
-    (agent, { service, keepsChecks }) => agent.register(service, keepsChecks),
+  registerConsulService: write((services, input: AgentRegistration | CatalogRegistration, options, caller) =>
+    'node' in input
+      ? new ConsulCatalog(services, compatOf(services), input.agent, options, caller).register(input)
+      : new ConsulAgent(services, compatOf(services), input.agent, options, caller).register(
+          input.service,
+          input.keepsChecks,
+        ),
   ),
   registerHosted: ofAgent<{ hosted: HostedInstance }, HostedResult>((agent, { hosted }) => agent.host(hosted)),
   deregisterConsulService: ofAgent<{ id: string }>((agent, { id }) => agent.deregister(id)),
-  deregisterConsulNode: ofAgent<{ serviceId: string; checkId: string; mustBeDead?: true }>(
-    (agent, { serviceId, checkId, mustBeDead }) =>
-      mustBeDead ? agent.removeDeadNode() : agent.deregisterFromNode(serviceId, checkId),
+  deregisterConsulNode: write((services, { agent, serviceId, checkId, mustBeDead }: NodeRemoval, options, caller) =>
+    mustBeDead
+      ? new ConsulAgent(services, compatOf(services), agent, options, caller).removeDeadNode()
+      : new ConsulCatalog(services, compatOf(services), agent, options, caller).deregister(serviceId, checkId),
   ),
   drainConsulService: ofAgent<{ id: string; reason: string | null; force?: boolean }>((agent, { id, reason, force }) =>
     agent.drain(id, reason, force),

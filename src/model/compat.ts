@@ -38,6 +38,14 @@ export interface ConsulService {
         readonly claim?: string | undefined;
       }
     | undefined;
+  /** Only an external node and its services have this field, with the meta of the node (`nodes/external-nodes.ts`). */
+  readonly external?:
+    | {
+        readonly meta: Readonly<Record<string, string>>;
+        /** Whether the service has named no address, so that its address follows that of the node. */
+        readonly hasNodeAddress?: boolean | undefined;
+      }
+    | undefined;
 }
 
 export interface ConsulCheck {
@@ -47,8 +55,15 @@ export interface ConsulCheck {
   readonly status: CheckStatus;
   /** How the host agent runs a check of the type `reported`. */
   readonly kind?: HostedCheckKind | undefined;
-  /** Whether a check of a host agent belongs to the node, so that each instance of the node has it. */
+  /** Whether the check belongs to the node, so that each instance of the node has it. */
   readonly ofNode?: boolean | undefined;
+  /** The `Definition` that reads show for a check from `catalog/register`. It has no secrets. */
+  readonly shown?: Readonly<Record<string, string | boolean>> | undefined;
+}
+
+/** Whether the instance is a node or one of its services. The node can have a host agent, or be external. */
+export function isPartOfNode({ compat }: Pick<Registration, 'compat'>): boolean {
+  return (compat?.consul.hosted ?? compat?.consul.external) !== undefined;
 }
 
 /** Returns the index key for all instances of an agent, or for its instance with the given service id or check id. */
@@ -64,6 +79,11 @@ export function keyOfNode(name: string): string {
 /** Returns the index key for the instance that stands for the node of a host agent. */
 export function keyOfNodeInstance(name: string): string {
   return consulKey(name.toLowerCase(), 'service', '');
+}
+
+/** Returns the index key for the instance that stands for an external node. The rules for agents must not find that one. */
+export function keyOfExternalNode(name: string): string {
+  return `${name.toLowerCase()} external`;
 }
 
 /**
@@ -145,6 +165,8 @@ export interface CompatService {
   registerHosted(registration: HostedRegistration, options: ServedOptions): Promise<void>;
   /** Whether this member's own state has the node of a host agent with this name. */
   hasNode(name: string): boolean;
+  /** Whether the cluster's feature level allows external nodes. It uses this member's own state, so call it after `find`. */
+  storesExternalNodes(): boolean;
   /** Sets the result of a check. For a `ttl` check, this also renews the lease, unless the status is `critical`. */
   setCheck(update: CheckUpdate, options: ServedOptions): Promise<void>;
   /**

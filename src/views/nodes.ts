@@ -6,15 +6,23 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { Refusals } from '../model/causes/refused-heartbeats.ts';
-import { keyOfNode } from '../model/compat.ts';
+import { isPartOfNode, keyOfNode } from '../model/compat.ts';
 import type { Instance } from '../model/machine.ts';
 import type { NodeProblem } from '../model/nodes/node-problems.ts';
-import { isNodeInstance, nodeNameOf, nodeOfRecord, silentSince, standsForNodes } from '../model/nodes/nodes.ts';
+import {
+  agentCheckId,
+  isExternal,
+  isNodeInstance,
+  nodeNameOf,
+  nodeOfRecord,
+  silentSince,
+  standsForNodes,
+} from '../model/nodes/nodes.ts';
 import { type RefusedService, refusalText, refusedServicesOf } from '../model/nodes/refused-services.ts';
 import type { Overview } from '../model/overview.ts';
 import { isServing } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import { nodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
+import { anyNodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { isRebooting, startingMs } from './verdict/rollouts.ts';
 import { failingCheckOf } from './why/losses.ts';
@@ -25,21 +33,21 @@ const maxNodeProblems = 10;
 /** A refused agent keeps asking, so a conflict is over when no member has refused it for this long. */
 const conflictMs = 120_000;
 
-/** Returns the instance that stands for the node of a hosted instance. */
+/** Returns the instance that stands for the node of an instance. */
 export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
   const node = nodeNameOf(registration);
-  return node === undefined ? undefined : nodeNamed(catalog, node);
+  return node === undefined ? undefined : anyNodeNamed(catalog, node);
 }
 
 /** Returns the node of an instance if the instance failed through it: its agent is silent, or a check of the node fails. */
 export function failedNodeOf(instance: Instance): string | undefined {
   const { registration } = instance;
-  const failing = registration.compat?.consul.hosted && failingCheckOf(instance);
+  const failing = isPartOfNode(registration) ? failingCheckOf(instance) : undefined;
   const position = registration.checks?.findIndex(({ id }) => id === failing?.id) ?? -1;
   const isOfNode =
     position < 0
       ? silentSince(instance) !== undefined
-      : position > 0 && registration.compat?.consul.checks[position]?.ofNode;
+      : failing?.id !== agentCheckId && registration.compat?.consul.checks[position]?.ofNode;
   return isOfNode ? nodeNameOf(registration) : undefined;
 }
 
@@ -72,7 +80,9 @@ export function* findingNodeProblems(
     if (slice.isOver()) yield;
     const node = nodeNameOf(instance.registration) ?? '';
     const failedMs =
-      isServing(instance) && (losses.get(node) ?? 0) > 1 ? yield* findingTotalFailure(catalog, node) : null;
+      isServing(instance) && !isExternal(instance.registration) && (losses.get(node) ?? 0) > 1
+        ? yield* findingTotalFailure(catalog, node)
+        : null;
     if (failedMs !== null) add(instance, failedMs, { kind: 'services' });
     if (instance.status !== 'unhealthy' || isInReboot(instance, nowMs)) continue;
     const [silentMs, check] = [silentSince(instance), failingCheckOf(instance)];

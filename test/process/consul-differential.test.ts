@@ -33,8 +33,6 @@ function normalised(value: unknown): unknown {
   if ('Weights' in fields) fields.Address ||= '127.0.0.1';
   // Consul keeps the tags that the service had when the check was registered.
   if ('CheckID' in fields) delete fields.ServiceTags;
-  // Consul shows the definition of a check from `catalog/register`.
-  if ('CheckID' in fields) delete fields.Definition;
   if ('CheckID' in fields && (fields.Type !== 'ttl' || fields.Status === 'passing')) delete fields.Output;
   // In `agent/health/service`, Consul leaves the type of a check empty, so its output cannot be compared either.
   if ('AggregatedStatus' in fields) {
@@ -106,6 +104,7 @@ describe.skipIf(!consulProgram)('Manifest responds as the real Consul does', () 
     const Definition = { TCP: targets.tcp, Interval: '10m' };
     const check = (ServiceID: string) => ({ Name: `of ${ServiceID}`, ServiceID, Status: 'passing', Definition });
     const steps: readonly [string, object][] = [
+      ['register', { ...node, NodeMeta: { team: 'data' } }],
       ['register', { ...node, Service: service('db1', 1), Check: check('db1') }],
       ['register', { ...node, Service: service('db2', 2), NodeMeta: { 'external-node': 'true' } }],
       ['register', { ...node, Service: service('db1', 3) }],
@@ -115,6 +114,7 @@ describe.skipIf(!consulProgram)('Manifest responds as the real Consul does', () 
       ['deregister', { Node: 'Ext', ServiceID: 'absent' }],
       ['deregister', { Node: 'absent' }],
       ['deregister', { Node: 'Ext', ServiceID: 'db2' }],
+      ['deregister', { Node: 'Ext', ServiceID: 'db1' }],
       ['deregister', { Node: 'Ext' }],
     ];
     const reads = ['catalog/node/ext', 'catalog/node/Ext?filter=Port==2', 'health/node/Ext', 'health/service/db'];

@@ -1,12 +1,12 @@
 import { agentHealthResponse, type ServiceHealth, serviceHealthOf } from '../../model/consul/agent-api.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
-import { type Entry, toService, toServiceChecks } from './entries.ts';
+import { type Entry, toRegisteredService, toServiceChecks } from './entries.ts';
 import { valuesOf } from './requests.ts';
 
 /** Serves `agent/health/service` from the instances that a member has for an agent. */
 
 export function toServiceHealth(entry: Entry): ServiceHealth {
-  return serviceHealthOf(toService(entry), toServiceChecks(entry));
+  return serviceHealthOf(toRegisteredService(entry), toServiceChecks(entry));
 }
 
 /** @param found the agent's instances with the name or the id that the request asks for */

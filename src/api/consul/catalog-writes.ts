@@ -5,16 +5,11 @@ import type { RestRequest } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { valuesOf } from './requests.ts';
 
-/**
- * Carries out `catalog/register` with the operations of an agent, so that the same rights and rules apply. The node is
- * stored only as a part of its services: a new `Address` applies only to the service of the request, the node's `ID`
- * and `TaggedAddresses` are ignored, and the node disappears with its last service.
- */
+/** The node's `ID` and `TaggedAddresses` are ignored. */
 export async function registerInCatalog(request: RestRequest, options: CompatOptions): Promise<void> {
-  const { datacenter, ...input } = parseCatalogRegistration(request.body);
-  requireDatacenter(request, datacenter, options);
-  if ('service' in input) await request.call.run(operations.registerConsulService, { ...input, keepsChecks: true });
-  else await request.call.run(operations.registerConsulCheck, input);
+  const input = parseCatalogRegistration(request.body);
+  requireDatacenter(request, input.datacenter, options);
+  await request.call.run(operations.registerConsulService, input);
 }
 
 export async function deregisterFromCatalog(request: RestRequest, options: CompatOptions): Promise<void> {

@@ -1,13 +1,13 @@
-import { isIPv6 } from 'node:net';
+import { isIP, isIPv6 } from 'node:net';
 import type { CheckState } from '../../model/checks/checks.ts';
-import type { ConsulCheck } from '../../model/compat.ts';
+import { type ConsulCheck, isPartOfNode } from '../../model/compat.ts';
 import { nodeIdOf } from '../../model/consul/agent-api.ts';
 import { indexOfRevision } from '../../model/consul/indexes.ts';
 import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
-import { isHosted } from '../../model/owners.ts';
+import { isHosted, ownerOf } from '../../model/owners.ts';
 import type { Elections } from '../../model/selector/selector.ts';
 import { withTrueLabels } from '../../model/selector/shown-labels.ts';
 import { conditionOf, isTakenAsUp, isUnchecked, traffic } from '../../model/traffic.ts';
@@ -22,7 +22,7 @@ export interface Entry {
   readonly datacenter: string;
   /** Consul's index of the last change of the instance. */
   readonly index: number;
-  /** Whether the instance stands for the node of a host agent, and so is no service. */
+  /** Whether the instance stands for a node, and so is no service. */
   readonly isNode?: true;
 }
 
@@ -43,14 +43,14 @@ export function entryOf(
   return service && { instance, service, datacenter, index: indexOfRevision(instance.revision, foundingRevision) };
 }
 
-/** Returns `null` unless the instance stands for the node of a host agent. */
+/** Returns `null` unless the instance stands for a node. */
 export function nodeEntryOf(instance: Instance, datacenter: string, foundingRevision: number): Entry | null {
   const service = instance.registration.compat?.consul;
-  if (!service?.hosted || service.id !== '') return null;
+  if (service?.id !== '' || !isPartOfNode(instance.registration)) return null;
   return { instance, service, datacenter, index: indexOfRevision(instance.revision, foundingRevision), isNode: true };
 }
 
-/** A node without a host agent and its check never change, so their indexes are constant. */
+/** The indexes of nodes, and of a `serfHealth` without an agent, are constant. */
 const unchanged = { CreateIndex: 1, ModifyIndex: 1 };
 
 function indexesOf({ index }: Entry) {
@@ -63,19 +63,19 @@ export function nodeKeyOf({ service, instance: { registration } }: Entry): strin
   return registration.datacenter === undefined ? name : `${name} in ${registration.datacenter}`;
 }
 
-/** Only the node of a host agent has meta. Consul adds its network segment, which is always empty. */
+/** To the meta of an agent's node, Consul adds the network segment, which is always empty. */
 export function nodeMetaOf({ instance }: Entry): Readonly<Record<string, string>> {
-  const hosted = instance.registration.compat?.consul.hosted;
-  return hosted ? { 'consul-network-segment': '', ...hosted.meta } : {};
+  const { hosted, external } = instance.registration.compat?.consul ?? {};
+  return hosted ? { 'consul-network-segment': '', ...hosted.meta } : (external?.meta ?? {});
 }
 
 /**
- * Without a host agent, a node is named after the address of its instance or the `Node` of an external service, has no
- * meta, and always passes `serfHealth`. The node of a copy from another region has no meta either.
+ * Without a host agent, a node is named after the address of its instance or the `Node` of an external service, and
+ * always passes `serfHealth`. The node of a copy from another region has no meta.
  */
 export function toNode(entry: Entry) {
   const node = nodeObjectOf(nodeOf(entry.service), entry.datacenter, nodeKeyOf(entry));
-  if (!isHosted(entry.instance.registration)) return node;
+  if (!isHosted(entry.instance.registration)) return { ...node, Meta: nodeMetaOf(entry) };
   const [{ Address }, family] = [node, isIPv6(node.Address) ? 'ipv6' : 'ipv4'];
   const TaggedAddresses = { lan: Address, [`lan_${family}`]: Address, wan: Address, [`wan_${family}`]: Address };
   return { ...node, TaggedAddresses, Meta: nodeMetaOf(entry) };
@@ -89,11 +89,19 @@ export function nodeObjectOf({ name, address }: ShownNode, datacenter: string, k
   return { ID, Node: name, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
 }
 
-/**
- * Unlike in Consul 1.7.3, `Address` is never empty, `TaggedAddresses` gets no `lan_ipv4` or `wan_ipv4`, and `Proxy` and
- * a missing `Meta` are `{}`.
- */
+/** Consul's agent tags the IP address of a service for both networks. `catalog/register` adds no such tags. */
 export function toService(entry: Entry) {
+  const { address: Address, port: Port, others } = entry.service;
+  const { registration } = entry.instance;
+  const [service, family] = [toRegisteredService(entry), isIP(Address)];
+  if (family === 0 || (others.Node && ownerOf(registration) === 'client')) return service;
+  const own = { Address, Port };
+  const added = family === 4 ? { lan_ipv4: own, wan_ipv4: own } : { lan_ipv6: own, wan_ipv6: own };
+  return Object.assign(service, { TaggedAddresses: Object.assign(added, others.TaggedAddresses) });
+}
+
+/** Unlike in Consul 1.7.3, `Address` is never empty, and `Proxy` and a missing `Meta` are `{}`. */
+export function toRegisteredService(entry: Entry) {
   const { id, name, tags, address, port, meta, weights } = entry.service;
   const { Node: _node, ...others } = entry.service.others;
   const Weights = { Passing: weights.passing, Warning: weights.warning };
@@ -113,15 +121,17 @@ export function toNodeChecks(entry: Entry): HealthCheck[] {
   const { instance, service, isNode } = entry;
   const { checks = [], compat } = instance.registration;
   const alive = checkOfNode(nodeOf(service));
-  if (!compat?.consul.hosted) return [alive];
+  if (!compat || !isPartOfNode(instance.registration)) return [alive];
   const all = checks.flatMap(({ id: CheckID }, position): HealthCheck | [] => {
     const [own, state] = [compat.consul.checks[position], instance.checks?.[position]];
     if (!own?.ofNode) return [];
     const Status = statusOfCheck(state, instance);
     const ofAgent = Status === 'critical' ? 'Agent not live or unreachable' : alive.Output;
     const Output = CheckID === agentCheckId ? ofAgent : (state?.output ?? '');
-    return { ...alive, CheckID, Name: own.name, Status, Notes: own.notes, Output, ...indexesOf(entry) };
+    const Definition = own.shown ?? {};
+    return { ...alive, CheckID, Name: own.name, Status, Notes: own.notes, Output, Definition, ...indexesOf(entry) };
   });
+  if (compat.consul.external) all.push(alive);
   if (isNode && instance.maintenance?.reason !== undefined) {
     const own = { CheckID: '_node_maintenance', Name: 'Node Maintenance Mode', Type: 'maintenance' };
     all.push({
@@ -178,7 +188,7 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
     // These are the current tags. Consul keeps the tags from the time when the check was registered.
     ServiceTags: service.tags,
     Type,
-    Definition: {},
+    Definition: own?.shown ?? {},
     ...indexesOf(entry),
   });
   const withoutResult = instance.presumed && isTakenAsUp(instance) ? presumedOutput : '';

@@ -145,7 +145,9 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     const nodeMeta = valuesOf(request, 'node-meta');
     const asked = scope.of === 'agent' ? undefined : askedDatacenter(request, options);
     const isNearest = asked === nearestDatacenter || undefined;
-    const view = viewOf(form, { datacenter, isNearest, filter, nodeMeta, ...own });
+    const [named] = valuesOf(request, 'near');
+    const near = named === '_agent' ? request.call.source.address : named?.toLowerCase();
+    const view = viewOf(form, { datacenter, isNearest, near, filter, nodeMeta, ...own });
     const inRegions = asked === undefined || 'key' in scope ? scope : { ...scope, datacenter: asked };
     return andThen(readListing(request, reply, options, inRegions, view), ({ body }) => body);
   };

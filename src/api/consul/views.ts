@@ -6,7 +6,7 @@ import {
   serviceShape as service,
 } from '../../model/consul/agent-api.ts';
 import { parseFilter, type Shape } from '../../model/consul/filter.ts';
-import { nodeOf } from '../../model/consul/shown-service.ts';
+import { nodeOf, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { Environment } from '../../model/records.ts';
@@ -26,6 +26,7 @@ import {
   toHealthEntry,
   toNode,
   toNodeChecks,
+  toRegisteredService,
   toService,
   toServiceChecks,
 } from './entries.ts';
@@ -43,6 +44,8 @@ export interface Selection {
   readonly node?: string;
   /** The machine of the caller, if `node` stands for it. */
   readonly ownNode?: OwnNode | undefined;
+  /** The name or the address of the node whose entries come first, in lower case. */
+  readonly near?: string | undefined;
   /** The status of the checks that `health/state` lists, or `any`. */
   readonly state?: string;
   readonly tags?: readonly string[];
@@ -58,7 +61,7 @@ export interface Form<T = unknown> {
   readonly shape: Shape;
   /** An agent returns the tags and the `Meta` as they were registered, because programs compare them with their own. */
   readonly isOfAgent?: true;
-  /** Whether the form also gets the entries that stand for the nodes of host agents. Those come before all services. */
+  /** Whether the form also gets the entries that stand for nodes. Those come before all services. */
   readonly listsNodes?: true;
   /** @param isNewNode is true for the first instance of its node, so that a response lists each node once */
   elementsOf(entry: Entry, selection: Selection, isNewNode: boolean): readonly T[];
@@ -187,7 +190,7 @@ export const forms = {
     name: 'agent services',
     isOfAgent: true,
     shape: service,
-    elementsOf: (entry) => [{ ...toService(entry), Datacenter: entry.datacenter }],
+    elementsOf: (entry) => [{ ...toRegisteredService(entry), Datacenter: entry.datacenter }],
     keyOf: ({ ID }) => ID,
   }),
   agentChecks: form({
@@ -239,7 +242,12 @@ function* encoding<T>(
     return entry && hasNames(entry, selection) && form.elementsOf(entry, selection, true).some(filter) ? entry : null;
   };
   const chosen = selection.isNearest ? yield* findingNearest(instances, fits) : instances;
-  for (const instance of form.listsNodes ? yield* puttingNodesFirst(chosen) : chosen) {
+  const { near } = selection;
+  const sorted = near ? yield* puttingFirst(chosen, (instance) => isAtNode(instance, near)) : chosen;
+  // The first instance of a node supplies the node's address, meta and checks. That must be the node's own instance,
+  // because the right to write a service must not suffice to change how a node is shown.
+  const isNode = ({ registration }: Instance): boolean => standsForNodes(registration.name);
+  for (const instance of form.listsNodes ? yield* puttingFirst(sorted, isNode) : sorted) {
     if (slice.isOver(longStep)) yield;
     const entry = atOwnNode(entryIfMatching(instance), selection.ownNode);
     if (!entry || !hasNames(entry, selection)) continue;
@@ -261,17 +269,23 @@ function* encoding<T>(
   return { body: yield* concatenating([Buffer.from(begin), ...parts, Buffer.from(end)]), regions: [...regions] };
 }
 
-/**
- * The first instance of a node supplies the node's address, meta and checks. That must be the node's own instance,
- * because the right to write a service must not suffice to change how a node is shown.
- */
-function* puttingNodesFirst(instances: readonly Instance[]): Sliced<readonly Instance[]> {
-  const [nodes, services]: [Instance[], Instance[]] = [[], []];
+function* puttingFirst(
+  instances: readonly Instance[],
+  isFirst: (instance: Instance) => boolean,
+): Sliced<readonly Instance[]> {
+  const [first, others]: [Instance[], Instance[]] = [[], []];
   for (const instance of instances) {
     if (slice.isOver()) yield;
-    (standsForNodes(instance.registration.name) ? nodes : services).push(instance);
+    (isFirst(instance) ? first : others).push(instance);
   }
-  return nodes.concat(services);
+  return first.concat(others);
+}
+
+function isAtNode(instance: Instance, nameOrAddress: string): boolean {
+  const service = instance.registration.datacenter === undefined && shownService(instance);
+  if (!service) return false;
+  const { name, address } = nodeOf(service);
+  return name.toLowerCase() === nameOrAddress || address === nameOrAddress;
 }
 
 /** Shows a service of the caller at the caller's own node. Without agents, the address of the service decides. */

@@ -1,8 +1,11 @@
 import { isIP } from 'node:net';
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
+import { nodeOf } from '../../model/consul/shown-service.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import { maxWeight } from '../../model/maintenance.ts';
+import { isNodeInstance } from '../../model/nodes/nodes.ts';
+import { isHosted } from '../../model/owners.ts';
 import { hasLeaderLabel } from '../../model/selector/selector.ts';
 import { parseHost, type ServiceName } from './names.ts';
 import { encodeNameless, type NamelessAnswer } from './packets.ts';
@@ -47,16 +50,26 @@ export function answersView(name: ServiceName, type: string, domain: Domain): Li
 export function nodeAnswersView(type: string): ListingView<Answers> {
   return {
     key: `dns node ${type}`,
-    *make([instance]) {
+    *make(instances) {
       if (slice.isOver()) yield;
+      // A node that has no instance of its own exists only in its services.
+      const instance =
+        instances.find(({ registration }) => isNodeInstance(registration)) ??
+        instances.find(({ registration }) => !isHosted(registration));
       const node = instance?.registration.compat?.consul;
-      if (!node?.hosted) return null;
-      const meta = type === 'TXT' || type === 'ANY' ? Object.entries(node.hosted.meta) : [];
+      if (!node) return null;
+      const host = hostOf(nodeOf(node).address);
+      if (host && isIP(host) === 0 && type !== 'TXT') return [aliasTo(host, false)];
+      const meta = type === 'TXT' || type === 'ANY' ? Object.entries((node.hosted ?? node.external)?.meta ?? {}) : [];
       const texts = meta.map(([key, value]) => ({ record: encodeNameless({ type: 'TXT', data: textOf(key, value) }) }));
-      return [...answersOfAddress(node.address, type), ...texts];
+      return [...answersOfAddress(host ?? '', type), ...texts];
     },
     bytesOf: (answers) => (answers ?? []).reduce((sum, { record }) => sum + bytesPerAnswer + record.length, 0),
   };
+}
+
+function aliasTo(host: string, isFallback: boolean): Alias {
+  return { record: encodeNameless({ type: 'CNAME', data: host }), host, isFallback };
 }
 
 /** A string of a TXT record has at most 255 bytes. Consul omits a key that begins with `rfc1035-`. */
@@ -83,7 +96,7 @@ function* makingAddresses(targets: readonly Target[], type: string, domain: Doma
     if (slice.isOver()) yield;
     // Most clients ask for both types. An outside name seldom has an IPv6 address, and its alias could hide the A records.
     if (isFallback && type === 'AAAA' && !parseHost(host.replace(/\.$/, ''), domain.datacenter)) continue;
-    answers.push({ record: encodeNameless({ type: 'CNAME', data: host }), host, isFallback });
+    answers.push(aliasTo(host, isFallback));
   }
   return answers;
 }

@@ -1,5 +1,5 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
-import { keyOfNodeInstance } from '../../model/compat.ts';
+import { keyOfNode } from '../../model/compat.ts';
 import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { Call } from '../call.ts';
@@ -99,7 +99,7 @@ class Lookup {
       case 'node': {
         // A sync copies no nodes, so those of other regions have no names here.
         if (isOfRegion) return null;
-        const read = { scope: { of: 'node', key: keyOfNodeInstance(name.node) }, view: nodeAnswersView(type) } as const;
+        const read = { scope: { of: 'node', key: keyOfNode(name.node) }, view: nodeAnswersView(type) } as const;
         return andThen(this.#call.run(operations.listing, read, ownState), ({ value }) => value as Answers);
       }
       case 'address':

@@ -117,8 +117,10 @@ export const storedParts = z.object({
             status: z.enum(checkStatuses),
             kind: z.enum(hostedCheckKinds).optional(),
             ofNode: z.boolean().optional(),
+            shown: z.record(z.string(), z.union([z.string(), z.boolean()])).optional(),
           }),
         ),
+        external: z.strictObject({ meta: textMap, hasNodeAddress: z.boolean().optional() }).optional(),
         hosted: z.strictObject({ meta: textMap, claim: z.string().optional() }).optional(),
       }),
     })

@@ -1,9 +1,18 @@
-import { RegistryError } from '../errors.ts';
+import type { ExternalNode } from '../nodes/external-nodes.ts';
+import { agentCheckId, maxNodeMetaBytes } from '../nodes/nodes.ts';
 import { checkJson } from '../validation/json-values.ts';
-import { type CheckDefinition, checkIn, lineIn, type ServiceDefinition, serviceIn } from './definitions.ts';
+import {
+  type CheckDefinition,
+  checkIn,
+  lineIn,
+  metaIn,
+  refuseAnyAddress,
+  type ServiceDefinition,
+  serviceIn,
+} from './definitions.ts';
 import { Fields, invalid } from './fields.ts';
+import { durationText } from './go-duration.ts';
 import * as known from './known-fields.ts';
-import type { ShownNode } from './shown-service.ts';
 
 /** This file parses the bodies of `catalog/register` and `catalog/deregister`, which name a node in place of an agent. */
 
@@ -14,47 +23,60 @@ interface OfNode {
   readonly datacenter: string;
 }
 
-export type CatalogRegistration = OfNode &
-  ({ readonly service: ServiceDefinition } | { readonly serviceId: string; readonly definition: CheckDefinition });
+export interface CatalogRegistration extends OfNode {
+  /** The addresses of the node and of the service are empty if the request names none. */
+  readonly node: ExternalNode;
+  /** Whether an existing node keeps its address and its meta. */
+  readonly keepsNode: boolean;
+  readonly service?: ServiceDefinition | undefined;
+  /** A request without a service can add a check to an existing one. */
+  readonly check?: CatalogCheck | undefined;
+}
 
-/** An empty id is not set. Without both ids, the request removes all services of the node. */
+interface CatalogCheck {
+  /** The id is empty for a check of the node. */
+  readonly serviceId: string;
+  readonly definition: CheckDefinition;
+}
+
+/** An empty id is not set. Without both ids, the request removes the node with its services. */
 export interface CatalogRemoval extends OfNode {
   readonly serviceId: string;
   readonly checkId: string;
 }
-
-/** These keys only ask consul-esm to run the checks of a node. Members do that anyway, so the keys can be dropped. */
-const ignoredNodeMeta = ['external-node', 'external-probe'];
 
 /** @throws RegistryError `validation_error`, or `not_found` for a feature of Consul that Manifest does not have */
 export function parseCatalogRegistration(body: unknown): CatalogRegistration {
   checkJson(body);
   const fields = new Fields(body, known.catalogRegistrationFields);
   const ofNode = nodeIn(fields);
-  if (Object.keys(fields.textMap('NodeMeta')).some((key) => !ignoredNodeMeta.includes(key))) {
-    throw unsupported('Manifest has no meta of nodes. Move the entries of NodeMeta to Service.Meta.');
-  }
-  const checks = [
+  const all = [
     ...(fields.has('Check') ? [fields.object('Check', known.catalogCheckFields)] : []),
     ...fields.objects('Checks', known.catalogCheckFields),
   ].map((check) => catalogCheckIn(check, ofNode.agent));
+  const checks = all.filter(({ serviceId }) => serviceId !== '');
+  const node = {
+    name: fields.text('Node'),
+    address: lineIn(fields, 'Address'),
+    meta: nodeMetaIn(fields),
+    checks: all.filter(({ serviceId }) => serviceId === '').map(asNodeCheck),
+  };
+  const onlyAddsChecks = node.address === '' && all.length > 0 && !fields.has('Service');
+  const request = { ...ofNode, node, keepsNode: fields.flag('SkipNodeUpdate') || onlyAddsChecks };
+  if (node.address === '' && !request.keepsNode) throw invalid('Must provide address. Set Address or SkipNodeUpdate.');
   if (!fields.has('Service')) {
-    const [check] = checks;
-    if (!check) throw unsupported('Manifest has no nodes without services. Set Service.');
-    if (checks.length > 1) throw invalid('A request without Service can have only one check. Send each on its own.');
-    return { ...ofNode, ...check };
+    if (checks.length > 1)
+      throw invalid('A request without Service can have only one check of a service. Send each on its own.');
+    return { ...request, check: checks[0] };
   }
   const own = fields.object('Service', known.serviceFields);
-  const address = lineIn(fields, 'Address') || (fields.flag('SkipNodeUpdate') ? lineIn(own, 'Address') : '');
-  if (address === '') throw invalid('Must provide address. Set Address, or SkipNodeUpdate and Service.Address.');
   if (own.has('Check') || own.has('Checks')) throw invalid('Invalid Service: put Check and Checks beside Service.');
-  const service = serviceIn(own, 'Service', ofNode.agent, address);
+  const service = serviceIn(own, 'Service', ofNode.agent, '');
+  refuseAnyAddress(service.address || node.address);
   if (checks.some(({ serviceId }) => serviceId !== service.id)) {
     throw invalid(`Invalid check: ServiceID must be ${JSON.stringify(service.id)}, the ID of the request's service.`);
   }
-  const Node: ShownNode = { name: fields.text('Node'), address };
-  const definitions = checks.map(({ definition }) => definition);
-  return { ...ofNode, service: { ...service, others: { ...service.others, Node }, checks: definitions } };
+  return { ...request, service: { ...service, checks: checks.map(({ definition }) => definition) } };
 }
 
 /** @throws RegistryError `validation_error` */
@@ -74,11 +96,10 @@ function nodeIn(fields: Fields): OfNode {
   return { agent: name.toLowerCase(), datacenter: fields.text('Datacenter') };
 }
 
-function catalogCheckIn(fields: Fields, agent: string): { serviceId: string; definition: CheckDefinition } {
+function catalogCheckIn(fields: Fields, agent: string): CatalogCheck {
   const [name, serviceId, node] = [lineIn(fields, 'Name'), fields.text('ServiceID'), fields.text('Node')];
   const id = lineIn(fields, 'CheckID') || name;
   if (id === '') throw invalid('Missing check name. Set CheckID or Name.');
-  if (serviceId === '') throw unsupported('Manifest has no checks of nodes. Set the ServiceID of each check.');
   if (node !== '' && node.toLowerCase() !== agent) throw invalid("Invalid check: Node must be the request's Node.");
   const probe = fields.object('Definition', known.catalogProbeFields);
   if (!['HTTP', 'TCP', 'GRPC', 'TTL'].some((kind) => probe.has(kind))) {
@@ -86,9 +107,38 @@ function catalogCheckIn(fields: Fields, agent: string): { serviceId: string; def
       'Invalid check: Manifest keeps no status that nothing checks. Set Definition with Interval and one of HTTP, TCP and GRPC, or omit the check.',
     );
   }
-  return { serviceId, definition: checkIn(probe, id, name, fields) };
+  const definition = checkIn(probe, id, name, fields);
+  return { serviceId, definition: { ...definition, shown: shownDefinition(probe, definition) } };
 }
 
-function unsupported(message: string): RegistryError {
-  return new RegistryError('not_found', message);
+/**
+ * Terraform compares the definition with its own, so the times are those of the request, without defaults and limits. The
+ * headers, the body and the credentials in a URL are left out, because every reader sees the result.
+ */
+function shownDefinition(probe: Fields, { check }: CheckDefinition): CheckDefinition['shown'] {
+  const times = ['Interval', 'Timeout', 'TTL', 'DeregisterCriticalServiceAfter'].filter((name) => probe.seconds(name));
+  const entries = [
+    [check.type.toUpperCase(), check.target],
+    ...times.map((name) => [name, durationText(probe.seconds(name))]),
+    ...['Method', 'TLSServerName'].map((name) => [name, probe.text(name)]),
+    ...['TLSSkipVerify', 'GRPCUseTLS', 'DisableRedirects'].map((name) => [name, probe.flag(name)]),
+  ];
+  return Object.fromEntries(entries.filter(([, value]) => value));
+}
+
+/** As in Consul, the check of a node removes nothing. */
+function asNodeCheck({ definition }: CatalogCheck): CheckDefinition {
+  const { remove_after: _removal, ...check } = definition.check;
+  if (check.type === 'ttl')
+    throw invalid('Invalid check: an external node has no agent that could renew a TTL. Use HTTP, TCP or GRPC.');
+  if (check.id === agentCheckId) throw invalid(`Invalid check: "${agentCheckId}" is reserved. Choose another CheckID.`);
+  return { ...definition, check, ofNode: true };
+}
+
+function nodeMetaIn(fields: Fields): ExternalNode['meta'] {
+  // Reads add this key to the node of an agent, and a client may send back what it has read.
+  const { 'consul-network-segment': _segment, ...given } = fields.textMap('NodeMeta');
+  if (Buffer.byteLength(JSON.stringify(given)) > maxNodeMetaBytes)
+    throw invalid(`Invalid NodeMeta. It can have at most ${maxNodeMetaBytes} bytes as JSON.`);
+  return metaIn(given, 'NodeMeta');
 }

@@ -64,8 +64,7 @@ export function serviceIn(fields: Fields, nameField: string, agent: string, sour
   // Manifest ignores the locality, but reports a misspelled field in it as Consul does.
   fields.object('Locality', known.localityFields);
   const address = lineIn(fields, 'Address') || source;
-  if (['0.0.0.0', '::', '[::]'].includes(address))
-    throw invalid('Invalid service address. Use the address at which clients reach the machine.');
+  refuseAnyAddress(address);
   const ports = fields
     .objects('Ports', known.portFields)
     .map((each) => ({ Name: lineIn(each, 'Name'), Port: each.count('Port'), Default: each.flag('Default') }));
@@ -86,8 +85,9 @@ export function serviceIn(fields: Fields, nameField: string, agent: string, sour
     address,
     port: fields.count('Port') || (ports.find((each) => each.Default)?.Port ?? 0),
     tags: tagsIn(fields),
-    meta: metaIn(fields),
-    weights: weightsIn(fields),
+    meta: metaIn(fields.textMap('Meta'), 'Service Meta'),
+    // Consul's Go client sends weights of 0 to the catalog unless the program sets them.
+    weights: weightsIn(fields, nameField === 'Service' ? fields.has('Weights') : fields.isSet('Weights')),
     others: {
       ...(tagged.length > 0 && { TaggedAddresses: Object.fromEntries(tagged) }),
       ...(ports.length > 0 && { Ports: ports }),
@@ -107,13 +107,27 @@ export function parseCheck(body: unknown): { readonly serviceId: string; readonl
   if (name === '') throw invalid('Missing check name. Set Name.');
   const definition = checkIn(fields, lineIn(fields, 'ID') || lineIn(fields, 'CheckID') || name, name);
   if (serviceId !== '') return { serviceId, definition };
-  throw new RegistryError('not_found', 'Manifest has no checks of nodes. Set ServiceID.');
+  throw new RegistryError(
+    'not_found',
+    'Manifest has no checks of nodes at this endpoint. Set ServiceID, or use a host agent or catalog/register.',
+  );
 }
 
 /** @throws RegistryError `validation_error` */
 export function parseCheckUpdate(body: unknown): { readonly status: CheckStatus; readonly output: string } {
   const fields = fieldsOfBody(body, known.checkUpdateFields);
   return { status: statusIn(fields.text('Status')), output: fields.text('Output') };
+}
+
+/** Adds checks to a service or a node. A check whose id exists replaces the earlier check and keeps its position. */
+export function withChecks<T extends Pick<ServiceDefinition, 'checks'>>(owner: T, more: readonly CheckDefinition[]): T {
+  const byId = new Map([...owner.checks, ...more].map((each) => [each.check.id, each]));
+  return { ...owner, checks: [...byId.values()] };
+}
+
+export function refuseAnyAddress(address: string): void {
+  if (['0.0.0.0', '::', '[::]'].includes(address))
+    throw invalid('Invalid service address. Use the address at which clients reach the machine.');
 }
 
 function fieldsOfBody(body: unknown, names: readonly string[]): Fields {
@@ -145,18 +159,18 @@ function statusIn(text: string): CheckStatus {
   throw invalid('Invalid check status. Status must be "passing", "warning" or "critical".');
 }
 
-function metaIn(fields: Fields): ConsulService['meta'] {
-  const entries = Object.entries(fields.textMap('Meta'));
+export function metaIn(given: ConsulService['meta'], subject: string): ConsulService['meta'] {
+  const entries = Object.entries(given);
   const isValid = ([key, value]: [string, string]) => /^(?!consul-)[\w-]{1,128}$/.test(key) && value.length <= 512;
   // The keys are sorted, so that equal registrations have the same JSON text.
   if (entries.length <= 64 && entries.every(isValid)) return Object.fromEntries(entries.sort());
   throw invalid(
-    'Invalid Service Meta. It can have 64 keys of letters, digits, "_" and "-" that do not begin with "consul-". A key can have 128 characters, and a value 512.',
+    `Invalid ${subject}. It can have 64 keys of letters, digits, "_" and "-" that do not begin with "consul-". A key can have 128 characters, and a value 512.`,
   );
 }
 
-function weightsIn(fields: Fields): ConsulService['weights'] {
-  if (!fields.isSet('Weights')) return { passing: 1, warning: 1 };
+function weightsIn(fields: Fields, areGiven: boolean): ConsulService['weights'] {
+  if (!areGiven) return { passing: 1, warning: 1 };
   const weights = fields.object('Weights', known.weightsFields);
   if (weights.count('Passing') === 0) throw invalid('Invalid Weights. Passing must be at least 1.');
   return { passing: weights.count('Passing'), warning: weights.count('Warning') };

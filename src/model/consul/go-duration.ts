@@ -21,6 +21,15 @@ export function secondsOf(text: string): number | null {
   return Math.round(seconds * 1e9) / 1e9;
 }
 
+/** Formats a duration in Go's format, such as `1m30s`. */
+export function durationText(seconds: number): string {
+  const rounded = (amount: number): number => Number(amount.toFixed(9));
+  if (seconds > 0 && seconds < 1) return `${rounded(seconds * 1_000)}ms`;
+  const hours = seconds >= 3_600 ? `${Math.floor(seconds / 3_600)}h` : '';
+  const minutes = seconds >= 60 ? `${Math.floor(seconds / 60) % 60}m` : '';
+  return `${hours}${minutes}${rounded(seconds % 60)}s`;
+}
+
 const waitSeconds = { usual: 300, longest: 600 };
 
 /** Returns how long a blocking query waits. @param seconds its parameter `wait`, or 0 if it has none */

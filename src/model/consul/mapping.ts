@@ -1,14 +1,16 @@
 import { createHash } from 'node:crypto';
 import semver from 'semver';
-import type { Compat } from '../compat.ts';
+import type { Compat, ConsulCheck } from '../compat.ts';
 import { minUpProblem } from '../drains/minimum-texts.ts';
 import { endpointText } from '../endpoints.ts';
+import { externalKey, nodeKey } from '../nodes/nodes.ts';
 import type { Metadata, Registration, RegistrationBody } from '../records.ts';
 import { checkInterface } from '../validation/interfaces.ts';
 import { isTag, maxNameCharacters, metadata as metadataSchema } from '../validation/registration-schemas.ts';
 import { maxIndexedValues } from '../validation/validation.ts';
 import type { ServiceDefinition } from './definitions.ts';
 import { environmentIn } from './meta.ts';
+import { nodeOf } from './shown-service.ts';
 
 /** The native metadata gets at most this much of `Meta`, and as much again of the tags. Only Consul's clients see the rest. */
 const maxCopiedBytes = 3_000;
@@ -38,15 +40,22 @@ export function toRegistration(service: ServiceDefinition): {
     id: nativeId(agent, id),
     version: versions.map((version) => semver.valid(version)).find((version) => version !== null) ?? '0.0.0',
     interfaces: interfacesOf(service),
-    metadata: metadataOf(service),
+    metadata: {
+      ...metadataOf(service),
+      ...(service.external && { [nodeKey]: nodeOf(service).name, [externalKey]: true }),
+    },
     ...(ttl && { ttl: { heartbeat_interval: ttl / 2, unhealthy_after: ttl, remove_after: 2 * ttl } }),
     checks: checks.map(({ check }) => check),
     permanent: true,
   };
   return {
     body,
-    compat: { consul: { ...service, checks: checks.map(({ name, notes, status }) => ({ name, notes, status })) } },
+    compat: { consul: { ...service, checks: checks.map(detailsOf) } },
   };
+}
+
+function detailsOf({ name, notes, status, ofNode, shown }: ConsulCheck): ConsulCheck {
+  return { name, notes, status, ...(ofNode && { ofNode }), ...(shown && { shown }) };
 }
 
 /** Reverses `toRegistration`. Returns `null` for an instance that was not registered through Consul's API. */
@@ -61,7 +70,7 @@ export function toDefinition({ compat, checks = [] }: Registration): ServiceDefi
 
 function interfacesOf({ address, port, meta, checks, others }: ServiceDefinition): Record<string, string> {
   const at = (to: number) => endpointText({ host: address.replace(/^\[(.*)\]$/, '$1'), port: to });
-  const checkOf = (type: string) => checks.find(({ check }) => check.type === type)?.check;
+  const checkOf = (type: string) => checks.find(({ check, ofNode }) => !ofNode && check.type === type)?.check;
   const isSecure = meta.secure === undefined ? /^https:/i.test(checkOf('http')?.target ?? '') : meta.secure === 'true';
   const isRest = checkOf('http') || meta.secure !== undefined;
   const [type, main] = isRest

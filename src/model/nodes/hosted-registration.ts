@@ -11,8 +11,8 @@ import type { Registration, Ttl } from '../records.ts';
 import { sortedJson } from '../validation/json-values.ts';
 import { type HostedInstance, paceOf } from './hosted.ts';
 import { nodeCriticalSeconds, nodeHeartbeatSeconds, nodeRemovalSeconds } from './node-times.ts';
-import { agentCheckId, agentService, metadataOfNode, nodeKey } from './nodes.ts';
-import { refusedKey } from './refused-services.ts';
+import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } from './nodes.ts';
+import { type RefusedService, refusedKey } from './refused-services.ts';
 
 /** These times do not follow the cluster's options, because the agents rely on them to stop the holders of locks. */
 const ttl: Ttl = {
@@ -24,7 +24,9 @@ const ttl: Ttl = {
 /** @throws RegistryError as `parseService` */
 export function toHostedRegistration(hosted: HostedInstance): HostedRegistration {
   const { node, checks, maintenance } = hosted;
-  const { body, compat } = hosted.service ? ofService(hosted, hosted.service) : ofNode(hosted);
+  const { body, compat } = hosted.service
+    ? ofService(hosted, hosted.service)
+    : registrationOfNode(node, { others: {}, checks: [] }, hosted.refused);
   const reported = checks.map((check) => ({
     id: check.id,
     type: 'reported' as const,
@@ -50,9 +52,9 @@ export function toHostedRegistration(hosted: HostedInstance): HostedRegistration
   };
 }
 
-type Parts = ReturnType<typeof toRegistration>;
+export type RegistrationParts = ReturnType<typeof toRegistration>;
 
-function ofService({ node, checks }: HostedInstance, sent: unknown): Parts {
+function ofService({ node, checks }: HostedInstance, sent: unknown): RegistrationParts {
   const service = parseService(sent, node.name, node.address);
   if (service.checks.length > 0) throw invalidService('must have no checks. Send them with their results in checks');
   // The kinds and schemes of the checks decide whether the interface is REST, gRPC or TCP.
@@ -66,14 +68,19 @@ function ofService({ node, checks }: HostedInstance, sent: unknown): Parts {
 }
 
 /** No service has an empty id, so `consulKey` finds the node's own instance under that id. */
-function ofNode({ node, refused = [] }: HostedInstance): Parts {
+export function registrationOfNode(
+  node: HostNode,
+  own: Pick<ServiceDefinition, 'others' | 'checks' | 'external'>,
+  refused: readonly RefusedService[] = [],
+): RegistrationParts {
   const agent = node.name.toLowerCase();
   const weights = { passing: 1, warning: 1 };
   const service = { agent, id: '', name: agentService, address: node.address, port: 0, tags: [], meta: {}, weights };
-  const { body, compat } = toRegistration({ ...service, others: {}, checks: [] });
+  const { body, compat } = toRegistration({ ...service, ...own });
   const environment = environmentIn(node.meta);
   const { id } = nodeInstanceKey(agent);
   const metadata = {
+    ...body.metadata,
     ...metadataOfNode(node),
     ...(refused.length > 0 && { [refusedKey]: refused.map((each) => ({ ...each })) }),
     ...(environment && { environment }),

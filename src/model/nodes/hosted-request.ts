@@ -6,11 +6,8 @@ import { checkFields } from '../checks/check-schemas.ts';
 import { RegistryError } from '../errors.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
-import { agentCheckId, nodeNames } from './nodes.ts';
+import { agentCheckId, maxNodeMetaBytes, nodeNames } from './nodes.ts';
 import { maxRefusedServices } from './refused-services.ts';
-
-/** Every instance of a node stores the node's meta, so it must be small. */
-const maxMetaBytes = 8_192;
 
 const text = z.string({ error: 'must be a string' });
 const line = text.regex(/^[^\p{Cc}\p{Bidi_Control}]*$/u, 'must not contain control characters');
@@ -29,8 +26,8 @@ const node = z.object(
       )
       .refine((meta) => Object.keys(meta).length <= 64, 'must have at most 64 keys')
       .refine(
-        (meta) => Buffer.byteLength(JSON.stringify(meta)) <= maxMetaBytes,
-        `must have at most ${maxMetaBytes} bytes as JSON`,
+        (meta) => Buffer.byteLength(JSON.stringify(meta)) <= maxNodeMetaBytes,
+        `must have at most ${maxNodeMetaBytes} bytes as JSON`,
       ),
     version: text,
   },

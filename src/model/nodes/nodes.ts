@@ -1,6 +1,7 @@
 /**
  * A node is a machine with a host agent. It needs no record of its own: the agent registers itself as an instance of
- * `agentService`, and every instance that it registers has the node's name in its metadata.
+ * `agentService`, and every instance that it registers has the node's name in its metadata. An external node has no
+ * agent, and is stored in the same way (`external-nodes.ts`).
  */
 
 import type { CheckResult } from '../checks/checks.ts';
@@ -21,6 +22,13 @@ export const allNodes: { readonly services: readonly string[] } = { services: [a
 /** The key of the metadata that has the name of the node, in every instance that a host agent has registered. */
 export const nodeKey = 'manifest_node';
 
+/** The key of the metadata that is `true` in an external node and in its services. */
+export const externalKey = 'manifest_external';
+
+export function isExternal({ metadata }: { readonly metadata: Metadata }): boolean {
+  return metadata[externalKey] === true;
+}
+
 /** The id of the `ttl` check that the heartbeats of the agent keep passing, in each of its instances. */
 export const agentCheckId = 'serfHealth';
 
@@ -29,6 +37,9 @@ export const nodeNames = {
   pattern: /^[\w.-]{1,253}$/,
   rule: 'must have 1 to 253 letters, digits, "_", "." or "-"',
 } as const;
+
+/** Every instance of a node stores the node's meta, so it must be small. */
+export const maxNodeMetaBytes = 8_192;
 
 /** What a host agent says about its machine. */
 export interface HostNode {
@@ -46,9 +57,11 @@ export interface NodeRecord extends HostNode {
   /** Whether the heartbeats of the agent are missing. */
   readonly isSilent: boolean;
   readonly maintenance: boolean;
+  /** An external node has no agent, so its version is 0.0.0. */
+  readonly external?: true;
 }
 
-/** Returns the name of the node whose agent has registered the instance, or `undefined` if no agent has. */
+/** Returns the name of the instance's node, or `undefined` if it is on none. */
 export function nodeNameOf({ metadata }: { readonly metadata: Metadata }): string | undefined {
   const name = metadata[nodeKey];
   return typeof name === 'string' ? name : undefined;
@@ -81,6 +94,7 @@ export function nodeOfRecord(
     status: record.status,
     isSilent: hasSilentAgent(record),
     maintenance: record.maintenance === true,
+    ...(isExternal(record) && { external: true }),
   };
 }
 

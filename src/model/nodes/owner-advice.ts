@@ -1,10 +1,10 @@
 import type { InstanceRecord } from '../records.ts';
-import { isNodeInstance, nodeNameOf } from './nodes.ts';
+import { isExternal, isNodeInstance, nodeNameOf } from './nodes.ts';
 
 /** Says that a deregistration does not last, and what to do instead. It returns `null` if no agent owns the instance. */
 export function ownerAdviceOf(record: Pick<InstanceRecord, 'name' | 'metadata'>): string | null {
   const node = nodeNameOf(record);
-  if (node === undefined) return null;
+  if (node === undefined || isExternal(record)) return null;
   const owner = `The agent of ${node} owns this instance, and registers it again whenever that agent runs.`;
   return isNodeInstance(record)
     ? `${owner} To remove the node with its services, run "consul leave" on ${node}.`

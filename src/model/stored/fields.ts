@@ -180,9 +180,14 @@ export function isPlain(registration: Registration): boolean {
   return optionalStoredFields.every((name) => registration[name] === undefined);
 }
 
+/** From this level on, the registry stores external nodes, and the definitions of the catalog's checks. */
+export const externalNodesLevel = 11;
+
 /** Returns the lowest feature level at which a cluster can store the registration. */
 export function levelOfRegistration(registration: Registration): number {
-  let level = registration.compat?.consul?.hosted ? hostedLevel : fields.name.level;
+  const consul = registration.compat?.consul;
+  let level = consul?.hosted ? hostedLevel : fields.name.level;
+  if (consul?.external || consul?.checks?.some(({ shown }) => shown)) level = externalNodesLevel;
   for (const name of optionalStoredFields) {
     if (registration[name] !== undefined) level = Math.max(level, fields[name].level);
   }

@@ -1,5 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { type Check, isProbed } from '../../model/checks/checks.ts';
+import { nodeOf } from '../../model/consul/shown-service.ts';
 import { endpointOf, endpointsOf, endpointText } from '../../model/endpoints.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Registration } from '../../model/records.ts';
@@ -26,8 +27,14 @@ export async function withOrigin(
   // then have the proxy's machine probed, which may be the machine of this member.
   const address = isProxy ? '' : source.address;
   const isLocal = isLoopback(address);
-  const checks = (registration.checks ?? []).map((check) => (isLocal || isProxy ? check : aimedAt(address, check)));
-  const hosts = hasToken ? [...new Set(endpointsOf(registration.interfaces).map(({ host }) => host))] : undefined;
+  const consul = registration.compat?.consul;
+  // The check of a node keeps its target. Otherwise its secret headers would go to whoever adds a service to the node.
+  const checks = (registration.checks ?? []).map((check, at) =>
+    isLocal || isProxy || consul?.checks[at]?.ofNode ? check : aimedAt(address, check),
+  );
+  const ofNode = consul?.external ? [{ host: nodeOf(consul).address.toLowerCase() }] : [];
+  const endpoints = [...endpointsOf(registration.interfaces), ...ofNode];
+  const hosts = hasToken ? [...new Set(endpoints.map(({ host }) => host))] : undefined;
   const verdicts = await Promise.all(
     checks.map((check) => (isProbed(check) ? environment.probes?.vet(check, { address, hosts, isLocal }) : 'allowed')),
   );

@@ -1,5 +1,5 @@
 import { isProbed } from '../../model/checks/checks.ts';
-import { consulKey, keyOfNode } from '../../model/compat.ts';
+import { consulKey, keyOfExternalNode, keyOfNode } from '../../model/compat.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Registration } from '../../model/records.ts';
@@ -65,5 +65,6 @@ function keysOf({ compat, checks, source }: Registration): readonly string[] {
   // Each instance of a node has the checks of the node, so their ids name no instance.
   const ofChecks = checks?.flatMap((check, at) => (details[at]?.ofNode ? [] : consulKey(agent, 'check', check.id)));
   const ofNode = others.Node ? [keyOfNode(nodeOf(compat.consul).name)] : [];
+  if (compat.consul.external && id === '') return [consulKey(agent), keyOfExternalNode(agent), ...ofNode];
   return [consulKey(agent), consulKey(agent, 'service', id), ...(ofChecks ?? []), ...ofNode];
 }

@@ -1,6 +1,6 @@
 /** Finds the instances that stand for nodes, so that other code need not know how the catalog stores a node. */
 
-import { keyOfNodeInstance } from '../../model/compat.ts';
+import { keyOfExternalNode, keyOfNodeInstance } from '../../model/compat.ts';
 import type { Instance } from '../../model/machine.ts';
 import { agentService, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { ReadonlyCatalog } from './catalog.ts';
@@ -18,7 +18,17 @@ export function* nodesIn(catalog: ReadonlyCatalog): Iterable<{ readonly node: st
   }
 }
 
+/** Finds only the node of a host agent. */
 export function nodeNamed(catalog: ReadonlyCatalog, name: string): Instance | undefined {
-  const [leaseId] = catalog.checked.withConsulKey(keyOfNodeInstance(name));
+  return withKey(catalog, keyOfNodeInstance(name));
+}
+
+/** Finds the node of a host agent, or an external node. */
+export function anyNodeNamed(catalog: ReadonlyCatalog, name: string): Instance | undefined {
+  return nodeNamed(catalog, name) ?? withKey(catalog, keyOfExternalNode(name));
+}
+
+function withKey(catalog: ReadonlyCatalog, key: string): Instance | undefined {
+  const [leaseId] = catalog.checked.withConsulKey(key);
   return leaseId === undefined ? undefined : catalog.byLease(leaseId);
 }

@@ -1,6 +1,6 @@
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
-import { keyOfNode } from '../../model/compat.ts';
+import { isPartOfNode, keyOfNode } from '../../model/compat.ts';
 import type { Shortfall } from '../../model/drains/guard.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import type {
@@ -121,11 +121,11 @@ export function instancesOfService(catalog: ReadonlyCatalog, name: string): Inst
   return Array.from(catalog.service(name)?.entries() ?? [], ({ instance }) => instance);
 }
 
-/** Returns what the host agent of a node has registered, including the node's own instance, sorted by name and id. */
+/** Returns the services of a node and the node's own instance, sorted by name and id. */
 export function instancesOfNode(catalog: ReadonlyCatalog, node: string): Registration[] {
   return [...catalog.checked.withConsulKey(keyOfNode(node))]
     .flatMap((leaseId) => catalog.entryOfLease(leaseId)?.instance.registration ?? [])
-    .filter(({ compat }) => compat?.consul.hosted)
+    .filter(isPartOfNode)
     .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
 }
 

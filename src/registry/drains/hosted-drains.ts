@@ -1,12 +1,13 @@
 /** What a registration by a host agent does to the drain of its node, and to the results of the checks. */
 
-import { keyOfNodeInstance } from '../../model/compat.ts';
+import { isPartOfNode } from '../../model/compat.ts';
 import { holdMsOf } from '../../model/drains/proof.ts';
 import { defaultDueMs } from '../../model/drains/runs.ts';
 import type { Instance } from '../../model/machine.ts';
 import { holdersOf, storedMaintenance } from '../../model/maintenance.ts';
 import type { Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { anyNodeNamed } from '../catalog/node-instances.ts';
 import { runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
@@ -45,7 +46,7 @@ export function maintenanceAfterRegistration(
   const own = withWeightOf(registration, before);
   if (before) return isOfOtherBoot(before, registration) ? afterBoot(own, now) : own;
   const consul = registration.compat?.consul;
-  if (!consul?.hosted) return own;
+  if (!consul || !isPartOfNode(registration)) return own;
   const node = listedNode(consul.agent, catalog) ?? tombstones.ofNode(consul.agent)?.kept;
   const drain = isOtherClaim(node?.claim, registration) ? afterBoot(node?.settings, now) : node?.settings;
   // The agent sends its own maintenance with each instance, so that is not copied.
@@ -89,7 +90,6 @@ function listedNode(
   name: string,
   catalog: ReadonlyCatalog,
 ): { readonly settings: Instance['maintenance']; readonly claim: string | undefined } | undefined {
-  const [leaseId] = catalog.checked.withConsulKey(keyOfNodeInstance(name));
-  const node = leaseId === undefined ? undefined : catalog.entryOfLease(leaseId)?.instance;
+  const node = anyNodeNamed(catalog, name);
   return node && { settings: node.maintenance, claim: claimOf(node.registration) };
 }

@@ -35,6 +35,25 @@ describe('catalog/register', () => {
     expect(changes.filter(({ actor }) => actor?.startsWith('db '))).toHaveLength(3);
   });
 
+  test('the right to write a service does not suffice to change its node', async () => {
+    const node = { Node: 'owned', Address: 'owned.test', NodeMeta: { team: 'data' } };
+    const refused = { status: 403, body: expect.stringContaining('"manifest-agent"') };
+    expect(await put('catalog/register', node, ofDb)).toEqual(refused);
+    await put('catalog/register', node);
+    expect(await put('catalog/register', { ...external('owned'), NodeMeta: { team: 'b' } }, ofDb)).toEqual(refused);
+    expect(await put('catalog/register', external('owned'), ofDb)).toEqual(done);
+    expect(await read('catalog/service/db?filter=Node==owned')).toMatchObject([{ ...node, ServiceAddress: 'db.test' }]);
+    expect(await put('catalog/deregister', { Node: 'owned' }, ofDb)).toEqual(done);
+    expect(await put('catalog/deregister', { Node: 'owned' }, ofDb)).toEqual(refused);
+  });
+
+  test('takes weights of 0 as not set, unlike the endpoint of an agent', async () => {
+    const Weights = { Passing: 0, Warning: 0 };
+    await put('catalog/register', { ...external('light'), Service: { Service: 'light', Weights } });
+    expect(await read('catalog/service/light')).toMatchObject([{ ServiceWeights: { Passing: 1, Warning: 1 } }]);
+    expect((await put('agent/service/register', { Name: 'light', Weights })).status).toBe(400);
+  });
+
   test('adds, keeps and removes checks', async () => {
     await put('catalog/register', external('checked'));
     expect(await put('catalog/register', { Node: 'checked', Check: check })).toEqual(done);
@@ -53,10 +72,10 @@ describe('catalog/register', () => {
     [{ Servise: {} }, 400, 'unknown field "Servise"'],
     [{ Service: { Port: 1 } }, 400, 'Set Service.'],
     [{ Service: { Service: 'db', Check: { TTL: '1m' } } }, 400, 'beside Service'],
-    [{ Service: null }, 501, 'no nodes without services'],
+    [{ Service: null, Address: '', SkipNodeUpdate: true }, 400, 'Must provide address'],
     [{ Service: null, Checks: [check, check] }, 400, 'only one check'],
-    [{ NodeMeta: { rack: '1' } }, 501, 'no meta of nodes'],
-    [{ Check: { ...check, ServiceID: '' } }, 501, 'no checks of nodes'],
+    [{ NodeMeta: { 'a b': '1' } }, 400, 'Invalid NodeMeta'],
+    [{ Check: { ...check, ServiceID: '' } }, 400, 'no agent that could renew a TTL'],
     [{ Check: { ...check, ServiceID: 'other' } }, 400, 'ServiceID must be "db"'],
     [{ Check: { ...check, Definition: {} } }, 400, 'Set Definition'],
     [{ Datacenter: 'other' }, 500, 'No path to datacenter'],
@@ -94,7 +113,7 @@ test('a node shows instances of several agents that have the same id, and remove
 });
 
 test.each(['catalog', 'health'])('%s/node blocks until the node changes', async (area) => {
-  await put('catalog/register', external(area));
+  await put('catalog/register', external(area), ofDb);
   const path = `${area}/node/${area}`;
   const [{ ModifyIndex }] = await read(`catalog/service/db?filter=Node==${area}`);
   const held = read(`${path}?index=${ModifyIndex}`);

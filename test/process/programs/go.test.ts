@@ -1,6 +1,8 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { projectDirectory } from '../python.ts';
 import { toolPath } from '../tools.ts';
 import { expectToFollowBilling, Greeter, prefixesIn, Registry, run, until } from './greeter.ts';
@@ -100,6 +102,22 @@ test("Consul's package for Go finds its node, and its default session ends with 
   expect([await isHeld(), await passing()]).toEqual([true, 1]);
   agent.child.kill('SIGKILL');
   await until('the key and the service to be given up', async () => !(await isHeld()) && (await passing()) === 0);
+});
+
+test("Consul's package for Go reads back an external node and its service with a check", options, async () => {
+  const program = await build('examples/go-consul', join(import.meta.dirname, 'external-calls.go'));
+  const agent = await startLocalAgent(await Registry.start(), { write: ['db'] });
+  const database = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  onTestFinished(() => void database.close());
+  await once(database, 'listening');
+  const TCP = `127.0.0.1:${(database.address() as AddressInfo).port}`;
+  const { stdout } = await run(program, [TCP], { env: { CONSUL_HTTP_ADDR: agent.url } });
+  const [node, Meta] = [{ Node: 'rds', Address: '127.0.0.1' }, { team: 'data' }];
+  expect(JSON.parse(stdout)).toMatchObject({
+    node: { ...node, Meta },
+    services: [{ ...node, NodeMeta: Meta, ServicePort: 5432, ServiceWeights: { Passing: 1, Warning: 1 } }],
+    checks: [{ CheckID: 'alive', Definition: { TCP, Interval: '1m30s' } }],
+  });
 });
 
 test('the Go example without a library follows a service over REST', options, async () => {

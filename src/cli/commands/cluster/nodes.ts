@@ -35,7 +35,7 @@ const columns: readonly Column<ListedNode>[] = [
     title: 'SERVICES',
     value: ({ services, refused }) => `${services}${refused ? ` (refused: ${refused.join(', ')})` : ''}`,
   },
-  { title: 'VERSION', value: ({ version }) => version },
+  { title: 'VERSION', value: ({ version, external }) => (external ? 'external' : version) },
 ];
 
 export function addNodesCommand(program: Command, io: CommandIo): void {

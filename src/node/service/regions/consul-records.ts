@@ -9,6 +9,12 @@ import type { CurrentRecord } from '../../../model/records.ts';
  */
 export function withConsul<T extends object>(record: T, { registration }: Instance): T & Pick<CurrentRecord, 'consul'> {
   if (!registration.compat || isNodeInstance(registration)) return record;
-  const { agent: _agent, checks: _checks, hosted: _hosted, ...consul } = registration.compat.consul;
+  const {
+    agent: _agent,
+    checks: _checks,
+    hosted: _hosted,
+    external: _external,
+    ...consul
+  } = registration.compat.consul;
   return { ...record, consul };
 }

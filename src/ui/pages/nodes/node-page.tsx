@@ -41,7 +41,11 @@ function Node({ name }: { readonly name: string }) {
   }
   const instances = hosted.instances.filter((each) => !isNodeInstance(each));
   const drain = overview.drained_nodes?.find((each) => each.node === name);
-  const facts = [node.address, `agent ${node.version}`, ...Object.entries(node.meta).map((pair) => pair.join('='))];
+  const facts = [
+    node.address,
+    node.external ? 'external' : `agent ${node.version}`,
+    ...Object.entries(node.meta).map((pair) => pair.join('=')),
+  ];
   return (
     <div class="nodes">
       <PageTitle

@@ -103,7 +103,7 @@ function Row({ node }: { readonly node: ShownNode }) {
         {cause && ': '}
         <bdi>{cause}</bdi>
       </td>
-      <td class="wide number">{version}</td>
+      <td class="wide number">{node.external ? 'none' : version}</td>
     </tr>
   );
 }
