@@ -103,6 +103,8 @@ export interface ServiceScope extends InRegions {
   readonly name: string;
   /** While the service has no instance in these regions, the view gets the instances of this other service under `name`. */
   readonly standIn?: string | undefined;
+  /** Whether the response shows no health, so that a blocking read can keep waiting through a change of status. */
+  readonly hidesStatus?: boolean | undefined;
 }
 
 interface InRegions {

@@ -160,7 +160,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
       read(each, (request, reply) => {
         const name = restOfPath(request, 'service name');
         const own = { name, tags: hasTags ? valuesOf(request, 'tag') : [], isPassing: flagOf(request, 'passing') };
-        return list(request, reply, scopeOfService(name), form, own);
+        return list(request, reply, { ...scopeOfService(name), hidesStatus: form.hidesStatus }, form, own);
       }),
     );
   const ofNode = <T>(path: string, form: Form<T>) =>

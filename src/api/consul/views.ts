@@ -63,6 +63,8 @@ export interface Form<T = unknown> {
   readonly isOfAgent?: true;
   /** Whether the form also gets the entries that stand for nodes. Those come before all services. */
   readonly listsNodes?: true;
+  /** See `ServiceScope.hidesStatus`. */
+  readonly hidesStatus?: true;
   /** @param isNewNode is true for the first instance of its node, so that a response lists each node once */
   elementsOf(entry: Entry, selection: Selection, isNewNode: boolean): readonly T[];
   /** If this is present, the response is an object with these keys, and not an array. */
@@ -112,7 +114,12 @@ export const forms = {
       ),
     ofEmptyNode: (own, _, filter) => [checkOfNode(own)].filter(filter),
   }),
-  catalog: form({ name: 'catalog', shape: catalogEntry, elementsOf: (entry) => [toCatalogEntry(entry)] }),
+  catalog: form({
+    name: 'catalog',
+    hidesStatus: true,
+    shape: catalogEntry,
+    elementsOf: (entry) => [toCatalogEntry(entry)],
+  }),
   nodes: form({
     name: 'nodes',
     listsNodes: true,

@@ -101,7 +101,7 @@ export class Listings {
       ...(scope.of === 'service' && { services: servicesIn(scope) }),
       ...(datacenter && { datacenter }),
     };
-    const types = ignoresStatus(scope) ? withoutStatus : undefined;
+    const types = this.#waitsThroughStatus(scope) ? withoutStatus : undefined;
     await this.#watching.longPoll(filter, { ...longPoll, after: revision }, options, types);
   }
 
@@ -192,6 +192,13 @@ export class Listings {
     const own = read(name);
     if (own.length > 0 || standIn === undefined) return own;
     return read(standIn).map((instance) => ({ ...instance, registration: { ...instance.registration, name } }));
+  }
+
+  /** A change of status can end a leadership, and so change the tags of a service with candidates. */
+  #waitsThroughStatus(scope: ListingScope): boolean {
+    if (scope.of !== 'service') return ignoresStatus(scope);
+    if (!scope.hidesStatus || scope.datacenter === nearestDatacenter) return false;
+    return !this.#instancesOf(scope).some(({ registration }) => registration.candidate);
   }
 
   #sizeOf(scope: ListingScope): number {

@@ -123,6 +123,18 @@ test.each(['catalog', 'health'])('%s/node blocks until the node changes', async 
   expect(await held).toEqual(area === 'catalog' ? null : []);
 });
 
+test('catalog/service keeps blocking while only a check changes', async () => {
+  const service = { Name: 'quiet', Check: { TTL: '10m' } };
+  await put('agent/service/register', service);
+  const [{ ModifyIndex }] = await read('catalog/service/quiet');
+  const [catalog, health] = ['catalog', 'health'].map((area) => read(`${area}/service/quiet?index=${ModifyIndex}`));
+  await read(`catalog/service/quiet?index=${ModifyIndex}&wait=50ms`);
+  await put('agent/check/pass/service:quiet');
+  await health;
+  await put('agent/service/register', { ...service, Port: 2 });
+  expect(await catalog).toMatchObject([{ ServicePort: 2 }]);
+});
+
 test("agent/health/service responds with the worst status of the agent's instances", async () => {
   const health = (path: string) => get(`agent/health/service/${path}?format=text`);
   await put('agent/service/register', { Name: 'web', ID: 'w1' });
