@@ -14,7 +14,7 @@ export interface KeysReport {
   /** The keys that were copied, or that would be copied in a dry run. */
   readonly copied: string[];
   readonly warnings: string[];
-  /** A missing right and an older member are only warnings, so that an import of services succeeds without keys. */
+  /** It is set if the import has left a key behind, or cannot tell. The warnings name the keys and the causes. */
   failure?: CommandError;
 }
 
@@ -38,10 +38,10 @@ const failures = z.object({ Errors: z.array(z.object({ OpIndex: z.int() })) });
 export async function copyKeys(consul: ConsulApi, manifest: ConsulApi | null): Promise<KeysReport> {
   const report: KeysReport = { copied: [], warnings: [] };
   const names = await namesIn(consul, report);
-  if (names.length === 0) return report;
+  if (names.length === 0) return manifest ? report : { copied: [], warnings: report.warnings };
   if (!manifest) {
     const warning = 'A dry run does not find out whether your token of Manifest may write the keys.';
-    return { copied: names, warnings: [warning] };
+    return { copied: names, warnings: [...report.warnings, warning] };
   }
   try {
     await copy(await writableOf(names, manifest, report), consul, manifest, report);
@@ -57,17 +57,32 @@ function failureOf(message: string, exitCode: ExitCode): CommandError {
   return new CommandError(message, exitCode, 'remove the cause and repeat the import, or add --no-keys');
 }
 
-function leaveOut({ warnings }: KeysReport, names: readonly string[], reason: string): void {
-  if (names.length > 0) warnings.push(`Not copied: keys ${namesText(names)}. ${reason}`);
+function noteIncomplete(report: KeysReport, warning: string, exitCode: ExitCode): void {
+  report.warnings.push(warning);
+  report.failure ??= failureOf('not all keys were copied, for the reasons in the warnings above', exitCode);
 }
 
-async function namesIn(consul: ConsulApi, { warnings }: KeysReport): Promise<string[]> {
+function leaveOut(
+  report: KeysReport,
+  names: readonly string[],
+  reason: string,
+  exitCode: ExitCode = exitCodes.failure,
+): void {
+  if (names.length > 0) noteIncomplete(report, `Not copied: keys ${namesText(names)}. ${reason}`, exitCode);
+}
+
+async function namesIn(consul: ConsulApi, report: KeysReport): Promise<string[]> {
   const response = await consul.attempt({ method: 'GET', path: '/v1/kv/?keys' });
+  const fix = 'Set CONSUL_HTTP_TOKEN to a token that may list and read keys.';
+  if (response.headers?.get('x-consul-results-filtered-by-acls') === 'true') {
+    noteIncomplete(report, `Consul hides some of its keys. ${fix} ${effect}`, exitCodes.unauthorized);
+  }
   const names = response.status === 404 ? [] : bodyOf(response, z.array(z.string()));
   if (names) return names;
   const why = response.status === 0 ? response.text : `status ${response.status}`;
-  const fix = response.status === 403 ? 'Set CONSUL_HTTP_TOKEN to a token that may list and read keys. ' : '';
-  warnings.push(`Consul did not list its keys (${why}). If it has any, they are not copied. ${fix}${effect}`);
+  const cause = `Consul did not list its keys (${why}). If it has any, they are not copied.`;
+  if (response.status === 403) noteIncomplete(report, `${cause} ${fix} ${effect}`, exitCodes.unauthorized);
+  else noteIncomplete(report, `${cause} ${effect}`, exitCodes.failure);
   return [];
 }
 
@@ -81,7 +96,7 @@ async function writableOf(names: string[], manifest: ConsulApi, report: KeysRepo
   const rights: KeyRights & { kind?: string } = (await manifest.read('/v1/whoami', identity)) ?? { admin: false };
   const forbidden = names.filter((name) => !mayWriteKey(rights, name));
   const fix = "Use a token from \"chora-manifest token create NAME --write '*' --write-keys ''\".";
-  leaveOut(report, forbidden, `Your token of Manifest may not write them. ${fix} ${effect}`);
+  leaveOut(report, forbidden, `Your token of Manifest may not write them. ${fix} ${effect}`, exitCodes.unauthorized);
   if (rights.kind === 'anonymous' && forbidden.length === 0) {
     report.warnings.push('This cluster needs no token, so each of its clients can read the keys: see docs/access.md.');
   }
@@ -90,7 +105,6 @@ async function writableOf(names: string[], manifest: ConsulApi, report: KeysRepo
 
 async function copy(names: string[], consul: ConsulApi, manifest: ConsulApi, report: KeysReport): Promise<void> {
   const unread: string[] = [];
-  let refused = 0;
   const write = async (entries: readonly Entry[]): Promise<void> => {
     const response = await manifest.call({ method: 'PUT', path: '/v1/txn', body: transactionOf(entries) });
     const keys = entries.map(({ Key }) => Key);
@@ -98,7 +112,6 @@ async function copy(names: string[], consul: ConsulApi, manifest: ConsulApi, rep
     // One invalid key fails its whole transaction, so the keys are sent again one by one.
     if (entries.length > 1) for (const each of entries) await write([each]);
     else {
-      refused += 1;
       leaveOut(
         report,
         keys,
@@ -112,8 +125,11 @@ async function copy(names: string[], consul: ConsulApi, manifest: ConsulApi, rep
     unread.push(...wanted.filter((name) => !entries.some(({ Key }) => Key === name)));
     for (const part of partsOf(entries)) await write(part);
   }
-  leaveOut(report, unread, 'CONSUL_HTTP_TOKEN may not read them, or they were deleted during the import.');
-  if (refused > 0) report.failure = failureOf(`${refused} of ${names.length} keys were refused`, exitCodes.failure);
+  if (unread.length === 0) return;
+  // A key that was deleted during the import, such as that of a lock, is not left behind.
+  const remaining = new Set(await namesIn(consul, report));
+  const forbidden = unread.filter((name) => remaining.has(name));
+  leaveOut(report, forbidden, 'CONSUL_HTTP_TOKEN may not read them.', exitCodes.unauthorized);
 }
 
 /** Returns the entries that still exist, and that the token may read. */

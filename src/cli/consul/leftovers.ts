@@ -11,6 +11,8 @@ interface Kind {
   readonly names: z.ZodType<readonly string[]>;
   /** What happens to a program that depends on these objects. */
   readonly effect: string;
+  /** How many names the warning shows, if not the usual few. */
+  readonly maxShown?: number;
 }
 
 const maxShownNames = 5;
@@ -46,6 +48,8 @@ const kinds: readonly Kind[] = [
   {
     title: 'prepared queries',
     paths: ['/v1/query'],
+    // Manifest responds to every name of a query, so no later error would reveal a lost query.
+    maxShown: Number.POSITIVE_INFINITY,
     names: namedBy('Name', 'ID'),
     effect:
       'In Manifest, NAME.query.consul finds the nearest instances of the service NAME, whatever the query defined.',
@@ -100,7 +104,10 @@ async function responsesOf(consul: ConsulApi, { paths }: Kind): Promise<readonly
   return responses;
 }
 
-function warningsAbout({ title, names, effect }: Kind, responses: readonly ConsulResponse[]): readonly string[] {
+function warningsAbout(
+  { title, names, effect, maxShown }: Kind,
+  responses: readonly ConsulResponse[],
+): readonly string[] {
   // Consul responds with 404 if it does not know the path, and with these texts if a feature is turned off.
   const hasNone = ({ status, text }: ConsulResponse) =>
     status === 404 || /^(null\s*$|ACL support disabled|Connect must be enabled)/.test(text);
@@ -111,16 +118,16 @@ function warningsAbout({ title, names, effect }: Kind, responses: readonly Consu
     if (!list) return [`Consul did not list its ${title} (${why}). If it has any, they are not copied. ${effect}`];
     found.push([...list]);
   }
-  return notCopied(title, found.flat(), effect);
+  return notCopied(title, found.flat(), effect, maxShown);
 }
 
-function notCopied(title: string, names: readonly string[], effect: string): readonly string[] {
-  return names.length === 0 ? [] : [`Not copied: ${title} ${namesText(names)}. ${effect}`];
+function notCopied(title: string, names: readonly string[], effect: string, maxShown?: number): readonly string[] {
+  return names.length === 0 ? [] : [`Not copied: ${title} ${namesText(names, maxShown)}. ${effect}`];
 }
 
 /** Formats the number of the names and the first few of them, such as `(2): "a", "b"`. */
-export function namesText(names: readonly string[]): string {
-  const shown = names.slice(0, maxShownNames).map((name) => JSON.stringify(name.slice(0, 100)));
+export function namesText(names: readonly string[], maxShown: number = maxShownNames): string {
+  const shown = names.slice(0, maxShown).map((name) => JSON.stringify(name.slice(0, 100)));
   const more = names.length > shown.length ? ', …' : '';
   return `(${names.length}): ${shown.join(', ')}${more}`;
 }

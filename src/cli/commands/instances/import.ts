@@ -28,7 +28,7 @@ export function addImportCommand(program: Command, io: CommandIo): void {
     .description(
       'Copies the services and keys of a running Consul, without changing anything in Consul. Members probe the HTTP, TCP and gRPC checks ' +
         'whose targets Consul shows. For other checks, only the status is copied: repeat the command to keep it current. ' +
-        'Keys are copied if your token may write them, and replace the keys of the same name. ' +
+        'Keys replace the keys of the same name, and the command fails if it cannot copy a key. ' +
         'Sessions and prepared queries are not copied: the command only counts and names them.',
     )
     .option('--dry-run', 'show what would be copied, and change nothing')

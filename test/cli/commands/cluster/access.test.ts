@@ -12,13 +12,15 @@ async function scripted(answer: (request: SeenRequest) => PreparedAnswer): Promi
   return member;
 }
 
-/** Starts a Consul that has only keys. A key that ends with `gone` is listed, but is deleted before it is read. */
+/** Starts a Consul that has only keys. A key that ends with `gone` is deleted before it is read, and one with `hidden` is unreadable. */
 function consulWith(keys: readonly string[]): Promise<ScriptedMember> {
+  let listed = keys;
   return scripted(({ url, body }) => {
     if (url.pathname === '/v1/catalog/services') return { body: {} };
-    if (url.pathname !== '/v1/txn') return { body: url.pathname === '/v1/kv/' ? keys : [] };
+    if (url.pathname !== '/v1/txn') return { body: url.pathname === '/v1/kv/' ? listed : [] };
+    listed = keys.filter((name) => !name.endsWith('gone'));
     const names = (body as { KV: { Key: string } }[]).map(({ KV }) => KV.Key);
-    const OpIndex = names.findIndex((name) => name.endsWith('gone'));
+    const OpIndex = names.findIndex((name) => /gone$|hidden$/.test(name));
     if (OpIndex >= 0) return { status: 409, body: { Errors: [{ OpIndex }] } };
     return { body: { Results: names.map((Key) => ({ KV: { Key, Value: 'c2VjcmV0', Flags: 0 } })) } };
   });
@@ -96,19 +98,41 @@ describe('at a secured member', () => {
     for (const { out } of [await as(token, 'whoami'), await as(adminToken, 'token list')]) {
       expect(out).toContain('read keys "a,b"; write keys "app/"');
     }
-    const consul = await consulWith(['app/a', 'app/gone', 'other']);
+    const consul = await consulWith(['app/a', 'app/hidden', 'other']);
     const without = await as(staging, `import consul ${consul.url}`);
-    expect([without.code, without.err]).toEqual([0, expect.stringMatching(/keys \(3\).* may not write them/)]);
+    expect([without.code, without.err]).toEqual([5, expect.stringMatching(/keys \(3\).* may not write them/)]);
     expect(consul.requests.filter(({ method }) => method !== 'GET')).toEqual([]);
     const { code, err } = await as(token, `import consul ${consul.url}`);
-    expect([code, err]).toEqual([0, expect.stringContaining('Copied keys (1): "app/a"')]);
-    expect(err).toMatch(/"other". Your token of Manifest may not.*\n.*"app\/gone". CONSUL_HTTP_TOKEN may not/);
+    expect([code, err]).toEqual([5, expect.stringContaining('Copied keys (1): "app/a"')]);
+    expect(err).toMatch(/"other". Your token of Manifest may not.*\n.*"app\/hidden". CONSUL_HTTP_TOKEN may not/);
+  });
+
+  test('import succeeds although a key is deleted meanwhile', async () => {
+    const consul = await consulWith(['a', 'gone']);
+    const { code, err } = await as(adminToken, `import consul ${consul.url}`);
+    expect([code, err]).toEqual([0, expect.stringContaining('Copied keys (1): "a"')]);
+  });
+
+  test.each([
+    { status: 403, body: 'Permission denied' },
+    { body: [], headers: { 'x-consul-results-filtered-by-acls': 'true' } },
+  ])('import fails if Consul lists its keys as %j, unless it has --no-keys', async (listing) => {
+    const consul = await scripted(({ url }) => (url.pathname === '/v1/kv/' ? listing : { body: {} }));
+    expect((await as(adminToken, `import consul ${consul.url}`)).code).toBe(5);
+    expect((await as(adminToken, `import consul ${consul.url} --no-keys`)).code).toBe(0);
+  });
+
+  test('import names every prepared query that it leaves behind', async () => {
+    const queries = [...'abcdefg'].map((Name) => ({ Name }));
+    const consul = await scripted(({ url }) => ({ body: url.pathname === '/v1/query' ? queries : {} }));
+    const { err } = await as(adminToken, `import consul ${consul.url} --no-keys`);
+    expect(err).toContain('prepared queries (7): "a", "b", "c", "d", "e", "f", "g".');
   });
 
   test('import fails for a key that the member refuses, and copies the other keys', async () => {
     const consul = await consulWith(['a', 'b'.repeat(5_000), 'c']);
     const { code, err } = await as(adminToken, `import consul ${consul.url}`);
-    expect([code, err]).toEqual([1, expect.stringMatching(/Copied keys \(2\).*error: 1 of 3 keys were refused/s)]);
+    expect([code, err]).toEqual([1, expect.stringMatching(/Copied keys \(2\).*error: not all keys were copied/s)]);
     expect(err).not.toContain('c2VjcmV0');
   });
 
@@ -180,10 +204,10 @@ test.each(['--read-keys', '--write-keys'])('token create reports a member that i
   expect(member.last.method).toBe('DELETE');
 });
 
-test('import succeeds at a member that is too old for keys, and names the keys', async () => {
+test('import fails at a member that is too old for keys, and names the keys', async () => {
   const [consul, member] = [await consulWith(['a']), await scripted(() => ({ body: statusOf() }))];
   const { code, err } = await run(['import', 'consul', consul.url, '--url', member.url]);
-  expect([code, err]).toEqual([0, expect.stringContaining('keys (1): "a". This cluster cannot store keys')]);
+  expect([code, err]).toEqual([1, expect.stringContaining('keys (1): "a". This cluster cannot store keys')]);
 });
 
 test('token create sends no new field for a token that an earlier release can create', async () => {
