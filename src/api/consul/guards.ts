@@ -5,20 +5,25 @@ import { consulKey, type ListingView } from '../../model/compat.ts';
 import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
-import type { RestRequest, ServedRoute } from '../http/route.ts';
+import type { RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { agentOf, valuesOf } from './requests.ts';
 
 const namespaceParameters = ['ns', 'namespace', 'partition'];
+const peerParameters = ['peer', 'sameness-group'];
 const namespaceHeaders = ['x-consul-namespace', 'x-consul-partition'];
 
 /** Adds the checks that apply to every route. `Fields` checks the namespaces and partitions in a body. */
 export function guarded(route: ServedRoute, options: CompatOptions): ServedRoute {
   const kindOfId = /^\/agent\/(service|check)\/\w+\/\*$/.exec(route.endpoint.path)?.[1] as IdKind | undefined;
+  // The ids of an agent can contain `//`, and the routes of keys redirect by themselves.
+  const endsWithName = /^\/(?!agent|kv).*\*$/.test(route.endpoint.path);
   return {
     ...route,
     handle(request, reply) {
       refuseOtherNamespaces(request);
+      refusePeers(request);
+      if (endsWithName && redirectUnnormalizedRead(request, reply)) return;
       if (!isUnnormalizedWrite(request.method, partsOf(request.url).path)) return route.handle(request, reply);
       if (!kindOfId) throw unnormalizedPath();
       return requireId(request, options, kindOfId).then(() => route.handle(request, reply));
@@ -55,6 +60,34 @@ function refuseOtherNamespaces(request: RestRequest): void {
   }
 }
 
+function refusePeers(request: RestRequest): void {
+  const parameter = peerParameters.find((name) => valuesOf(request, name).some(Boolean));
+  if (!parameter) return;
+  throw new RegistryError(
+    'invalid_parameter',
+    `Manifest has no cluster peering. Remove ?${parameter}, and use ?dc to read another region: see docs/regions.md.`,
+  );
+}
+
+/** Redirects a read with `//`, `.` or `..` to the normalized path, as Consul does. @returns whether it has responded */
+export function redirectUnnormalizedRead(
+  { method, url }: Pick<RestRequest, 'method' | 'url'>,
+  reply: RestReply,
+): boolean {
+  const { path, query } = partsOf(url);
+  const normalized = posix.normalize(path);
+  if (normalized === path || !isRead(method) || !normalized.startsWith('/v1/')) return false;
+  reply
+    .status(301)
+    .header('location', normalized + query)
+    .send();
+  return true;
+}
+
+function isRead(method: string): boolean {
+  return method === 'GET' || method === 'HEAD';
+}
+
 /** Splits the target of a request. Both parts are still percent-encoded, and the query begins with its `?`. */
 export function partsOf(url: string): { readonly path: string; readonly query: string } {
   const [, path = '', query = ''] = /^(?:https?:\/\/[^/]*)?([^?#]*)(\?.*)?/i.exec(url) ?? [];
@@ -71,7 +104,7 @@ export function refuseUnnormalizedWrite(method: string, path: string): void {
 }
 
 function isUnnormalizedWrite(method: string, path: string): boolean {
-  return method !== 'GET' && method !== 'HEAD' && posix.normalize(path) !== path;
+  return !isRead(method) && posix.normalize(path) !== path;
 }
 
 function unnormalizedPath(): RegistryError {

@@ -6,7 +6,7 @@ import { consulKey, keyOfNode, type ListingScope } from '../../model/compat.ts';
 import { consulVersion, defaultReason, unknown } from '../../model/consul/agent-api.ts';
 import { parseCheck, parseCheckUpdate, parseService } from '../../model/consul/definitions.ts';
 import { scopeOfService } from '../../model/consul/members-alias.ts';
-import { endpointOf, endpointText } from '../../model/endpoints.ts';
+import { endpointOf } from '../../model/endpoints.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { parseHostedInstance } from '../../model/nodes/hosted-request.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -16,10 +16,11 @@ import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/
 import { type Operation, operations } from '../operations.ts';
 import { sendAgentHealth } from './agent-health.ts';
 import { deregisterFromCatalog, registerInCatalog } from './catalog-writes.ts';
-import { guarded, partsOf, refuseUnnormalizedWrite } from './guards.ts';
+import { guarded, partsOf, redirectUnnormalizedRead, refuseUnnormalizedWrite } from './guards.ts';
 import { keyRoutes } from './keys/routes.ts';
 import { sessionRoutes } from './keys/session-routes.ts';
 import { listMembers } from './members.ts';
+import { addressOf, autopilotHealthOf, raftConfigurationOf } from './operator.ts';
 import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
@@ -114,11 +115,17 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
   return [...served, ...refusals];
 }
 
-/** Refuses a write such as `PUT /v1//kv/a`, which matches no route. Consul's clients would take a 404 for an empty result. */
-export function refuseMisspelledConsulWrite(method: string, url: string): void {
-  const { path } = partsOf(url);
+/**
+ * Redirects a read and refuses a write of a path such as `//v1/kv/a`, which matches no route. Consul's clients would take
+ * a 404 for an empty result.
+ * @returns whether it has responded
+ */
+export function handleMisspelledConsulPath(request: Pick<RestRequest, 'method' | 'url'>, reply: RestReply): boolean {
+  const { path } = partsOf(request.url);
   const [, version, first = ''] = posix.normalize(path).split('/');
-  if (version === 'v1' && [...areas, ...shortPaths].includes(first)) refuseUnnormalizedWrite(method, path);
+  if (version !== 'v1' || ![...areas, ...shortPaths].includes(first)) return false;
+  refuseUnnormalizedWrite(request.method, path);
+  return redirectUnnormalizedRead(request, reply);
 }
 
 /** The router drops a slash at the end, so a wildcard does not match an empty name. The second route handles that case. */
@@ -298,12 +305,18 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
       sendJson(reply, bodyOf(members, leader, request));
     });
   const endpoint = (member?: MemberStatus) => endpointOf(member?.rest_address ?? '');
-  const addressOf = (member?: MemberStatus) => [endpoint(member) ?? []].flat().map(endpointText);
   const addressOfLeader = (members: readonly MemberStatus[], leader: string | null) =>
-    addressOf(members.find(({ id }) => id === leader))[0] ?? '';
+    addressOf(members.find(({ id }) => id === leader));
   return [
     ofMembers('/status/leader', addressOfLeader),
-    ofMembers('/status/peers', (members) => members.filter(({ voter }) => voter).flatMap(addressOf)),
+    ofMembers('/status/peers', (members) =>
+      members.filter(({ voter }) => voter).flatMap((member) => addressOf(member) || []),
+    ),
+    ofMembers('/operator/raft/configuration', raftConfigurationOf),
+    route('GET', '/operator/autopilot/health', operations.status, async (request, reply) => {
+      const health = autopilotHealthOf(await request.call.run(operations.status, undefined));
+      sendJson(reply.status(health.Healthy ? 200 : 429), health);
+    }),
     ofMembers('/catalog/datacenters', () => datacentersOf(options)),
     route('GET', '/agent/members', operations.status, async (request, reply) =>
       sendJson(reply, await listMembers(request, options)),

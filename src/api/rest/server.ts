@@ -15,7 +15,7 @@ import { stuckMs } from '../admission/held-memory.ts';
 import { receiveInTurn } from '../admission/socket-turns.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Call } from '../call.ts';
-import { consulRoutes, refuseMisspelledConsulWrite } from '../consul/routes.ts';
+import { consulRoutes, handleMisspelledConsulPath } from '../consul/routes.ts';
 import { dnsRoutes } from '../dns/over-http.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
 import { Compression } from '../http/compression.ts';
@@ -270,8 +270,8 @@ function skipStreamsOfHead(app: FastifyInstance): void {
 
 /** Rejects unknown paths and methods before the body is read. */
 function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
-  const refuse = (request: FastifyRequest, reply: FastifyReply): never => {
-    refuseMisspelledConsulWrite(request.method, request.url);
+  const refuse = (request: FastifyRequest, reply: FastifyReply): void => {
+    if (handleMisspelledConsulPath(request, reply)) return;
     const [path = ''] = request.url.split('?', 1);
     const allowed = routes.allowed(path);
     if (allowed.length === 0) {
@@ -295,7 +295,7 @@ function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
   };
   app.addHook('onRequest', (request, reply, done) => {
     if (request.is404) refuse(request, reply);
-    done();
+    else done();
   });
   app.setNotFoundHandler(refuse);
 }

@@ -89,3 +89,21 @@ test('an id with two slashes works while a service has it', async () => {
 test.each(['config', 'namespace', 'namespace/a', 'partitions', 'peerings'])('PUT %s gets 501', async (path) => {
   expect((await send('PUT', path, {})).status).toBe(501);
 });
+
+test('every route refuses a peer or a sameness group, unless its name is empty', async () => {
+  const refusal = { status: 400, text: expect.stringContaining('no cluster peering') };
+  for (const [method, path] of served) {
+    for (const name of ['peer', 'sameness-group'])
+      expect(await send(method, `${path}?${name}=eu`), path).toMatchObject(refusal);
+  }
+  expect((await send('GET', 'health/service/db?peer=')).status).toBe(200);
+});
+
+test.each([
+  ['//v1/kv/db/url?raw', '/v1/kv/db/url?raw'],
+  ['/v1//catalog/services', '/v1/catalog/services'],
+  ['/v1/health/service//db?passing', '/v1/health/service/db?passing'],
+])('a read of %s is redirected', async (path, location) => {
+  const { status, headers } = await fetch(registry.url + path, { redirect: 'manual' });
+  expect([status, headers.get('location')]).toEqual([301, location]);
+});
