@@ -133,6 +133,7 @@ const withPrograms: readonly OnRequest[] = [
   })),
   { file: 'process/programs/python', coveredBy: ['process/python-client'], knownBug: null },
   { file: 'process/programs/python-servers', coveredBy: ['process/python-client'], knownBug: null },
+  { file: 'process/programs/micronaut', coveredBy: withConsulClient, knownBug: null },
   { file: 'process/programs/spring', coveredBy: withConsulClient, knownBug: null },
   {
     file: 'process/programs/xds',

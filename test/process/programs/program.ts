@@ -47,3 +47,6 @@ export function startProgram(path: string, args: readonly string[], options: Spa
   });
   return child;
 }
+
+/** These options save most of the CPU time that a JVM needs to start. */
+export const jvmOptions = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx256m'];

@@ -6,15 +6,12 @@ import { toolPath } from '../tools.ts';
 import { expectToFollowBilling, Greeter, prefixesIn, Registry, run, startBilling, until } from './greeter.ts';
 import { startLocalAgent } from './local-agent.ts';
 import { haproxy, startLocalProxy } from './local-proxy.ts';
-import { isMissing, timeoutMs } from './program.ts';
+import { isMissing, jvmOptions, timeoutMs } from './program.ts';
 
 const [java, maven] = [toolPath('java'), toolPath('mvn')];
 const isSkipped = isMissing([java, maven, haproxy], 'On Debian: apt-get install default-jdk-headless maven haproxy');
 
 const example = join(projectDirectory, 'examples/spring');
-
-/** These options save most of the CPU time that a JVM needs to start. */
-const jvmOptions = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx256m'];
 
 const options = { skip: isSkipped, timeout: 900_000 };
 
