@@ -1,6 +1,7 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { Sliced } from '../base/slices.ts';
 import type { Check, CheckResult, CheckStatus } from './checks/checks.ts';
+import type { IndexOrigin } from './consul/indexes.ts';
 import type { Instance } from './machine.ts';
 import type { HostedCheckKind } from './nodes/hosted.ts';
 import type { Environment, Registration, RegistrationBody, Ttl } from './records.ts';
@@ -125,10 +126,10 @@ export interface ListingView<T> {
   /** Whether the view selects the leader of the service, if the service has candidates. */
   readonly isForLeader?: boolean;
   /**
-   * @param foundingRevision converts the revision of an instance into an index (`consul/indexes.ts`)
+   * @param origin converts the revision of an instance into an index (`consul/indexes.ts`)
    * @param defaultEnvironment the member's option of that name, if the scope is one service
    */
-  make(instances: readonly Instance[], foundingRevision: number, defaultEnvironment?: Environment): Sliced<T>;
+  make(instances: readonly Instance[], origin: IndexOrigin, defaultEnvironment?: Environment): Sliced<T>;
   bytesOf(made: T): number;
 }
 

@@ -6,7 +6,7 @@ import { type Environment, sleep } from '../../client/calls/environment.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
-import { fromMemory, httpQuestionOf, isNewerThan } from '../memory/http-answers.ts';
+import { fromMemory, hasIndexOf, httpQuestionOf, isNewerThan } from '../memory/http-answers.ts';
 import type { Question } from '../memory/questions.ts';
 import { type Failover, Outage, type Plan } from './failover.ts';
 import { LockGuard, unconfirmedMs } from './lock-guard.ts';
@@ -161,7 +161,7 @@ export class Forwarder {
           await failover.send({ ...plan, patienceMs: patience, signal: ending.signal }),
         );
         // The members do not know when the wait for silent instances ends, so a blocking query waits here.
-        const isSeen = reply.status === 200 && memory.isAwaiting(question) && !isNewerThan(reply, query);
+        const isSeen = reply.status === 200 && memory.isAwaiting(question) && hasIndexOf(reply, query);
         if (!isSeen || !(await this.#pause(endsAtMs, request.signal))) return reply;
       } catch (error) {
         const recalled = error instanceof Outage && !request.signal.aborted && memory.recallInOutage(question);

@@ -29,12 +29,21 @@ export function httpQuestionOf(method: string, kind: RequestKind, token: string 
   return questionOf(kept.length > 0 ? `${rawPath}?${search}` : rawPath, token);
 }
 
-/** Whether the caller of a blocking query has not seen this answer yet. */
+function indexIn(headers: Reply['headers']): number {
+  return Number(headers['x-consul-index'] ?? headers['x-manifest-index']);
+}
+
+/** Whether the caller of a blocking query has this answer already. A higher index can come from another cluster. */
+export function hasIndexOf({ headers }: Pick<Reply, 'headers'>, query: URLSearchParams): boolean {
+  return indexIn(headers) === Number(query.get('index'));
+}
+
+/** Whether the caller of a blocking query has not seen this remembered answer yet. */
 export function isNewerThan(
   { headers, hidesLeader }: Pick<Reply, 'headers'> & Pick<Recalled, 'hidesLeader'>,
   query: URLSearchParams,
 ): boolean {
-  const [index, seen] = [Number(headers['x-consul-index'] ?? headers['x-manifest-index']), Number(query.get('index'))];
+  const [index, seen] = [indexIn(headers), Number(query.get('index'))];
   // A caller with a higher index still has the answer that names the leader.
   return hidesLeader ? index !== seen : index > seen;
 }

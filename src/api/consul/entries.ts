@@ -2,7 +2,7 @@ import { isIP, isIPv6 } from 'node:net';
 import type { CheckState } from '../../model/checks/checks.ts';
 import { type ConsulCheck, isPartOfNode } from '../../model/compat.ts';
 import { nodeIdOf } from '../../model/consul/agent-api.ts';
-import { indexOfRevision } from '../../model/consul/indexes.ts';
+import { type IndexOrigin, indexOfRevision } from '../../model/consul/indexes.ts';
 import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
@@ -33,21 +33,21 @@ export interface Entry {
 export function entryOf(
   instance: Instance,
   ownDatacenter: string,
-  foundingRevision: number,
+  origin: IndexOrigin,
   elections: Elections | null,
 ): Entry | null {
   const { datacenter = ownDatacenter } = instance.registration;
   const isHidden = instance.registration.name === membersService || isNodeInstance(instance.registration);
   const registered = isHidden ? null : shownService(instance);
   const service = registered && elections ? withTrueLabels(registered, instance, elections) : registered;
-  return service && { instance, service, datacenter, index: indexOfRevision(instance.revision, foundingRevision) };
+  return service && { instance, service, datacenter, index: indexOfRevision(instance.revision, origin) };
 }
 
 /** Returns `null` unless the instance stands for a node. */
-export function nodeEntryOf(instance: Instance, datacenter: string, foundingRevision: number): Entry | null {
+export function nodeEntryOf(instance: Instance, datacenter: string, origin: IndexOrigin): Entry | null {
   const service = instance.registration.compat?.consul;
   if (service?.id !== '' || !isPartOfNode(instance.registration)) return null;
-  return { instance, service, datacenter, index: indexOfRevision(instance.revision, foundingRevision), isNode: true };
+  return { instance, service, datacenter, index: indexOfRevision(instance.revision, origin), isNode: true };
 }
 
 /** The indexes of nodes, and of a `serfHealth` without an agent, are constant. */

@@ -78,11 +78,11 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
   return {
     key: `query ${datacenter} ${JSON.stringify(query)}`,
     isForLeader: selector.isForLeader,
-    *make(instances, foundingRevision, defaultEnvironment) {
+    *make(instances, origin, defaultEnvironment) {
       const elections = electionsAmong(instances);
       const matches = matcherOf(selector, { elections, defaultEnvironment });
       const fits = (instance: Instance) => {
-        const entry = matches(instance) ? entryOf(instance, datacenter, foundingRevision, null) : null;
+        const entry = matches(instance) ? entryOf(instance, datacenter, origin, null) : null;
         if (!entry || !hasNames(entry, { name })) return null;
         return allChecksOf(entry).some(({ Status }) => Status === 'critical') ? null : entry;
       };
@@ -90,7 +90,7 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
       const body: string[] = [];
       for (const instance of nearest) {
         if (slice.isOver(longStep)) yield;
-        const entry = entryOf(instance, datacenter, foundingRevision, elections);
+        const entry = entryOf(instance, datacenter, origin, elections);
         if (entry) body.push(JSON.stringify(toHealthEntry(entry)));
       }
       return { body, regions: [nearest[0]?.registration.datacenter ?? []].flat() };

@@ -6,6 +6,7 @@ import {
   serviceShape as service,
 } from '../../model/consul/agent-api.ts';
 import { parseFilter, type Shape } from '../../model/consul/filter.ts';
+import type { IndexOrigin } from '../../model/consul/indexes.ts';
 import { nodeOf, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { standsForNodes } from '../../model/nodes/nodes.ts';
@@ -229,7 +230,7 @@ function* encoding<T>(
   form: Form<T>,
   selection: Selection,
   instances: readonly Instance[],
-  foundingRevision: number,
+  origin: IndexOrigin,
   defaultEnvironment?: Environment,
 ): Sliced<Built<Buffer>> {
   const filter = selection.filter ? parseFilter(selection.filter, form.shape) : () => true;
@@ -241,8 +242,8 @@ function* encoding<T>(
   const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, defaultEnvironment });
   const entryIfMatching = (instance: Instance) =>
     matches(instance)
-      ? (entryOf(instance, selection.datacenter, foundingRevision, form.isOfAgent ? null : elections) ??
-        (form.listsNodes ? nodeEntryOf(instance, selection.datacenter, foundingRevision) : null))
+      ? (entryOf(instance, selection.datacenter, origin, form.isOfAgent ? null : elections) ??
+        (form.listsNodes ? nodeEntryOf(instance, selection.datacenter, origin) : null))
       : null;
   const fits = (instance: Instance) => {
     const entry = entryIfMatching(instance);

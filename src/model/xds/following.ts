@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Eventually } from '../../base/eventually.ts';
 import type { Listing, ListingView } from '../compat.ts';
+import type { IndexOrigin } from '../consul/indexes.ts';
 
 /**
  * A client that needs the current state of some services, and not their events. It is told which service has changed, and
@@ -18,7 +19,7 @@ export interface Follower {
 /** What a member offers to a follower. It serves its own state, also without a leader, until the call's signal is aborted. */
 export interface Following {
   readonly clock: Clock;
-  position(): { readonly revision: number; readonly foundingRevision: number };
+  position(): IndexOrigin & { readonly revision: number };
   /** Replaces the set of services whose changes the follower is told of. */
   follow(services: ReadonlySet<string>): void;
   /**

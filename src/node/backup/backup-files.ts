@@ -4,10 +4,11 @@ import { statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { firstIndexAfterBackup, indexOfRevision } from '../../model/consul/indexes.ts';
 import { decodeMembership } from '../../raft/membership.ts';
 import { revisionAtFounding } from '../../registry/founding-numbers.ts';
 import { latestLevel } from '../../registry/levels.ts';
-import { headerOf, type SnapshotHeader, withHeader } from '../../registry/snapshot.ts';
+import { type CaptureHeader, headerOf, type SnapshotHeader, withHeader } from '../../registry/snapshot.ts';
 import { DurableStorage } from '../../storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../storage/failures.ts';
 import { type DataFile, DiskFiles, type Files } from '../../storage/files.ts';
@@ -145,11 +146,21 @@ const numbersAfterBackup = 2 ** 40;
  * Revisions and lease ids of a new cluster begin at its founding time. They must exceed those of the old cluster, even if a
  * clock is or was wrong.
  */
-function revisionAfter({ revision, nextLeaseId }: SnapshotHeader, wallMs: number): number {
+function revisionAfter({ revision, nextLeaseId }: CaptureHeader, wallMs: number): number {
   const next = revisionAtFounding(wallMs);
   const last = Math.max(revision, nextLeaseId);
   // The time is still added, so that two restores of the same backup get different numbers.
   return next > last ? next : last + numbersAfterBackup + (next % numbersAfterBackup);
+}
+
+/** Returns the fields of a backup's header that a restore replaces, so that the backup begins a new cluster. */
+export function numbersOfRestore(header: CaptureHeader, wallMs: number): Partial<CaptureHeader> {
+  const revision = revisionAfter(header, wallMs);
+  const numbers = { term: 0, revision, foundingRevision: revision, nextLeaseId: revision + 1 };
+  if (header.firstIndex === undefined) return numbers;
+  const lastIndex = Math.max(indexOfRevision(header.revision, header), header.keyIndex ?? 0);
+  const firstIndex = firstIndexAfterBackup(lastIndex, wallMs - header.wallMs);
+  return { ...numbers, firstIndex, keyIndex: firstIndex };
 }
 
 /**
@@ -184,8 +195,7 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
       `The backup has feature level ${backup.header.format}, and this release supports levels up to ${latestLevel}. Restore it with the release that the cluster ran, or with a later one.`,
     );
   }
-  const revision = revisionAfter(backup.header, wallMs);
-  const numbers = { term: 0, revision, foundingRevision: revision, nextLeaseId: revision + 1 };
+  const numbers = numbersOfRestore(backup.header, wallMs);
   const storage = await openUnused(files);
   try {
     for (const earlier of await listSnapshots(files)) await files.remove(snapshotPath(earlier));

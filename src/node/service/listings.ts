@@ -89,10 +89,11 @@ export class Listings {
   }
 
   async #longPoll(scope: ListingScope, longPoll: LongPoll, options: ServedOptions): Promise<void> {
-    const { revision, foundingRevision } = this.#context.state.position;
+    const { position } = this.#context.state;
+    const { revision } = position;
     // The query returns at once if its index is outdated, or if it is from the future and so belongs to another
     // cluster.
-    if (longPoll.after < this.#indexOf(scope) || revisionOfIndex(longPoll.after, foundingRevision) > revision) return;
+    if (longPoll.after < this.#indexOf(scope) || revisionOfIndex(longPoll.after, position) > revision) return;
     const asked = datacenterIn(scope);
     // The caller reports an unknown region as an error, which must not wait.
     if (asked !== undefined && isPeerRegion(asked) && !this.region(asked)) return;
@@ -106,7 +107,7 @@ export class Listings {
   }
 
   #indexOf(scope: ListingScope): number {
-    return indexOfRevision(this.#lastChangeIn(scope), this.#context.state.position.foundingRevision);
+    return indexOfRevision(this.#lastChangeIn(scope), this.#context.state.position);
   }
 
   #lastChangeIn(scope: ListingScope): number {
@@ -174,7 +175,7 @@ export class Listings {
   *#making<T>(scope: ListingScope, view: ListingView<T>): Sliced<T> {
     const { catalog, position } = this.#context.state;
     const environment = scope.of === 'service' ? this.#context.settings.defaultEnvironment : undefined;
-    const make = (instances: readonly Instance[]) => view.make(instances, position.foundingRevision, environment);
+    const make = (instances: readonly Instance[]) => view.make(instances, position, environment);
     if ('key' in scope) {
       const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
       return yield* make(leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []));

@@ -10,12 +10,11 @@
  * The index of a prefix also grows when a key below it is deleted. A write that gives a key the value and the flags
  * that it already has changes no index, and so wakes no reader.
  *
- * After a restore, all keys get the first index of the new cluster. That index is above all indexes of the old cluster,
- * unless the old cluster averaged more than 1,000 writes of keys a second.
+ * After a restore, all keys get the first index of the new cluster. `model/consul/indexes.ts` chooses that index.
  */
 
 import { type Sliced, slice, sorting } from '../../base/slices.ts';
-import { indexOfRevision } from '../../model/consul/indexes.ts';
+import { firstIndexOf, type IndexOrigin } from '../../model/consul/indexes.ts';
 import type { KeyEntry, KeyOperation, KeysQuery } from '../../model/keys/keys.ts';
 import type { Session } from '../../model/keys/sessions.ts';
 import {
@@ -37,7 +36,7 @@ const keysPerIndex = 64;
 const withoutSessions: LockRules = { isPaused: false, leaseMs: 0, hasSession: () => false };
 
 /**
- * Consul's keys in the replicated state. They have their own index counter, which starts at the founding time like the
+ * Consul's keys in the replicated state. They have their own index counter, which starts at the first index like the
  * indexes of instances, and grows by 1 with each transaction that changes something, and with each creation or end of
  * a session.
  */
@@ -45,12 +44,12 @@ export class KeyStore {
   readonly #entries = new SortedEntries();
   readonly #deletions = new Deletions();
   readonly #delays = new LockDelays();
-  readonly #foundingRevision: () => number;
-  /** The index of the last change. A snapshot does not store it, because the newest entry, deletion or change of a session has it. */
+  readonly #origin: () => IndexOrigin;
+  /** The index of the last change. In a snapshot, the newest entry, deletion or change of a session has it. */
   #lastIndex = 0;
 
-  constructor(foundingRevision: () => number) {
-    this.#foundingRevision = foundingRevision;
+  constructor(origin: () => IndexOrigin) {
+    this.#origin = origin;
   }
 
   /** The index of the whole store. */
@@ -59,7 +58,7 @@ export class KeyStore {
   }
 
   get firstIndex(): number {
-    return indexOfRevision(0, this.#foundingRevision());
+    return firstIndexOf(this.#origin());
   }
 
   get used(): KeyAmount {

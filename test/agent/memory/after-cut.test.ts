@@ -65,6 +65,8 @@ test('after its own cut, the agent waits for silent instances, and applies all o
 
   const { headers, text } = await send(passing);
   expect(JSON.parse(text)[0].Service).toMatchObject({ ID: 'web-1', Tags: [] });
+  // The index of another cluster gets its response while the instance is still awaited.
+  expect((await time.until(send(`${passing}&index=${2 ** 50}`))).text).toContain('web-1');
   const watched = await time.until(send(`${passing}&index=${headers['x-consul-index']}`));
   expect(watched.text).not.toContain('web-1');
   expect(time.nowMs).toBeGreaterThanOrEqual(45_000);

@@ -1,7 +1,7 @@
 import { inOneGo } from '../../../src/base/slices.ts';
 import type { Command, RegistryEvent } from '../../../src/model/machine.ts';
+import { numbersOfRestore } from '../../../src/node/backup/backup-files.ts';
 import { decodeCommand } from '../../../src/registry/commands.ts';
-import { revisionAtFounding } from '../../../src/registry/founding-numbers.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { Disturbances } from '../disturbances.ts';
 import { captureIn, type Host, Hosts } from '../hosts.ts';
@@ -90,8 +90,7 @@ export class Region {
     this.operated.kill(host);
     if (restoredAtMs === null) return this.#world.violate('restore', `the backup is not restored for ${host.id}`);
     const capture = await captureIn(backup);
-    const revision = revisionAtFounding(restoredAtMs);
-    const header = { ...capture.header, term: 0, revision, foundingRevision: revision, nextLeaseId: revision + 1 };
+    const header = { ...capture.header, ...numbersOfRestore(capture.header, restoredAtMs) };
     this.#log = new CommittedLog(this.hosts, header.appliedIndex);
     this.#state = inOneGo(RegistryState.restoring({ ...capture, header }));
   }
