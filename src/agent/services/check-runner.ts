@@ -74,6 +74,8 @@ export class CheckRunner {
       const isSameSubject = before?.subject === subject;
       if (isSameSubject && JSON.stringify(before.check.options) === JSON.stringify(check.options)) {
         before.check = check;
+        // A program has registered the check again, which is a sign of life. A reload of a file is none.
+        if (check.kind === 'ttl' && !check.isFromFile) this.#expireLater(before);
         continue;
       }
       if (before) end(before);

@@ -194,7 +194,8 @@ function probeIn(fields: Fields): CheckBody {
   const interval = Math.max(1, every);
   const timeout = Math.min(fields.seconds('Timeout') || defaultTimeoutSeconds, longestTtlSeconds);
   // A target without a host, such as ":8080", means localhost in Consul.
-  const probe = { target: fields.text(kind).replace(/^:/, 'localhost:'), interval, timeout, ...thresholdsIn(fields) };
+  const target = fields.text(kind).replace(/^(https?:\/\/)?:(?![^/]*@)/i, '$1localhost:');
+  const probe = { target, interval, timeout, ...thresholdsIn(fields) };
   if (kind === 'TCP') return { type: 'tcp', ...probe };
   const tls = {
     tls_skip_verify: fields.flag('TLSSkipVerify'),

@@ -37,6 +37,7 @@ test('probes HTTP and TCP on loopback', async () => {
   expect(await probed({ HTTP: `http://0.0.0.0:${port}/200` })).toEqual({ status: 'passing', output: 'HTTP 200' });
   expect(await probed({ HTTP: `http://localhost:${port}/429` })).toMatchObject({ status: 'warning' });
   expect(await probed({ HTTP: `http://127.0.0.1:${port}/500` })).toMatchObject({ status: 'critical' });
+  expect(await probed({ HTTP: `http://:${port}/200` })).toMatchObject({ status: 'passing' });
   expect(await probed({ TCP: `[::]:${port}` })).toMatchObject({ status: 'passing' });
   expect(await probed({ TCP: `:${port}` })).toMatchObject({ status: 'passing' });
 });
@@ -124,4 +125,19 @@ test('a changed check starts only after its earlier run has ended, whose result 
   runs[0]?.end({ status: 'passing', output: '' });
   await time.pass(0);
   expect([runs.length, changes]).toEqual([2, []]);
+});
+
+test.each([
+  ['a program registers it again', false, 10_000],
+  ['a reload reads it again', true, 6_000],
+])('a TTL check expires on time if %s', async (_how, isFromFile, expiryMs) => {
+  const { time, changes, runner } = runnerWith(async () => null);
+  const register = () => runner.run([readCheck({ Name: 'a', TTL: '6s', Status: 'passing' }, { isFromFile })]);
+  register();
+  await time.pass(4_000);
+  register();
+  await time.pass(expiryMs - 4_001);
+  expect(changes).toEqual([]);
+  await time.pass(1);
+  expect(changes).toEqual(['critical']);
 });
