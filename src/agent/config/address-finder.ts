@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { isLoopback } from '../../base/loopback.ts';
-import { guessedAddress, isPrivate } from './addresses.ts';
+import { isPrivate } from './address-kinds.ts';
+import { guessedAddress } from './addresses.ts';
 import { type AddressRule, hasAddress, type Machine, thisMachine } from './machine.ts';
 
 export interface Network {

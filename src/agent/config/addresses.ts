@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
-import { inNetworks } from '../../base/networks.ts';
+import { isLoopbackAddress, isPrivate, usableAddresses } from './address-kinds.ts';
+import { evaluateTemplates, TemplateError } from './address-templates.ts';
 import type { AgentConfig, Place, Remark } from './agent-config.ts';
 import { errorAt } from './config-file.ts';
 import type { AddressRule, Machine } from './machine.ts';
@@ -8,18 +9,6 @@ import type { Settings } from './settings.ts';
 
 /** Turns the settings with addresses into IP addresses. Each function throws `ConfigError`. */
 
-export const isPrivate = inNetworks([
-  '10.0.0.0/8',
-  '172.16.0.0/12',
-  '192.168.0.0/16',
-  '100.64.0.0/10',
-  '192.0.0.0/24',
-  '192.0.2.0/24',
-  '198.18.0.0/15',
-  'fc00::/7',
-]);
-const isLinkLocal = inNetworks(['169.254.0.0/16', 'fe80::/10']);
-const isLoopbackAddress = inNetworks(['127.0.0.0/8', '::1']);
 const isWildcard = (address: string): boolean => address === '0.0.0.0' || address === '::';
 
 /** Returns the address at which other machines reach this one. */
@@ -108,44 +97,10 @@ function ipAddresses(settings: Settings, name: ReadSetting, machine: Machine): r
   );
 }
 
-/** Evaluates the two most common templates of go-sockaddr, the library that Consul uses. */
 function withoutTemplates(text: string, name: string, place: Place, machine: Machine): string {
-  return text.replace(/\{\{([^{}]*)\}\}/g, (_, inside: string) => {
-    const template = inside.replace(/^-|-$/g, '').trim();
-    const wanted = /^GetInterfaceIP\s+["`]([^"`]+)["`]$/.exec(template)?.[1];
-    if (template !== 'GetPrivateIP' && wanted === undefined) {
-      throw errorAt(
-        place,
-        `${name} has a template that the agent does not support. Use {{ GetPrivateIP }}, {{ GetInterfaceIP "eth0" }} or the address itself.`,
-      );
-    }
-    const address =
-      wanted === undefined ? usableAddresses(machine).find(isPrivate) : addressOfInterface(wanted, machine);
-    if (address) return address;
-    const names = [...new Set(machine.addresses.map((each) => each.interface))].join(', ');
-    const missing = wanted === undefined ? 'a private address' : `the address of the interface "${wanted}"`;
-    throw errorAt(
-      place,
-      `${name} asks for ${missing}, but this machine has none. The interfaces that are up are ${names}.`,
-    );
-  });
-}
-
-/** The name is a regular expression for go-sockaddr, as in `GetInterfaceIP "^en"`. */
-function addressOfInterface(wanted: string, machine: Machine): string | undefined {
-  const matches = (name: string) => {
-    try {
-      return new RegExp(wanted).test(name);
-    } catch {
-      return false;
-    }
-  };
-  const all = { ...machine, addresses: [...machine.addresses, ...(machine.idle ?? [])] };
-  return usableAddresses(all, (name) => name === wanted)[0] ?? usableAddresses(all, matches)[0];
-}
-
-/** IPv4 addresses come first. */
-function usableAddresses(machine: Machine, isWanted = (_name: string) => true): readonly string[] {
-  const addresses = machine.addresses.filter((each) => isWanted(each.interface)).map(({ address }) => address);
-  return addresses.filter((address) => !isLinkLocal(address)).sort((a, b) => isIP(a) - isIP(b));
+  try {
+    return evaluateTemplates(text, machine);
+  } catch (error) {
+    throw error instanceof TemplateError ? errorAt(place, `${name} ${error.message}`) : error;
+  }
 }

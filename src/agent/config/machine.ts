@@ -1,11 +1,20 @@
 import { readFile } from 'node:fs/promises';
 import { endianness, hostname, networkInterfaces } from 'node:os';
 
+export interface MachineAddress {
+  readonly interface: string;
+  readonly address: string;
+  /** The length of the subnet's prefix, such as 24. */
+  readonly prefixBits?: number;
+  /** The place of the interface in the operating system's list. */
+  readonly position?: number;
+}
+
 /** What the defaults and the address templates need to know about the machine. */
 export interface Machine {
   readonly hostname: string;
   /** The addresses of the interface with the default route come first. */
-  readonly addresses: readonly { readonly interface: string; readonly address: string }[];
+  readonly addresses: readonly MachineAddress[];
   /** The addresses of interfaces without a carrier, such as a bridge before its first container. */
   readonly idle?: Machine['addresses'];
   /** The interface with the default route. It is known only on Linux. */
@@ -19,7 +28,14 @@ export async function thisMachine(): Promise<Machine> {
   const routes = await readFile('/proc/net/route', 'utf8').catch(() => '');
   const byDefault = /^(\S+)\t00000000\t/m.exec(routes)?.[1];
   const addresses = Object.entries(networkInterfaces())
-    .flatMap(([name, all = []]) => all.map(({ address }) => ({ interface: name, address })))
+    .flatMap(([name, all = []], position) =>
+      all.map(({ address, cidr }) => ({
+        interface: name,
+        address,
+        position,
+        prefixBits: Number(cidr?.split('/')[1] ?? 128),
+      })),
+    )
     .sort((a, b) => Number(b.interface === byDefault) - Number(a.interface === byDefault));
   const trie = await readFile('/proc/net/fib_trie', 'utf8').catch(() => '');
   return {

@@ -159,7 +159,7 @@ it.each<[string, string | object, number, string]>([
   ],
   ['a.hcl', '\nnode_name = "a', 2, 'this string does not end'],
   ['a.hcl', '\nbind_addr = "db.example"', 2, 'must be an IP address'],
-  ['a.hcl', '\nbind_addr = "{{ GetPublicIP }}"', 2, 'does not support'],
+  ['a.hcl', '\nbind_addr = "{{ GetAllInterfaces | math }}"', 2, 'does not support'],
   ['a.hcl', '\nbind_addr = "{{ GetInterfaceIP \\"ens3\\" }}"', 2, 'are eth0, lo, eth1, docker0'],
   ['a.hcl', '\nacl_token = "secret\\n"', 2, 'without spaces or line breaks'],
   ['a.hcl', '\nnode_meta { rack = 1 }', 2, 'node_meta.rack must be a string'],
