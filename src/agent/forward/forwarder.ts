@@ -81,7 +81,8 @@ export class Forwarder {
     const { path, isRead, isForKeys, waitMs, lane } = kind;
     const beganMs = environment.monotonicMs();
     const leftMs = (wholeMs: number) => Math.max(0, wholeMs - (environment.monotonicMs() - beganMs));
-    const named = kind.createsSession ? withParameter(target, hostedParameter, nodeName) : target;
+    const located = kind.query.get('near') === '_agent' ? withParameter(target, 'near', nodeName) : target;
+    const named = kind.createsSession ? withParameter(target, hostedParameter, nodeName) : located;
     // With a key, the members carry out a write of keys only once, however often it is sent.
     const isKeyWrite = !isRead && isForKeys && !path.startsWith('/v1/session');
     const key = isKeyWrite ? { 'idempotency-key': headers['idempotency-key'] ?? randomUUID() } : {};
