@@ -15,7 +15,7 @@ import { agentLimits } from './forward/limits.ts';
 import type { Reply } from './forward/member-connection.ts';
 import { withParameter } from './forward/request-kinds.ts';
 import { createForwarding, type Forwarding } from './forwarding.ts';
-import { listenOnAll, localUrlOf } from './listening.ts';
+import { listenOnAll } from './listening.ts';
 import { serveMetrics } from './metrics.ts';
 import { ownAddressFinder } from './own-address.ts';
 import { HostServices } from './services/host-services.ts';
@@ -46,6 +46,8 @@ const fixedSettings = {
   httpAddresses: 'client_addr',
   dnsAddresses: 'client_addr',
   httpPort: 'ports.http',
+  httpsAddresses: 'addresses.https',
+  httpsPort: 'ports.https',
   dnsPort: 'ports.dns',
 } as const;
 
@@ -137,9 +139,11 @@ export class HostAgent {
 
   async #start(): Promise<void> {
     const { dataDirectory } = this.#options;
-    const { httpAddresses, httpPort, dnsAddresses, dnsPort } = this.#config;
+    const { httpAddresses, httpPort, httpsAddresses, httpsPort, tls, dnsAddresses, dnsPort } = this.#config;
     // The port comes first, so that a second agent that is started by mistake touches no file of the first.
     this.httpPort = await listenOnAll(this.#http, 'http', httpAddresses, httpPort);
+    const secure = { listen: (host: string, port: number) => this.#http.listen(host, port, tls) };
+    await listenOnAll(secure, 'https', httpsAddresses, httpsPort);
     try {
       await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
       await access(dataDirectory, constants.R_OK | constants.W_OK | constants.X_OK);
@@ -188,6 +192,7 @@ export class HostAgent {
       const config: AgentConfig = { ...read, ...Object.fromEntries(fixed.map((name) => [name, old[name]])) };
       await this.#services.reload(config);
       this.#config = config;
+      if (config.tls) this.#http.replaceTls(config.tls);
       const isFollowed = (name: string) =>
         name === 'address' && old.addressRule && read.address === this.#services.address;
       const changed = fixed.filter((name) => !isFollowed(name) && !isDeepStrictEqual(old[name], read[name]));
@@ -212,11 +217,22 @@ export class HostAgent {
 
   #runWatches(): void {
     const { log, environment = systemEnvironment } = this.#options;
-    const { watches, httpAddresses } = this.#config;
+    const { watches } = this.#config;
+    const connect = () => this.#http.connect();
     if (this.#watches) this.#watches.replace(watches);
-    else if (this.httpPort !== null) {
-      this.#watches = startWatches(watches, localUrlOf(httpAddresses, this.httpPort), { logger: log, environment });
-    } else if (watches.length > 0) log.warn({}, 'the watches do not run, because ports.http turns the API off');
+    else this.#watches = startWatches(watches, 'http://localhost', { logger: log, environment, connect });
+  }
+
+  /** Removes the node if `leave_on_terminate` asks for that. @returns whether the node has left */
+  async leaveOnTerminate(): Promise<boolean> {
+    if (!this.#config.leavesOnTerminate) return false;
+    try {
+      await this.#inTurn(() => this.#services.leave());
+      return true;
+    } catch (error) {
+      this.#options.log.warn({ reason: errorText(error) }, 'cannot leave; remove the node with "consul force-leave"');
+      return false;
+    }
   }
 
   /** Stops the agent, and deregisters nothing. */

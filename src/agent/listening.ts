@@ -14,7 +14,7 @@ const isEveryInterface = (host: string): boolean => host === '0.0.0.0' || host =
  */
 export async function listenOnAll(
   front: { listen(host: string, port: number): Promise<number> },
-  what: 'http' | 'dns',
+  what: 'http' | 'https' | 'dns',
   hosts: readonly string[],
   wanted: number | null,
 ): Promise<number | null> {
@@ -45,15 +45,16 @@ export function localUrlOf([host = '127.0.0.1']: readonly string[], port: number
 }
 
 /** Whether a URL leads to the agent itself. A loop through another host name or a proxy is refused for each request. */
-export function isOwnUrl(
-  url: string,
-  { httpAddresses, httpPort }: Pick<AgentConfig, 'httpAddresses' | 'httpPort'>,
-): boolean {
+export function isOwnUrl(url: string, { httpAddresses, httpPort, httpsAddresses, httpsPort }: AgentConfig): boolean {
+  return leadsTo(url, httpAddresses, httpPort) || leadsTo(url, httpsAddresses, httpsPort);
+}
+
+function leadsTo(url: string, addresses: readonly string[], ownPort: number | null): boolean {
   const { hostname, port, protocol } = new URL(url);
-  if (Number(port || (protocol === 'https:' ? 443 : 80)) !== httpPort) return false;
+  if (Number(port || (protocol === 'https:' ? 443 : 80)) !== ownPort) return false;
   const host = hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[|\]$/g, '');
-  if (httpAddresses.includes(host)) return true;
-  if (!httpAddresses.some(isEveryInterface)) return false;
+  if (addresses.includes(host)) return true;
+  if (!addresses.some(isEveryInterface)) return false;
   return (
     isLoopback(host) || Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === host))
   );

@@ -9,6 +9,7 @@ import { HostAgent } from '../../src/agent/host-agent.ts';
 import { queryOf, startMember } from '../api/dns/dns-member.ts';
 import { freePorts } from '../process/cluster.ts';
 import { askDns, send, temporaryDirectory } from './forward/bench.ts';
+import { startAgent } from './whole-agent.ts';
 
 test('an agent that starts before its member registers its files, reloads them, and deregisters nothing', async () => {
   const [http = 0, dns = 0, late = 0] = await freePorts(3);
@@ -53,3 +54,13 @@ test('an agent that starts before its member registers its files, reloads them, 
   await agent.stop();
   expect(JSON.parse((await send(memberPort, '/v1/catalog/services')).text)).toMatchObject({ web: [], db: [] });
 }, 40_000);
+
+test('a terminated agent leaves only with leave_on_terminate', async () => {
+  const { agent, memberPort, reloadWith } = await startAgent({ service: { name: 'web', port: 80 } });
+  const listed = async (what: string) => (await send(memberPort, `/v1/catalog/${what}`)).text;
+  expect(await agent.leaveOnTerminate()).toBe(false);
+  await vi.waitFor(async () => expect(await listed('services')).toContain('web'), 10_000);
+  await reloadWith({ leave_on_terminate: true });
+  expect(await agent.leaveOnTerminate()).toBe(true);
+  expect((await listed('services')) + (await listed('nodes'))).not.toContain('web');
+});

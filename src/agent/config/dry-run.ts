@@ -27,7 +27,7 @@ function nodeNameProblems({ nodeName }: AgentConfig): readonly string[] {
 
 /** Returns the report of `--dry-run`, which ends with a line break. */
 export function dryRunText(config: AgentConfig, options: ReportOptions = {}): string {
-  const api = listenerText('API', config.httpAddresses, config.httpPort);
+  const api = apiText(config);
   const dns = listenerText('DNS', config.dnsAddresses, config.dnsPort);
   const lines = [
     `node ${config.nodeName} at ${config.address}, ${api}, ${dns}`,
@@ -47,7 +47,11 @@ export function dryRunText(config: AgentConfig, options: ReportOptions = {}): st
 export function problemLines(config: AgentConfig, { hasToken = false }: ReportOptions = {}): readonly string[] {
   const withPlace = (remark: Remark) => `${placeText(remark)}: ${remark.text}`;
   const warnings = config.warnings.map(withPlace);
-  const exposed = config.httpPort === null ? [] : config.httpAddresses.filter((address) => !isLoopback(address));
+  const open = [
+    ...(config.httpPort === null ? [] : config.httpAddresses),
+    ...(config.tls?.ca ? [] : config.httpsAddresses),
+  ];
+  const exposed = [...new Set(open)].filter((address) => !isLoopback(address));
   if (exposed.length > 0 && (hasToken || config.tokens.default)) {
     warnings.push(
       `The API listens on ${exposed.join(' and ')}, and the agent adds its token to requests that have none. So everybody who can reach that address gets the rights of the token. Set client_addr = "127.0.0.1" unless you want that.`,
@@ -61,6 +65,13 @@ export function problemLines(config: AgentConfig, { hasToken = false }: ReportOp
     ...warnings.map((text) => `Warning: ${text}`),
     ...[...nodeNameProblems(config), ...config.notSupported.map(withPlace)].map((text) => `Not supported: ${text}`),
   ].map(printable);
+}
+
+function apiText({ httpAddresses, httpPort, httpsAddresses, httpsPort, tls }: AgentConfig): string {
+  const plain = listenerText('API', httpAddresses, httpPort);
+  if (!tls) return plain;
+  const secure = listenerText(tls.ca ? 'HTTPS with client certificates' : 'HTTPS', httpsAddresses, httpsPort);
+  return httpPort === null ? secure : `${plain}, ${secure}`;
 }
 
 function listenerText(name: string, addresses: readonly string[], port: number | null): string {

@@ -33,6 +33,10 @@ export class Settings {
     }
   }
 
+  has(name: ReadSetting): boolean {
+    return this.#values.has(name);
+  }
+
   /** An empty string counts as not set, as in Consul. */
   text(name: ReadSetting): string | undefined {
     return this.#all(name, 'a string', isText).at(-1) || undefined;

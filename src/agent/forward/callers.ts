@@ -18,8 +18,9 @@ export function checkCaller(hosts: HostCheck, request: IncomingMessage, kind: Re
   const isPlainBrowser = headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
   if (origin !== undefined || site !== undefined || isPlainBrowser) hosts.refuseForeign(host);
   const isLink = kind.isRead && headers['sec-fetch-mode'] === 'navigate';
+  const scheme = 'encrypted' in request.socket ? 'https' : 'http';
   const isForeign =
-    origin === undefined ? /^(cross|same)-site$/.test(site ?? '') && !isLink : origin !== `http://${host}`;
+    origin === undefined ? /^(cross|same)-site$/.test(site ?? '') && !isLink : origin !== `${scheme}://${host}`;
   if (!isForeign) return origin !== undefined;
   const message =
     'Web pages of other origins cannot use the host agent. Use its own web UI, or a program such as curl.';

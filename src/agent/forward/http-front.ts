@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerOptions, type ServerResponse } from 'node:http';
+import { Server as SecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { pipeline } from 'node:stream';
+import { type Duplex, duplexPair, pipeline } from 'node:stream';
 import { remoteCallerMark } from '../../api/access/agent-protocol.ts';
 import { HostCheck } from '../../api/access/host-check.ts';
 import { closeConnectionAfter } from '../../api/admission/node-internals.ts';
@@ -10,6 +11,7 @@ import { isLoopback } from '../../base/loopback.ts';
 import { plainAddress } from '../../base/networks.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
+import type { AgentTls } from '../config/agent-config.ts';
 import { checkCaller, headersToPassOn, tokenIn } from './callers.ts';
 import type { HostRequest } from './forwarder.ts';
 import type { AgentLimits } from './limits.ts';
@@ -43,13 +45,16 @@ const statuses: Partial<Record<RegistryError['code'], readonly [own: number, con
   outcome_unknown: [504, 500],
 };
 
-/** The agent's HTTP port. It checks callers and limits, and leaves the requests that pass to `serve`. */
+/** The agent's HTTP and HTTPS ports. It checks callers and limits, and leaves the requests that pass to `serve`. */
 export class HttpFront {
   readonly #options: HttpFrontOptions;
   readonly #servers: Server[] = [];
   /** The agent's name in `Via`, by which it recognizes a request that has come back to it. */
   readonly #name = `manifest-agent-${randomUUID().slice(0, 8)}`;
   readonly #open = { requests: new Set<ServerResponse>(), blockingQueries: new Set<ServerResponse>() };
+  /** This includes connections in their handshake, which a server does not close itself. */
+  readonly #secureSockets = new Set<Duplex>();
+  #callersCa: string | undefined;
   #heldBytes = 0;
   #writes = 0;
   #writeBytes = 0;
@@ -59,17 +64,48 @@ export class HttpFront {
   }
 
   /** @returns the port */
-  async listen(host: string, port: number): Promise<number> {
+  async listen(host: string, port: number, tls?: AgentTls | null): Promise<number> {
     const { allowedHosts, limits, log } = this.#options;
     const hosts = new HostCheck(allowedHosts);
     const times = { requestTimeout: limits.receiveMs, headersTimeout: limits.receiveMs, keepAliveTimeout: keepAliveMs };
-    const server = createServer(times, (request, response) => void this.#serve(hosts, request, response));
+    const server: Server = tls ? this.#secureServer(times, tls) : createServer(times);
+    server.on('request', (request, response) => void this.#serve(hosts, request, response));
     server.maxConnections = limits.connections;
     hosts.watch(server);
     this.#servers.push(server);
     await once(server.listen(port, host), 'listening');
     server.on('error', (err) => log.warn({ err }, 'cannot accept a connection'));
     return (server.address() as AddressInfo).port;
+  }
+
+  #secureServer(times: ServerOptions, tls: AgentTls): SecureServer {
+    this.#callersCa = tls.ca;
+    const handshake = { requestCert: tls.ca !== undefined, handshakeTimeout: this.#options.limits.receiveMs };
+    return new SecureServer({ ...times, ...tls, ...handshake }).on('connection', (socket: Duplex) => {
+      this.#secureSockets.add(socket.once('close', () => this.#secureSockets.delete(socket)));
+    });
+  }
+
+  /** Open connections stay, unless their callers were admitted under other CAs or without a certificate. */
+  replaceTls(tls: AgentTls): void {
+    for (const server of this.#servers) {
+      if (!(server instanceof SecureServer)) continue;
+      server.setSecureContext(tls);
+      // Node.js reads this property for each connection, and has no method that sets it.
+      Object.assign(server, { requestCert: tls.ca !== undefined });
+    }
+    if (tls.ca && tls.ca !== this.#callersCa) for (const socket of this.#secureSockets) socket.destroy();
+    this.#callersCa = tls.ca;
+  }
+
+  /** Opens a connection inside the process, which needs neither a port nor a certificate. */
+  connect(): Duplex {
+    const [near, far] = duplexPair();
+    near.once('close', () => far.destroy());
+    far.once('close', () => near.destroy());
+    const hosts = new HostCheck([]);
+    createServer((request, response) => void this.#serve(hosts, request, response)).emit('connection', far);
+    return near;
   }
 
   async #serve(hosts: HostCheck, request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -212,6 +248,7 @@ export class HttpFront {
     for (const response of this.#open.requests) closeConnectionAfter(response);
     const timer = setTimeout(() => {
       for (const server of this.#servers) server.closeAllConnections();
+      for (const socket of this.#secureSockets) socket.destroy();
     }, closeGraceMs);
     await Promise.all(closed);
     clearTimeout(timer);

@@ -1,4 +1,5 @@
 import { get, type IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
 import { runInProcessGroup } from '../../base/runtime/process-group.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
@@ -13,6 +14,8 @@ import type { ConfiguredWatch } from '../config/agent-config.ts';
 export interface WatchOptions {
   readonly logger: { warn(fields: object, message: string): void };
   readonly environment?: Environment;
+  /** Opens a connection to the agent, in place of a TCP connection to its URL. */
+  readonly connect?: () => Duplex;
 }
 
 export interface RunningWatches {
@@ -86,7 +89,7 @@ async function follow(running: Running, agent: URL, options: WatchOptions): Prom
     const startedMs = environment.monotonicMs();
     let result: Result;
     try {
-      result = await read(watch, agent, index, environment, signal);
+      result = await read(watch, agent, index, options, signal);
     } catch (error) {
       if (signal.aborted) return;
       if (failures === 0) logger.warn({ ...place(), cause: errorText(error) }, 'a watch cannot read, and keeps trying');
@@ -122,12 +125,13 @@ async function read(
   watch: ConfiguredWatch,
   agent: URL,
   index: string,
-  environment: Environment,
+  { connect, environment = systemEnvironment }: WatchOptions,
   signal: AbortSignal,
 ): Promise<Result> {
   const blocking = index === '' ? '' : `${watch.path.includes('?') ? '&' : '?'}index=${index}&wait=${waitSeconds}s`;
   const headers = watch.token ? { 'X-Consul-Token': watch.token } : {};
-  const request = get(agent, { path: watch.path + blocking, headers, signal, agent: false });
+  const connection = connect ? { createConnection: connect } : { agent: false };
+  const request = get(agent, { path: watch.path + blocking, headers, signal, ...connection });
   const cancel = environment.after(readTimeoutMs, () => request.destroy(new Error('the agent did not respond')));
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) =>

@@ -93,6 +93,6 @@ async function memberIn(config: string): Promise<LocalMember> {
 async function agentUrlIn(directory: string): Promise<string | null> {
   const { readConfiguration } = await import('../../agent/config/read-configuration.ts');
   const { localUrlOf } = await import('../../agent/listening.ts');
-  const { httpAddresses, httpPort } = await readConfiguration({ directories: [directory], files: [] });
+  const { httpAddresses, httpPort } = await readConfiguration({ directories: [directory], skipsHttps: true });
   return httpPort === null ? null : localUrlOf(httpAddresses, httpPort);
 }

@@ -91,11 +91,17 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   await agent.start().catch((error: unknown) => {
     throw new CommandError(errorText(error), exitCodes.failure, error instanceof StartError ? error.hint : null);
   });
-  log.info({ address: agent.address, http: agent.httpPort, dns: agent.dnsPort }, 'the agent is ready');
+  log.info(
+    { address: agent.address, http: agent.httpPort, https: config.httpsPort, dns: agent.dnsPort },
+    'the agent is ready',
+  );
   void notifyStarted?.();
-  const reason = await Promise.race([signals.first, terminalClosed, agent.left.then(() => null)]);
-  if (reason === null) log.info('stopping; the node has left');
-  else log.info({ reason }, 'stopping; the services stay registered');
+  const stopper = await Promise.race([signals.first, terminalClosed, agent.left.then(() => null)]);
+  // The unit restarts the agent with SIGINT, so that an upgrade moves no traffic.
+  const hasLeft =
+    stopper === 'SIGTERM' && (await Promise.race([agent.leaveOnTerminate(), signals.again.then(() => false)]));
+  if (stopper === null || hasLeft) log.info('stopping; the node has left');
+  else log.info({ reason: stopper }, 'stopping; the services stay registered');
   await Promise.race([agent.stop(), signals.again]);
 }
 
