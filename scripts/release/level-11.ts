@@ -3,7 +3,7 @@ import { hashOf } from '../../src/api/access/secrets.ts';
 import type { ManifestClient } from '../../src/client/index.ts';
 import { maxInvitationSeconds } from '../../src/model/validation/node-invitation-request.ts';
 import { callAsAdmin } from '../../test/process/released-level-9.ts';
-import { registration } from '../../test/process/rest.ts';
+import { call, registration } from '../../test/process/rest.ts';
 
 /**
  * Leaves behind a run whose drain has moved to a successor that has deregistered, a rebooted node that waits for its proof,
@@ -47,4 +47,21 @@ export async function writeInvitations(url: string, prefix: string): Promise<Rec
   const { token_name } = await callAsAdmin(url, 'POST', 'enrolments', enrolment);
   await callAsAdmin(url, 'PATCH', `tokens/${token_name}`, { add_write: ['web'] });
   return { open: open.secret, usedUp: usedUp.secret, revoked: revoked.secret };
+}
+
+/** Writes with the token of a node, and leaves behind a claim, a session, a tombstone and a handover of that node. */
+export async function writeAsNode(url: string, prefix: string): Promise<void> {
+  const name = `owned-${prefix}`;
+  const { token } = await callAsAdmin(url, 'POST', 'tokens', { name, node: name, write: [name], write_keys: [name] });
+  const write = async (method: Parameters<typeof call>[1], path: string, body?: object): Promise<void> => {
+    const response = await call(url, method, `/v1/${path}`, body, { headers: { authorization: `Bearer ${token}` } });
+    if (response.status >= 300)
+      throw new Error(`${method} ${path} got ${response.status}: ${JSON.stringify(response.body)}`);
+  };
+  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+  await write('PUT', `locks/${name}/claims/the-claim-of-${name}`, { ttl: 3_600 });
+  await write('PUT', 'session/create', { TTL: '1h' });
+  await write('POST', 'services', registration(name, 'one', { ttl, candidate: true, confirms_handover: true }));
+  await write('PATCH', `services/${name}/one/maintenance`, { draining: true, restart: true });
+  await write('DELETE', `services/${name}/one`);
 }

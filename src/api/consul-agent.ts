@@ -18,6 +18,7 @@ import type { InstanceKey, ServedOptions } from '../model/service.ts';
 import { ownedBySource } from '../model/sources/source-errors.ts';
 import { isInMaintenance } from '../model/traffic.ts';
 import { renewOne } from './heartbeats.ts';
+import { instancesOfNode } from './nodes/belongings.ts';
 import { beginMaintenance } from './nodes/hosted-maintenance.ts';
 import { findNode, leaseToReplace, refuseTakenName, requireDeadNode } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
@@ -173,7 +174,16 @@ export class ConsulAgent {
   /** Removes the node that has this agent's name with its services, if its host agent is silent. */
   async removeDeadNode(): Promise<void> {
     requireDeadNode(this.#agent, await findNode(this.#compat, this.#agent, this.#options));
-    await this.deregisterFromNode('', '');
+    await this.removeAll(await instancesOfNode(this.#compat, this.#agent.toLowerCase(), this.#options));
+  }
+
+  /** Removes nothing unless the caller may remove each of the instances. */
+  async removeAll(registrations: readonly Registration[]): Promise<void> {
+    for (const registration of registrations) {
+      const refusal = this.#caller.refusalToChange(registration) ?? this.#refusalAtBoundary(registration, 'before');
+      if (refusal) throw refusal;
+    }
+    for (const registration of registrations) await this.remove({ registration });
   }
 
   addCheck(serviceId: string, check: CheckDefinition): Promise<void> {
@@ -264,7 +274,7 @@ export class ConsulAgent {
     await Promise.all(added.slice(0, maxChecks).map(refuse));
   }
 
-  async remove({ registration: { name, id } }: Instance): Promise<void> {
+  async remove({ registration: { name, id } }: Pick<Instance, 'registration'>): Promise<void> {
     try {
       await this.#services.registry.deregister({ name, id }, this.#optionsFor(name));
     } catch (error) {

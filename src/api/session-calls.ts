@@ -1,7 +1,7 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
 import { createHash, randomUUID } from 'node:crypto';
-import { refusalOutsideNode } from '../model/access/node-limits.ts';
+import { owningNodeOfSession, refusalOutsideNode } from '../model/access/node-limits.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { type SessionBody, termsOf } from '../model/consul/session-body.ts';
@@ -112,7 +112,7 @@ export function renewSession(
   caller: Permissions,
 ): Promise<Session | null> {
   const guard: SessionGuard = (session, heldKeys) => {
-    const refusal = refusalOutsideNode(options.onNode, 'session', session.node);
+    const refusal = refusalOutsideNode(options.onNode, 'session', owningNodeOfSession(session));
     if (refusal) throw refusal;
     guardFor(caller, 'renew')(session, heldKeys);
   };

@@ -3,7 +3,13 @@
  * can come between the check and the change.
  */
 
-import { crossingTo, type NodeCrossing, type NodeLimit, owningNodeOf } from '../model/access/node-limits.ts';
+import {
+  crossingTo,
+  type NodeCrossing,
+  type NodeLimit,
+  owningNodeOf,
+  owningNodeOfSession,
+} from '../model/access/node-limits.ts';
 import type { KeyEntry, KeyOperation } from '../model/keys/keys.ts';
 import { isOnTree, isWrite } from '../model/keys/transactions.ts';
 import type { Command, SetMaintenanceCommand } from '../model/machine.ts';
@@ -15,7 +21,9 @@ import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { nodeNamed } from './catalog/node-instances.ts';
 import type { InstanceDrains } from './drains/instance-drains.ts';
 import type { KeyStore } from './keys/key-store.ts';
+import type { Elections } from './locks/elections.ts';
 import type { Locks } from './locks/locks.ts';
+import type { ReadonlySessionTable } from './locks/session-table.ts';
 import type { Tombstones } from './memories.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
 
@@ -24,29 +32,57 @@ interface State {
   readonly copies: ReadonlyCopies;
   readonly tombstones: Pick<Tombstones, 'find'>;
   readonly drains: Pick<InstanceDrains, 'restartingOf'>;
+  readonly elections: Pick<Elections, 'handoversOf'>;
   readonly keys: Pick<KeyStore, 'select'>;
   readonly locks: Pick<Locks, 'claims' | 'sessions'>;
 }
 
-type Replacing = Extract<Command, { readonly type: 'register' | 'deregister' | 'set-check' }>;
-
-/** Whether the command can remove or replace an instance, or end the sessions that are bound to its checks. */
-export function canReplace(command: Command): command is Replacing {
+/** Whether a command that an agent has forwarded must carry the agent's node, if the token belongs to no node. */
+export function carriesAgentNode(command: Command, { node, hasOwnToken }: NodeLimit): boolean {
+  // A session that is created for the agent's own node belongs to that node, whichever token creates it.
+  if (command.type === 'create-session') return !hasOwnToken || command.session.node.toLowerCase() === node;
+  if (command.type === 'destroy-session') return !hasOwnToken;
   return command.type === 'register' || command.type === 'deregister' || command.type === 'set-check';
 }
 
-/** Applies the rule for the requests that the agent of `node` has forwarded, whatever their token is. */
-export function crossingToLiveNode(command: Command, node: string, catalog: ReadonlyCatalog): NodeCrossing | null {
-  if (!canReplace(command)) return null;
-  const after = command.type === 'register' ? command.registration : undefined;
-  const { name, id } = command.type === 'register' ? command.registration : command;
-  for (const each of [catalog.registrationOf(name, id), after]) {
-    const other = each && (isHosted(each) || standsForNodes(name)) ? nodeNameOf(each) : undefined;
-    if (other === undefined || other.toLowerCase() === node) continue;
+/** Applies the rule for the requests that the agent of `node` has forwarded. */
+export function crossingToLiveNode(
+  command: Command,
+  node: string,
+  catalog: ReadonlyCatalog,
+  sessions: ReadonlySessionTable,
+): NodeCrossing | null {
+  return firstOf(nodesChangedBy(command, catalog, sessions), (other) => {
+    if (other === undefined || other.toLowerCase() === node) return null;
     const holder = nodeNamed(catalog, other);
-    if (holder && silentSince(holder) === undefined) return { subject: 'node', node: other };
+    const isAlive = holder && isHosted(holder.registration) && silentSince(holder) === undefined;
+    return isAlive ? { subject: 'node', node: other } : null;
+  });
+}
+
+function nodesChangedBy(
+  command: Command,
+  catalog: ReadonlyCatalog,
+  sessions: ReadonlySessionTable,
+): (string | undefined)[] {
+  const nodesOf = (each: Registration | undefined) =>
+    each ? [standsForNodes(each.name) ? nodeNameOf(each) : undefined, owningNodeOf(each)] : [];
+  const nodesOfListed = ({ name, id }: InstanceKey) => nodesOf(catalog.registrationOf(name, id));
+  switch (command.type) {
+    case 'register':
+      return [...nodesOfListed(command.registration), ...nodesOf(command.registration)];
+    case 'deregister':
+    case 'set-check':
+      return nodesOfListed(command);
+    case 'create-session':
+      return [command.session.node];
+    case 'destroy-session': {
+      const lease = sessions.find(command.id);
+      return lease ? [owningNodeOfSession(lease.session)] : [];
+    }
+    default:
+      return [];
   }
-  return null;
 }
 
 /** This class has no state of its own. */
@@ -58,8 +94,8 @@ export class NodeBoundary {
   }
 
   crossingOf(command: Command, limit: NodeLimit): NodeCrossing | null {
-    const { catalog, locks } = this.#state;
-    if (!limit.isOfToken) return crossingToLiveNode(command, limit.node, catalog);
+    const { catalog, locks, elections } = this.#state;
+    if (!limit.isOfToken) return crossingToLiveNode(command, limit.node, catalog, locks.sessions);
     switch (command.type) {
       case 'register':
         return this.#ofRegistration(command.registration, limit);
@@ -67,7 +103,10 @@ export class NodeBoundary {
       case 'set-check':
         return this.#ofInstance(command, limit);
       case 'resign':
-        return this.#ofInstance(command, limit, true);
+        return (
+          this.#ofInstance(command, limit) ??
+          firstOf(elections.handoversOf(command), ({ node }) => crossingTo(limit, 'instance', node))
+        );
       case 'set-maintenance':
         return this.#ofInstance(command, limit) ?? this.#ofRun(command, limit);
       case 'set-node-maintenance':
@@ -98,25 +137,28 @@ export class NodeBoundary {
       crossingTo(limit, 'instance', owningNodeOf(registration)) ??
       crossingTo(limit, 'instance', nodeNameOf(registration) ?? limit.node);
     if (crossing) return crossing;
-    const { catalog, copies, tombstones } = this.#state;
+    const { catalog, copies, tombstones, elections } = this.#state;
     const listed = catalog.registrationOf(name, id);
     // An agent's ids follow from the name of its node, so nobody can block them by registering them first.
     if (isHosted(registration)) return listed && isHosted(listed) ? this.#ofInstance(listed, limit) : null;
     if (standsForNodes(name)) return { subject: 'instance', node: null };
+    // The id stays with its node during a handover, so that the former leader can confirm that it has stopped.
+    const ofHandover = firstOf(elections.handoversOf(registration), ({ node }) =>
+      crossingTo(limit, 'instance', node ?? limit.node),
+    );
+    if (ofHandover) return ofHandover;
     // A program of no node can restart with the token of its node, and then gets its drain back.
     const isTaken = listed ?? copies.find(name, id) ?? tombstones.find(name, id)?.node;
     return isTaken ? this.#ofInstance(registration, limit) : null;
   }
 
-  /** A removed instance counts while its drain lasts. @param endsHandover if true, every removed instance counts */
-  #ofInstance({ name, id }: InstanceKey, limit: NodeLimit, endsHandover = false): NodeCrossing | null {
+  /** A removed instance counts while its drain lasts. */
+  #ofInstance({ name, id }: InstanceKey, limit: NodeLimit): NodeCrossing | null {
     const { catalog, copies, tombstones } = this.#state;
     const listed = catalog.registrationOf(name, id) ?? copies.find(name, id)?.registration;
     if (listed) return crossingTo(limit, 'instance', owningNodeOf(listed));
     const removed = tombstones.find(name, id);
-    return removed && (endsHandover || removed.drain || removed.kept)
-      ? crossingTo(limit, 'instance', removed.node)
-      : null;
+    return removed && (removed.drain || removed.kept) ? crossingTo(limit, 'instance', removed.node) : null;
   }
 
   /** A command with a run can reach the instance that has this run, whichever id the command names. */
@@ -128,7 +170,7 @@ export class NodeBoundary {
 
   #ofSession(id: string, subject: NodeCrossing['subject'], limit: NodeLimit): NodeCrossing | null {
     const lease = this.#state.locks.sessions.find(id);
-    return lease ? crossingTo(limit, subject, lease.session.node) : null;
+    return lease ? crossingTo(limit, subject, owningNodeOfSession(lease.session)) : null;
   }
 
   #ofStep(step: KeyOperation, limit: NodeLimit): NodeCrossing | null {

@@ -5,14 +5,18 @@ import {
   invitationIdOf,
   type StoredNodeInvitation,
 } from '../model/access/node-invitations.ts';
-import { keyOfNodeInstance } from '../model/compat.ts';
+import { owningNodeOf, owningNodeOfSession } from '../model/access/node-limits.ts';
 import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../model/machine.ts';
 import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../model/tokens.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
+import type { ReadonlySessionTable } from './locks/session-table.ts';
 import type { TokenTable } from './token-table.ts';
 
 /** At this number, a new invitation takes the place of the oldest invitation that has ended. */
 export const maxNodeInvitations = 1_000;
+
+/** The name of a node has no colon, so it cannot be an IPv6 address. */
+const ipv4Address = /^\d+(\.\d+){3}$/;
 
 /** The invitations for hosts in the replicated state. The stored objects are immutable. */
 export class NodeInvitationTable {
@@ -20,10 +24,12 @@ export class NodeInvitationTable {
   readonly #byId = new Map<string, StoredNodeInvitation>();
   readonly #tokens: TokenTable;
   readonly #catalog: ReadonlyCatalog;
+  readonly #sessions: ReadonlySessionTable;
 
-  constructor(tokens: TokenTable, catalog: ReadonlyCatalog) {
+  constructor(tokens: TokenTable, catalog: ReadonlyCatalog, sessions: ReadonlySessionTable) {
     this.#tokens = tokens;
     this.#catalog = catalog;
+    this.#sessions = sessions;
   }
 
   restore(invitations: readonly StoredNodeInvitation[]): void {
@@ -51,9 +57,17 @@ export class NodeInvitationTable {
     const end = endOfInvitation(invitation, wallMs);
     if (end) return end;
     if (!matchesPattern(invitation.nodes.toLowerCase(), node.toLowerCase())) return 'other-name';
+    if (ipv4Address.test(node) && invitation.nodes !== node) return 'address';
     if (this.#tokens.all().some((token) => isTokenOfNode(token, node))) return 'has-token';
-    // A silent node counts too, because it may only be rebooting.
-    return [...this.#catalog.checked.withConsulKey(keyOfNodeInstance(node))].length > 0 ? 'has-node' : invitation;
+    return this.#ownsAnything(node.toLowerCase()) ? 'has-node' : invitation;
+  }
+
+  /** A silent node counts too, because it may only be rebooting. The copies of a source belong to no node. */
+  #ownsAnything(node: string): boolean {
+    for (const service of this.#catalog.allServices()) {
+      for (const { instance } of service.entries()) if (owningNodeOf(instance.registration) === node) return true;
+    }
+    return this.#sessions.all().some((session) => owningNodeOfSession(session) === node);
   }
 
   execute(command: NodeInvitationCommand, wallMs: number): CommandResult {
@@ -94,11 +108,20 @@ export class NodeInvitationTable {
     if (token) return { type: 'token', outcome: 'done', token };
     const invitation = this.judge(enrolment, wallMs);
     if (typeof invitation === 'string') return { type: 'node-invitation', outcome: invitation };
-    const { name, hash, node } = enrolment;
+    const { hash, node } = enrolment;
+    const name = this.#freeTokenName(enrolment.name);
     const rights = { ...rightsOf(invitation), node };
     const result = this.#tokens.execute({ type: 'create-token', name, hash, ...rights, validMs: null, actor }, wallMs);
     if (this.tokenOf(enrolment)) this.#set({ ...invitation, used: invitation.used + 1 });
     return result;
+  }
+
+  /** A token keeps its name when it moves to another node. The cut leaves room for the number in a long name. */
+  #freeTokenName(wanted: string): string {
+    const taken = new Set(this.#tokens.all().map(({ name }) => name));
+    let name = wanted;
+    for (let number = 2; taken.has(name); number++) name = `${wanted.slice(0, 58)}-${number}`;
+    return name;
   }
 
   #set(invitation: StoredNodeInvitation): void {

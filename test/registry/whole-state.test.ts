@@ -39,6 +39,7 @@ const skipped = new Set([
   'Copies.#revisions',
   // These fields are other names for parts of the executor.
   'NodeBoundary.#state',
+  'NodeInvitationTable.#sessions',
   'RegistryState.position',
   'RegistryState.tokens',
   'RegistryState.nodeInvitations',

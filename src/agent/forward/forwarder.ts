@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
-import { forwardingNodeHeader } from '../../api/access/agent-protocol.ts';
+import { forwardingNodeHeader, lentTokenHeader } from '../../api/access/agent-protocol.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Environment, sleep } from '../../client/calls/environment.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -87,7 +87,9 @@ export class Forwarder {
     const isKeyWrite = !isRead && isForKeys && !path.startsWith('/v1/session');
     const key = isKeyWrite ? { 'idempotency-key': headers['idempotency-key'] ?? randomUUID() } : {};
     // A write with its own token is marked too, because an open cluster accepts any text as a token.
-    const mark = isRead ? {} : { [forwardingNodeHeader]: nodeName };
+    const mark = isRead
+      ? {}
+      : { [forwardingNodeHeader]: nodeName, ...(token === undefined && { [lentTokenHeader]: 'true' }) };
     const targetNow = () => {
       if (waitMs === null || waitMs - leftMs(waitMs) < 1_000) return named;
       return withParameter(named, 'wait', `${Math.max(1, Math.ceil(leftMs(waitMs) / 1_000))}s`);

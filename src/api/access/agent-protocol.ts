@@ -17,3 +17,6 @@ export const remoteCallerMark = '(remote caller)';
 
 /** An agent names its node in this header of each write that it forwards. The header can only take rights away. */
 export const forwardingNodeHeader = 'x-manifest-node';
+
+/** An agent adds this header to a write whose caller has sent no token. This header too can only take rights away. */
+export const lentTokenHeader = 'x-manifest-lent-token';

@@ -2,7 +2,7 @@ import type { NodeLimit } from '../../model/access/node-limits.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';
 import { idempotencyKeyHeader } from '../request-id.ts';
-import { forwardingNodeHeader } from './agent-protocol.ts';
+import { forwardingNodeHeader, lentTokenHeader } from './agent-protocol.ts';
 import { type Caller, tokenOf } from './credentials.ts';
 import type { Identity } from './identity.ts';
 
@@ -43,11 +43,12 @@ export function senderOf(caller: Pick<Caller, 'header'>, client: string): string
 }
 
 /** Returns the limit of the caller's token, or else that of the host agent which has forwarded the request. */
-export function nodeLimitFor({ node }: Identity, caller: Caller): NodeLimit | undefined {
+export function nodeLimitFor({ node, kind }: Identity, caller: Caller): NodeLimit | undefined {
   if (node !== undefined) return { node: node.toLowerCase(), isOfToken: true };
   const forwarding = caller.header(forwardingNodeHeader);
   if (forwarding === undefined) return undefined;
-  if (nodeNames.pattern.test(forwarding)) return { node: forwarding.toLowerCase(), isOfToken: false };
+  const hasOwnToken = kind !== 'anonymous' && caller.header(lentTokenHeader) === undefined;
+  if (nodeNames.pattern.test(forwarding)) return { node: forwarding.toLowerCase(), isOfToken: false, hasOwnToken };
   const message = `The header "${forwardingNodeHeader}" ${nodeNames.rule}. Omit it, because only host agents need it.`;
   throw new RegistryError('validation_error', message, { field: forwardingNodeHeader });
 }

@@ -13,6 +13,7 @@ import {
   withoutPin,
 } from '../../model/access/node-invitations.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { isHosted } from '../../model/owners.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { isTokenOfNode } from '../../model/tokens.ts';
 import {
@@ -27,7 +28,9 @@ import { adminTokenOf, hashOf, pinOf } from '../access/secrets.ts';
 import { ConsulAgent } from '../consul-agent.ts';
 import { asRegistryError } from '../error-table.ts';
 import { onlyMembers, type Permissions, type Services } from '../operation-context.ts';
-import { findNode } from './node-names.ts';
+import { destroySession } from '../session-calls.ts';
+import { instancesOfNode, sessionsOfNode } from './belongings.ts';
+import { findNode, requireDeadNode } from './node-names.ts';
 
 export function nodeInvitationsOf({ nodeInvitations }: Services): NodeInvitationService {
   if (nodeInvitations) return nodeInvitations;
@@ -111,7 +114,7 @@ export async function enrolNode(
   }
 }
 
-/** Removes a silent node with its instances, and deletes its tokens. A node that has left has only its tokens. */
+/** Removes a node that has no live agent, with its tokens, its sessions and its instances. */
 export async function removeNode(
   services: Services,
   name: string,
@@ -123,12 +126,17 @@ export async function removeNode(
   const node = parseRequest(nodeName, name, 'The name').toLowerCase();
   const actor = actorOf(caller.identity, options.client ?? '');
   const owned = (await tokens.list()).filter((token) => isTokenOfNode(token, node)).map((token) => token.name);
-  if (compat && (await findNode(compat.service, node, options))) {
-    await new ConsulAgent(services, compat.service, node, { ...options, actor }, caller).removeDeadNode();
-  } else if (owned.length === 0) {
+  const holder = compat && (await findNode(compat.service, node, options));
+  if (holder && isHosted(holder.registration)) requireDeadNode(node, holder);
+  // The tokens go first, so that the host can add nothing meanwhile, and keeps no access if a later step fails.
+  for (const token of owned) await tokens.delete(token, actor);
+  const instances = compat ? await instancesOfNode(compat.service, node, options) : [];
+  const sessions = await sessionsOfNode(services, node, options);
+  if (owned.length + instances.length + sessions.length === 0) {
     throw new RegistryError('not_found', `There is no node "${name}". "chora-manifest nodes" lists the nodes.`);
   }
-  for (const token of owned) await tokens.delete(token, actor);
+  for (const { id } of sessions) await destroySession(services, id, options, caller);
+  if (compat) await new ConsulAgent(services, compat.service, node, { ...options, actor }, caller).removeAll(instances);
   return { deleted_tokens: owned };
 }
 

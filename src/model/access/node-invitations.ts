@@ -32,7 +32,7 @@ export interface StoredNodeInvitation extends NodeOffer {
 /** An invitation is `orphaned` if its creator is no admin any more. */
 export type InvitationEnd = 'revoked' | 'orphaned' | 'expired' | 'used-up';
 
-export type EnrolmentRefusal = InvitationEnd | 'unknown' | 'other-name' | 'has-token' | 'has-node';
+export type EnrolmentRefusal = InvitationEnd | 'unknown' | 'other-name' | 'address' | 'has-token' | 'has-node';
 
 export interface NodeInvitationRecord extends Rights {
   /** The id names the invitation in lists and in the audit. It is not secret. */
@@ -54,7 +54,7 @@ export interface Enrolment {
   /** The hash of the invitation's secret. */
   readonly invitation: string;
   readonly node: string;
-  /** The name of the new token. */
+  /** The name of the new token. If the name is taken, the token gets a number after it. */
   readonly name: string;
   /** The hash of the new token, whose secret only the host knows. */
   readonly hash: string;

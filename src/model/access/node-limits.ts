@@ -1,7 +1,9 @@
 /** Says which node an instance belongs to, and how a caller can be limited to a node (docs/access.md). */
 
 import { RegistryError } from '../errors.ts';
+import type { Session } from '../keys/sessions.ts';
 import type { Command } from '../machine.ts';
+import { standsForNodes } from '../nodes/nodes.ts';
 import type { Registration } from '../records.ts';
 
 export interface NodeLimit {
@@ -9,9 +11,11 @@ export interface NodeLimit {
   readonly node: string;
   /**
    * If true, the caller's token belongs to the node, and changes nothing else. If false, the node's agent has forwarded
-   * the request, which only must not remove or replace what the agent of another live node has registered.
+   * the request, which only must not add, remove or replace what belongs to another live node.
    */
   readonly isOfToken: boolean;
+  /** Whether the caller of an agent has sent a valid token of its own. The log does not store this. */
+  readonly hasOwnToken?: boolean;
 }
 
 /** The part of a command that limits it to a node. It needs feature level 11. */
@@ -42,6 +46,14 @@ export function owningNodeOf({
   return source === undefined && typeof node === 'string' && node !== '' ? node.toLowerCase() : undefined;
 }
 
+/**
+ * Returns the node whose token may use the session, in lower case. The session's `node` alone does not tell, because the
+ * clients without an agent get the name of a member there, and a host can have the same name.
+ */
+export function owningNodeOfSession({ node, isOfNode, checks }: Session): string | undefined {
+  return isOfNode || checks.some(({ name }) => standsForNodes(name)) ? node.toLowerCase() : undefined;
+}
+
 /** Returns `null` unless the caller's token belongs to a node, and `owner` is another node or none. */
 export function crossingTo(
   limit: NodeLimit | undefined,
@@ -63,7 +75,7 @@ export function refusalOutsideNode(
 
 export function outsideNode(limit: NodeLimit | undefined, { subject, node }: NodeCrossing): RegistryError {
   if (!limit?.isOfToken) {
-    const message = `The node ${node} is alive, so the agent of another host does not remove or replace it or its services. Send the request to the agent of ${node}, or to a member.`;
+    const message = `The node ${node} is alive, so the agent of another host does not change it, its services or its sessions. Send the request to the agent of ${node}, or to a member.`;
     return new RegistryError('forbidden', message);
   }
   const owner = node === null ? 'no node' : `the node ${node}`;

@@ -44,6 +44,8 @@ export interface SessionRequest {
 export interface Session extends SessionRequest {
   /** The index of the key store at which the session was created. A renewal does not change it. */
   readonly createIndex: number;
+  /** Set from feature level 11 on, if the session was created with the token or through the agent of its node. */
+  readonly isOfNode?: true;
 }
 
 export interface FoundSessions {

@@ -121,7 +121,13 @@ function errorOf(
     case 'has-token':
       return taken('already has a token');
     case 'has-node':
-      return taken('is already registered');
+      return taken('is already registered, or has instances or sessions');
+    case 'address':
+      return new RegistryError(
+        'forbidden',
+        `The name ${node} is an IP address, so its token could change what Consul's clients register from that address. Rename the node, or run "chora-manifest nodes invite ${node}" on a member.`,
+        { field: 'node' },
+      );
     case 'other-name':
       return new RegistryError(
         'forbidden',

@@ -28,9 +28,9 @@ function lastingHolders(cause: Tombstone['cause'], isNode: boolean): readonly Dr
   return isNode ? ['operator', 'node', 'node-restart'] : ['operator', 'node-restart'];
 }
 
-/** Among the tokens of nodes, only that of the instance's own node may end the drain or the handover that it leaves. */
+/** Among the tokens of nodes, only that of the instance's own node may end the drain that it leaves. */
 export function nodeOfRemains({ registration, maintenance }: Instance, featureLevel: number): Pick<Tombstone, 'node'> {
-  const node = featureLevel >= nodeLimitsLevel && (maintenance || registration.candidate) && owningNodeOf(registration);
+  const node = featureLevel >= nodeLimitsLevel && maintenance && owningNodeOf(registration);
   return node ? { node } : {};
 }
 

@@ -10,6 +10,7 @@ import { type LeaderLoss, writeReason } from '../../model/causes/recorded-reason
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { CommandResult, Instance, ResignCommand } from '../../model/machine.ts';
 import type { ChangeType, Environment } from '../../model/records.ts';
+import type { InstanceKey } from '../../model/service.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { environments } from '../../model/validation/registration-schemas.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -30,6 +31,8 @@ export interface ElectionHost {
   /** Returns whether the candidates without an environment take part in the election of production. */
   isMerged(): boolean;
   nextToken(): number;
+  /** Returns the node to which the instance belongs, if the feature level records it. */
+  nodeOf(instance: Instance): string | undefined;
   /**
    * Replaces an instance by one with the next revision, and records an `updated` event without calling `changed`.
    * @param isRequested whether the event names the caller of the current command as its actor
@@ -44,6 +47,8 @@ export interface Handover {
   readonly token: number;
   /** The time on the lease clock at which `unhealthy_after` has passed since the last heartbeat before the loss. */
   readonly untilLeaseMs: number;
+  /** The former leader's node. Among the tokens of nodes, only that node's token may confirm. */
+  readonly node?: string;
 }
 
 /** A group whose leader has lost its place, and that has not elected the next one. Snapshots store these objects. */
@@ -158,6 +163,13 @@ export class Elections {
     if (leader) return !(command.within && crossingOf(command.within, leader.registration));
     const key = this.#handoverNamedBy(command);
     return key !== undefined && !this.#crossingOfHandover(key, command);
+  }
+
+  /** Returns the handovers that wait for a former leader with this id. */
+  handoversOf({ name, id }: InstanceKey): Handover[] {
+    return keysOf(name)
+      .flatMap((key) => this.#vacancies.get(key)?.handover ?? [])
+      .filter((each) => each.id === id);
   }
 
   #leaderNamedBy({ name, id, leaderToken }: ResignCommand): Instance | undefined {
@@ -351,8 +363,11 @@ export class Elections {
     const { registration, leaseId, leaseRenewedAtMs, leaderToken: token = 0 } = leader;
     const { name, id, ttl, metadata } = registration;
     const untilLeaseMs = leaseRenewedAtMs + Math.ceil(ttl.unhealthy_after * 1_000);
+    const node = this.#host.nodeOf(leader);
     const handover =
-      mayBeAtWork && untilLeaseMs > this.#host.leaseMs() ? { id, leaseId, token, untilLeaseMs } : undefined;
+      mayBeAtWork && untilLeaseMs > this.#host.leaseMs()
+        ? { id, leaseId, token, untilLeaseMs, ...(node && { node }) }
+        : undefined;
     const vacancy = { name, environment: metadata.environment, cause: causeOfLoss(loss, leader), handover };
     if (handover) this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, untilLeaseMs);
     return loss === 'resigned' ? { ...vacancy, resignedLeaseId: leaseId } : vacancy;

@@ -6,6 +6,7 @@
  */
 
 import type { Sliced } from '../../base/slices.ts';
+import type { NodeLimited } from '../../model/access/node-limits.ts';
 import {
   maxLockDelayMs,
   maxSessions,
@@ -66,7 +67,7 @@ export class SessionTable {
     return sessions;
   }
 
-  create({ session: request, maxBytes }: CreateSessionCommand): SessionResult {
+  create({ session: request, maxBytes, onNode }: CreateSessionCommand & NodeLimited): SessionResult {
     const existing = this.find(request.id);
     if (existing) return { type: 'session', outcome: 'done', createIndex: existing.session.createIndex };
     for (const [position, check] of request.checks.entries()) {
@@ -76,7 +77,8 @@ export class SessionTable {
     if (this.#leaseIds.size >= maxSessions) return { type: 'session', outcome: 'full', limit: 'count' };
     if (this.#bytes + memoryOfSession(request) > maxBytes) return { type: 'session', outcome: 'full', limit: 'bytes' };
     const createIndex = this.#announce(request.id);
-    const session = { ...request, createIndex };
+    const isOfNode = onNode?.node === request.node.toLowerCase();
+    const session: Session = { ...request, createIndex, ...(isOfNode && { isOfNode }) };
     const lease: SessionLease = { kind: 'session', ...this.#leases.newTimes(), lifeMs: request.lifeMs, session };
     this.#leases.begin(lease);
     this.add(lease);

@@ -2,6 +2,7 @@ import type { Environment } from '../../../client/calls/environment.ts';
 import { nodeHeartbeatSeconds } from '../../../model/nodes/node-times.ts';
 import type { HeartbeatTarget } from '../../../model/records.ts';
 import { type MemberCalls, Refusal } from '../member-calls.ts';
+import type { Log } from '../problems.ts';
 
 /** An instance that this agent registered under an earlier name of its node. */
 export interface FormerInstance {
@@ -18,12 +19,14 @@ export class FormerNode {
   instances: readonly FormerInstance[] = [];
   readonly #members: MemberCalls;
   readonly #environment: Environment;
+  readonly #log: Log;
   readonly #onChange: () => void;
   #cancel: (() => void) | null = null;
 
-  constructor(members: MemberCalls, environment: Environment, onChange: () => void) {
+  constructor(members: MemberCalls, environment: Environment, log: Log, onChange: () => void) {
     this.#members = members;
     this.#environment = environment;
+    this.#log = log;
     this.#onChange = onChange;
   }
 
@@ -44,15 +47,24 @@ export class FormerNode {
   }
 
   async #remove(): Promise<void> {
+    const reported = new Set<string>();
     for (const instance of this.instances) {
       const { name, id, lease_id } = instance.target;
       const path = `/v1/services/${name}/${id}?lease_id=${lease_id}`;
-      const isDone = await this.#members.send({ method: 'DELETE', path, token: instance.token }).then(
-        () => true,
-        (error: unknown) => error instanceof Refusal && error.isLasting,
+      const error = await this.#members.send({ method: 'DELETE', path, token: instance.token }).then(
+        () => null,
+        (failure: unknown) => failure,
       );
       if (!this.#cancel) return;
-      if (!isDone) break;
+      if (error && !(error instanceof Refusal && error.isLasting)) break;
+      const { node } = instance;
+      if (error instanceof Refusal && error.isOfToken && !reported.has(node)) {
+        reported.add(node);
+        this.#log.warn(
+          { node },
+          `This host was named ${node} before, and its token may not remove that node. Run "chora-manifest nodes remove ${node}" on a member.`,
+        );
+      }
       this.instances = this.instances.filter((each) => each !== instance);
       this.#onChange();
     }

@@ -1,7 +1,8 @@
 import { status } from '@grpc/grpc-js';
 import { beforeAll, expect, test } from 'vitest';
 import { isWriteRight } from '../../../../src/api/access/access.ts';
-import { operations } from '../../../../src/api/operations.ts';
+import { type Operation, operations } from '../../../../src/api/operations.ts';
+import { endpoints, messageFor, methods, pathOf } from '../../all-operations.ts';
 import { bearer, type MemberApis, startMemberApis } from '../member-apis.ts';
 import { ask, furnish, type Machine, stateOf } from './hosts.ts';
 import { type Attempt, attemptsOn } from './write-attempts.ts';
@@ -68,3 +69,26 @@ test.each(writes)(
   },
   60_000,
 );
+
+test('each gRPC method that writes has an attempt', async () => {
+  const tried = Object.values(attemptsOn(await furnish(apis)))
+    .flat()
+    .map(({ grpc }) => grpc?.[0].split('/')[1]);
+  const untried = methods.filter(({ id, operation }) => isWriteRight(operation.right) && !tried.includes(id));
+  expect(untried.map(({ id }) => id)).toEqual([]);
+});
+
+test("a node's token can call no operation for operators, not even for its own node", async () => {
+  const caller = await furnish(apis, true);
+  const target = { name: caller.name, id: caller.name };
+  const isForOperators = ({ operation }: { operation: Operation }) => ['admin', 'backup'].includes(operation.right);
+  for (const endpoint of endpoints.filter(isForOperators)) {
+    const rest = [endpoint.method, pathOf(endpoint, target), endpoint.body?.example as object] as const;
+    expect((await ask(apis.url, caller.token, rest)).status, endpoint.id).toBe(403);
+    expect((await ask(caller.url, undefined, rest)).status, endpoint.id).toBe(403);
+  }
+  for (const { id, path } of methods.filter(isForOperators)) {
+    const answer = await apis.client.call(path.slice(1), messageFor(id, target), bearer(caller.token));
+    expect(answer, id).toMatchObject({ code: status.PERMISSION_DENIED });
+  }
+});

@@ -19,6 +19,8 @@ test.each(['unlimited', 'open'])('an agent keeps its programs from other live no
   const removal: Request = ['DELETE', `/services/manifest-agent/${victim.nodeId}`];
   const requests: Request[] = [
     removal,
+    ['DELETE', `/services/${victim.name}/program`],
+    ['PUT', '/catalog/register', { Node: victim.name, Address: '127.0.0.1', Service: { Service: 'added' } }],
     ['DELETE', `/services/${victim.name}/${victim.hostedId}`],
     ['POST', '/services', program('manifest-agent', victim.nodeId)],
     ['POST', '/services', { ...program('manifest-agent'), metadata: { manifest_node: victim.name } }],

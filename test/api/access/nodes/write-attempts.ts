@@ -57,7 +57,10 @@ export function attemptsOn(machine: Machine): Partial<Record<keyof typeof operat
     resign: [ofInstance('POST', '/resign', 'Resign', { leader_token: leaderToken })(own)],
     deregister: instances.map(ofInstance('DELETE', '', 'Deregister')),
     heartbeat: [own, node].map(ofInstance('PUT', '/heartbeat', 'Heartbeat')),
-    heartbeats: [native('POST', '/heartbeats', 'Registry/Heartbeats', {}, { instances })],
+    heartbeats: [
+      native('POST', '/heartbeats', 'Registry/Heartbeats', {}, { instances }),
+      { grpc: ['Registry/HeartbeatStream', { instances }] },
+    ],
     extendLeases: [{ grpc: ['Gateway/ExtendLeases', { leases: [{ ...own, silent_ms: 0, delay_ms: 1_000 }] }] }],
     claimLock: [native('PUT', `/locks/${name}/claims/${claimId}`, 'Locks/Claim', claim)],
     renewClaim: [native('PUT', `/locks/${name}/claims/${claimId}/heartbeat`, 'Locks/RenewClaim', claim)],
