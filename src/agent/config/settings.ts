@@ -42,8 +42,8 @@ export class Settings {
     return this.#all(name, 'a string', isText).at(-1) || undefined;
   }
 
-  flag(name: ReadSetting): boolean {
-    return this.#all(name, 'true or false, without quotes', (value) => typeof value === 'boolean').at(-1) ?? false;
+  flag(name: ReadSetting, byDefault = false): boolean {
+    return this.#all(name, 'true or false, without quotes', (value) => typeof value === 'boolean').at(-1) ?? byDefault;
   }
 
   /** Returns `null` for a port below 1, which turns the listener off. */

@@ -37,10 +37,28 @@ export function withDomain(message: Buffer, from: string, to: string): Buffer {
   for (const question of questions) question.name = rename(question.name);
   for (const record of [...answers, ...authorities, ...additionals]) {
     record.name = rename(record.name);
-    if (record.type === 'CNAME' || record.type === 'NS') record.data = rename(record.data);
+    if (record.type === 'CNAME' || record.type === 'NS' || record.type === 'PTR') record.data = rename(record.data);
     if (record.type === 'SRV') record.data.target = rename(record.data.target);
   }
   return dnsPacket.encode(packet);
+}
+
+/** A name ends with the empty label, or with a pointer. */
+function nameEnd(message: Buffer, start: number): number {
+  let at = start;
+  for (let length = message[at]; length && length < 0xc0; length = message[at]) at += 1 + length;
+  return at + (message[at] === 0 ? 1 : 2);
+}
+
+const questionEnd = (message: Buffer): number => nameEnd(message, headerBytes) + 4;
+
+/** Sets the TTL of all records in a copy of a member's response. A negative response, which has an SOA record, keeps its TTL. */
+export function withTtl(response: Buffer, seconds: number): Buffer {
+  if (seconds === 0 || response.readUInt16BE(8) > 0) return response;
+  const [copy, first] = [Buffer.from(response), questionEnd(response)];
+  for (const start of [first, ...recordEnds(response, first)].slice(0, -1))
+    copy.writeUInt32BE(seconds, nameEnd(response, start) + 4);
+  return copy;
 }
 
 /** Returns where each record of a response ends. */
@@ -48,9 +66,7 @@ function recordEnds(response: Buffer, start: number): number[] {
   const count = response.readUInt16BE(6) + response.readUInt16BE(8) + response.readUInt16BE(10);
   const ends: number[] = [];
   for (let at = start; ends.length < count; ends.push(at)) {
-    // A name ends with the empty label, or with a pointer.
-    for (let length = response[at]; length && length < 0xc0; length = response[at]) at += 1 + length;
-    at += response[at] === 0 ? 1 : 2;
+    at = nameEnd(response, at);
     at += bytesBeforeData + response.readUInt16BE(at + bytesBeforeData - 2);
   }
   return ends;
@@ -60,14 +76,15 @@ function recordEnds(response: Buffer, start: number): number[] {
  * Lets another address come first, as a member does, because many clients use only the first record.
  * @param share a number from 0 to 1 that chooses the first record
  */
-export function rotated(response: Buffer, { head, type }: Query, share: number): Buffer {
-  const ends = recordEnds(response, head.length);
-  const starts = [head.length, ...ends.slice(0, -1)];
+export function rotated(response: Buffer, type: string, share: number): Buffer {
+  const headBytes = questionEnd(response);
+  const ends = recordEnds(response, headBytes);
+  const starts = [headBytes, ...ends.slice(0, -1)];
   // Records can move only if nothing points into them, which holds for addresses that belong to the question's name.
   const isMovable = (at: number) => response.readUInt16BE(at) === 0xc000 + headerBytes;
   if (!['A', 'AAAA'].includes(type) || ends.length < 2 || !starts.every(isMovable)) return response;
   const first = starts[Math.floor(share * starts.length)];
-  const parts = [response.subarray(0, head.length), response.subarray(first), response.subarray(head.length, first)];
+  const parts = [response.subarray(0, headBytes), response.subarray(first), response.subarray(headBytes, first)];
   return Buffer.concat(parts);
 }
 

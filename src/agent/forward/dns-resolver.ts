@@ -1,14 +1,17 @@
-import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
+import { dnsQueryPath, onlyPassingHeader } from '../../api/access/agent-protocol.ts';
 import { encodeResponse, type Query, type ResponseCode, readQuery } from '../../api/dns/packets.ts';
+import { reversedAddress } from '../../api/dns/reverse.ts';
 import { LogLimit } from '../../base/runtime/log-limit.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import type { Environment } from '../../client/calls/environment.ts';
 import type { AgentLog } from '../agent-log.ts';
+import type { AgentConfig } from '../config/agent-config.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
 import { namesLeader, questionOf } from '../memory/questions.ts';
 import { withAliasResolved } from './dns-aliases.ts';
-import { fitted, plainQueryOf, rotated, withDomain } from './dns-messages.ts';
+import { fitted, hasAnswers, plainQueryOf, rotated, withDomain, withTtl } from './dns-messages.ts';
+import { ttlOfName } from './dns-ttl.ts';
 import { type Failover, Outage } from './failover.ts';
 import { bearer, objectIn, type Reply } from './member-connection.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
@@ -22,7 +25,7 @@ export interface DnsResolverOptions {
   readonly log: AgentLog;
   readonly defaultToken: () => string | undefined;
   /** Returns the current settings, which a reload can change. */
-  readonly settings: () => { readonly domain: string; readonly recursors: readonly Recursor[] };
+  readonly settings: () => Pick<AgentConfig, 'domain' | 'altDomain' | 'dnsConfig' | 'recursors'>;
 }
 
 /** The members serve these domains. Another domain of the agent is translated into the first. */
@@ -45,6 +48,7 @@ export class DnsResolver {
   readonly #options: DnsResolverOptions;
   readonly #warnings = new LogLimit();
   #recursions = 0;
+  #hasWarnedOfOldMember = false;
 
   constructor(options: DnsResolverOptions) {
     this.#options = options;
@@ -58,24 +62,50 @@ export class DnsResolver {
     const query = readQuery(packet, isTcp);
     if (!query) return null;
     const { recursors } = this.#options.settings();
-    const zone = this.#zoneOf(query.labels.join('.'));
-    let response: Buffer | ResponseCode = query.refusal ?? 'SERVFAIL';
-    try {
-      if (!query.refusal && !isBusy) {
-        response = await (zone ? this.#askMembers(query, zone) : this.#askRecursors(recursors, packet, isTcp));
-      }
-    } catch (error) {
-      // The pool has logged which members have failed.
-      if (!(error instanceof Outage)) this.#warn(errorText(error));
-    }
+    const response = query.refusal ?? (isBusy ? 'SERVFAIL' : await this.#orFailure(this.#ask(query, packet, isTcp)));
     const result = typeof response === 'string' ? encodeResponse(query, { code: response }) : response;
     // The flag RA tells a resolver that it may send all its queries here.
     if (recursors.length > 0) result.writeUInt8(result.readUInt8(3) | 0x80, 3);
     return result;
   }
 
+  async #ask(query: Query, packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
+    const { recursors, domain } = this.#options.settings();
+    const zone = this.#zoneOf(query.labels.join('.'));
+    if (zone) return this.#askInZone(query, zone);
+    if (reversedAddress(query)) {
+      const found = await this.#orFailure(this.#askMembers(query, plainQueryOf(query), 'reverse'));
+      if (typeof found !== 'string' && hasAnswers(found))
+        return fitted(withDomain(found, memberDomains[0], domain), query);
+      if (found === 'SERVFAIL' && recursors.length === 0) return found;
+    }
+    return this.#askRecursors(recursors, packet, isTcp);
+  }
+
+  #orFailure(asking: Promise<Buffer | ResponseCode>): Promise<Buffer | ResponseCode> {
+    return asking.catch((error: unknown) => {
+      // The pool has logged which members have failed.
+      if (!(error instanceof Outage)) this.#warn(errorText(error));
+      return 'SERVFAIL';
+    });
+  }
+
+  /** One domain can end with another, so the longest one wins. */
   #zoneOf(name: string): string | undefined {
-    return [this.#options.settings().domain, ...memberDomains].find((each) => `.${name}`.endsWith(`.${each}`));
+    const { domain, altDomain = domain } = this.#options.settings();
+    const zones = [domain, altDomain, ...memberDomains].filter((each) => `.${name}`.endsWith(`.${each}`));
+    return zones.sort((one, other) => other.length - one.length)[0];
+  }
+
+  /** The memory has the responses as the members gave them, so it stays valid when a domain or a TTL changes. */
+  async #askInZone(query: Query, zone: string): Promise<Buffer | ResponseCode> {
+    const { dnsConfig } = this.#options.settings();
+    const isTranslated = !memberDomains.some((each) => each === zone);
+    const plain = isTranslated ? withDomain(plainQueryOf(query), zone, memberDomains[0]) : plainQueryOf(query);
+    const found = await this.#askMembers(query, plain, dnsConfig?.onlyPassing ? 'passing' : 'usual');
+    if (typeof found === 'string') return found;
+    const ttl = dnsConfig ? ttlOfName(query.labels.slice(0, -zone.split('.').length), dnsConfig) : 0;
+    return this.#complete(withTtl(isTranslated ? withDomain(found, memberDomains[0], zone) : found, ttl), query);
   }
 
   /** Turns a member's response into the response to this query. The addresses from recursors are never remembered. */
@@ -100,16 +130,19 @@ export class DnsResolver {
     return response ?? 'SERVFAIL';
   }
 
-  async #askMembers(query: Query, zone: string): Promise<Buffer | ResponseCode> {
-    const { failover, memory, pool, environment, defaultToken } = this.#options;
-    const isTranslated = !memberDomains.some((each) => each === zone);
-    const plain = isTranslated ? withDomain(plainQueryOf(query), zone, memberDomains[0]) : plainQueryOf(query);
-    const inZone = (response: Buffer) => (isTranslated ? withDomain(response, memberDomains[0], zone) : response);
-    const target = `${dnsQueryPath}?dns=${plain.toString('base64url')}`;
+  /** Returns the response of a member to `plain`, or the remembered response during an outage. */
+  async #askMembers(
+    query: Query,
+    plain: Buffer,
+    kind: 'usual' | 'passing' | 'reverse',
+  ): Promise<Buffer | ResponseCode> {
+    const { failover, memory, pool, environment, defaultToken, settings } = this.#options;
+    const target = `${dnsQueryPath}?dns=${plain.toString('base64url')}${kind === 'passing' ? '&passing=true' : ''}`;
     const question = query.labels.some(namesLeader) ? null : questionOf(target, undefined);
     const isKnown = question !== null && memory.recall(question) !== undefined;
-    const knownMs = pool.hasWorking ? limitMs.remembered : limitMs.duringOutage;
-    const ending = new Ending([], isKnown ? knownMs : limitMs.unknown, environment);
+    const hasFallback = isKnown || (kind === 'reverse' && settings().recursors.length > 0);
+    const shortMs = pool.hasWorking ? limitMs.remembered : limitMs.duringOutage;
+    const ending = new Ending([], hasFallback ? shortMs : limitMs.unknown, environment);
     let reply: Reply;
     try {
       const served = await failover.send({
@@ -121,24 +154,37 @@ export class DnsResolver {
           bufferBytes: memoryLimits.answerBytes,
         }),
         isRepeatable: true,
-        patienceMs: isKnown ? 0 : patienceMs,
+        patienceMs: hasFallback ? 0 : patienceMs,
         attemptMs: ({ isLast }) => (isLast ? limitMs.unknown : attemptMs),
         probeEveryMs: () => probeTickMs,
         signal: ending.signal,
       });
       served.rest?.destroy();
-      reply = question ? await memory.learn(question, served) : served;
+      const isResult = served.status === 200;
+      if (kind === 'passing' && isResult && !served.headers[onlyPassingHeader]) this.#warnOfOldMember();
+      // A server can look up each of its visitors, and the agent would keep refreshing all those questions.
+      const isForeignAddress = kind === 'reverse' && isResult && !isKnown && !hasAnswers(served.body);
+      reply = question && !isForeignAddress ? await memory.learn(question, served) : served;
     } catch (error) {
       const recalled = error instanceof Outage && question && memory.recallInOutage(question);
       if (!recalled) throw error;
-      return this.#complete(rotated(inZone(recalled.body), query, environment.random()), query);
+      return rotated(recalled.body, query.type, environment.random());
     } finally {
       ending.release();
     }
-    if (reply.status === 200) return this.#complete(inZone(reply.body), query);
+    if (reply.status === 200) return reply.body;
     const isTooOld = reply.status === 404;
     this.#warn(isTooOld ? 'The member is a gateway, or runs an older release.' : String(objectIn(reply.body).message));
     return reply.status === 401 || reply.status === 403 ? 'REFUSED' : 'SERVFAIL';
+  }
+
+  #warnOfOldMember(): void {
+    if (this.#hasWarnedOfOldMember) return;
+    this.#hasWarnedOfOldMember = true;
+    this.#options.log.warn(
+      {},
+      'a member runs an older release, and ignores dns_config.only_passing until you upgrade it',
+    );
   }
 
   #warn(reason: string): void {

@@ -26,6 +26,8 @@ export interface ServiceName extends InDatacenter {
   readonly conditions?: string | undefined;
   readonly interface?: string | undefined;
   readonly id?: string | undefined;
+  /** Whether only the instances count that Consul's `?passing` returns. No label says so, but a host agent can. */
+  readonly onlyPassing?: boolean;
 }
 
 export const zones: ReadonlySet<string | undefined> = new Set(['manifest', 'consul']);
@@ -42,11 +44,13 @@ export function parseHost(host: string, datacenter: string): Name | null {
 
 /** The host name of a copy was written in another region. If it names no region, it means a service of that one. */
 export function hostInRegion(host: string, region: string): string {
-  const labels = host.replace(/\.$/, '').split('.');
-  const [zone, last = ''] = [labels.pop(), labels.at(-1)];
+  const written = host.replace(/\.$/, '').split('.');
+  const zone = written.pop();
   if (!zones.has(zone)) return host;
+  const labels = [...withoutDcLabel(written)];
+  const last = labels.at(-1) ?? '';
   if (last === localDatacenter) labels.pop();
-  else if (!isKind(last)) return host;
+  else if (!isKind(last) && !endsWithPort(labels)) return host;
   return [...labels, region, zone].join('.');
 }
 
@@ -55,10 +59,24 @@ function isKind(label: string): boolean {
   return kinds.has(label) || label.startsWith('_');
 }
 
-/** @param labels in lower case, without the zone */
-export function parseName(labels: readonly string[], datacenter: string): Name {
+/** `REGION.dc` means the same as `REGION`. Directly after a kind, `dc` is itself the name of a region. */
+function withoutDcLabel(labels: readonly string[]): readonly string[] {
+  const region = labels.at(-2);
+  return labels.at(-1) === 'dc' && region !== undefined && !isKind(region) ? labels.slice(0, -1) : labels;
+}
+
+/** Returns whether the labels end with `NAME.port`, and not with a region that is named `port`. */
+function endsWithPort(labels: readonly string[]): boolean {
+  return labels.at(-1) === 'port' && (!isKind(labels.at(-2) ?? '') || labels.at(-3) === 'service');
+}
+
+/** @param written the labels in lower case, without the zone */
+export function parseName(written: readonly string[], datacenter: string): Name {
+  const labels = withoutDcLabel(written);
   const last = labels.at(-1);
   if (last === undefined) return { kind: 'zone' };
+  if (last === 'dc' && labels.length === 1) return empty;
+  if (endsWithPort(labels)) return parseInner(labels);
   // Another region that is named like a kind, such as `service` or `node`, cannot be selected by its name.
   if (last !== datacenter && isKind(last)) return parseInner(labels);
   // In DNS, `*` is a wildcard, so only `all` stands for all regions.
@@ -71,6 +89,7 @@ export function parseName(labels: readonly string[], datacenter: string): Name {
 function parseInner(inner: readonly string[]): Name {
   const [kind, last, before] = [inner.at(-1), inner.at(-2), inner.slice(0, -2)];
   if (kind === undefined) return empty;
+  if (kind === 'port') return atPort(parseInner(before), last);
   // Consul also accepts the names of RFC 2782 without the label "service".
   if (kind.startsWith('_'))
     return inner.length <= 2 || hasOnlyUnderscores(inner) ? serviceIn(kind, inner.slice(0, -1)) : unknown;
@@ -83,6 +102,12 @@ function parseInner(inner: readonly string[]): Name {
   if (before.length > 0 || !/^([\da-f]{8}|[\da-f]{32})$/.test(last)) return unknown;
   const address = last.length === 8 ? Buffer.from(last, 'hex').join('.') : last.replace(/(.{4})(?=.)/g, '$1:');
   return { kind: 'address', address };
+}
+
+/** A named port of Consul is an interface, so a name cannot select both. */
+function atPort(name: Name, port: string | undefined): Name {
+  if (name.kind === 'service' && name.interface === undefined) return { ...name, interface: port };
+  return name.kind === 'empty' ? empty : unknown;
 }
 
 /** An id can be longer than a label, so it can be split at any place. Only an environment and `leader` can precede it. */

@@ -1,6 +1,6 @@
 import { andThen } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { dnsQueryPath } from '../access/agent-protocol.ts';
+import { dnsQueryPath, onlyPassingHeader } from '../access/agent-protocol.ts';
 import type { ApiOptions, CompatOptions } from '../api-options.ts';
 import { queryOf } from '../http/requests.ts';
 import type { ServedRoute } from '../http/route.ts';
@@ -26,15 +26,21 @@ export function dnsRoutes({ compat, memberAddresses }: ApiOptions): ServedRoute[
   const path = dnsQueryPath.slice('/v1'.length);
   return [
     {
-      endpoint: { method: 'GET', path, prefixes: ['/v1'], operation: operations.listing, query: ['dns'] },
+      endpoint: { method: 'GET', path, prefixes: ['/v1'], operation: operations.listing, query: ['dns', 'passing'] },
       handle(request, reply) {
-        const { dns } = queryOf(request);
+        const { dns, passing } = queryOf(request);
         const query = typeof dns === 'string' ? readQuery(Buffer.from(dns, 'base64url'), true) : null;
         if (!query) {
           const message = 'The parameter "dns" must be one DNS query in Base64url, as RFC 8484 describes.';
           throw new RegistryError('invalid_parameter', message, { field: 'dns' });
         }
-        return andThen(respond(query, request.call, cluster), (response) => {
+        const onlyPassing = passing === 'true';
+        if (passing !== undefined && !onlyPassing) {
+          const message = 'The parameter "passing" must be "true", or be left out.';
+          throw new RegistryError('invalid_parameter', message, { field: 'passing' });
+        }
+        return andThen(respond(query, request.call, cluster, onlyPassing), (response) => {
+          if (onlyPassing) reply.header(onlyPassingHeader, 'true');
           reply.header('cache-control', 'no-store').type('application/dns-message');
           reply.send(encodeResponse(query, response));
         });

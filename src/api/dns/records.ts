@@ -9,7 +9,7 @@ import { isHosted } from '../../model/owners.ts';
 import { hasLeaderLabel } from '../../model/selector/selector.ts';
 import { parseHost, type ServiceName } from './names.ts';
 import { encodeNameless, type NamelessAnswer } from './packets.ts';
-import { findingTargets, hostOf, type Target } from './targets.ts';
+import { findingTargets, hostForType, hostOf, type Target } from './targets.ts';
 
 /** The records of a name; `null` if the name does not exist. */
 export type Answers = readonly (NamelessAnswer | Alias)[] | null;
@@ -81,7 +81,7 @@ function textOf(key: string, value: string): Buffer[] {
 }
 
 function* makingAddresses(targets: readonly Target[], type: string, domain: Domain): Sliced<Answers> {
-  const hosts = [...new Set(targets.map(({ host }) => host))];
+  const hosts = [...new Set(targets.map((target) => hostForType(target, type)))];
   const answers: (NamelessAnswer | Alias)[] = [];
   const names: string[] = [];
   for (const host of hosts) {

@@ -15,6 +15,7 @@ import {
   nameServers,
   nodeAnswersView,
 } from './records.ts';
+import { namesByAddressView, reversedAddress } from './reverse.ts';
 
 /** What a response needs to know about the cluster, besides its instances. */
 export interface DnsCluster {
@@ -51,12 +52,26 @@ const authorities = new Map(
 );
 
 /** Translates a query into reads of the member's own state. */
-export function respond({ labels, type, refusal }: Query, call: Call, cluster: DnsCluster): Eventually<Response> {
+export function respond(query: Query, call: Call, cluster: DnsCluster, onlyPassing = false): Eventually<Response> {
+  const { labels, type, refusal } = query;
+  const address = refusal ? null : reversedAddress(query);
+  if (address) return respondWithName(address, call, cluster);
   const zone = labels.at(-1) ?? '';
   if (refusal || !zones.has(zone)) return { code: refusal ?? 'REFUSED' };
   const name = parseName(labels.slice(0, -1), cluster.datacenter);
-  const response = new Lookup(type, call, cluster, labels).resolve(name, zone);
+  const response = new Lookup(type, call, cluster, labels, onlyPassing).resolve(name, zone);
   return andThen(response, (found) => found ?? responseWith([], zone));
+}
+
+/** An unknown address is refused, because the reverse zones belong to other servers, which may know it. */
+function respondWithName(address: string, call: Call, { datacenter }: DnsCluster): Eventually<Response> {
+  const read = { scope: { of: 'registrations' }, view: namesByAddressView(datacenter) } as const;
+  return andThen(call.run(operations.listing, read, ownState), ({ value }): Response => {
+    const data = (value as ReadonlyMap<string, string>).get(address);
+    return data
+      ? { code: 'NOERROR', answers: [{ record: encodeNameless({ type: 'PTR', data }) }] }
+      : { code: 'REFUSED' };
+  });
 }
 
 /** Resolves the name of one query. Aliases within the zones of this server are followed (RFC 1034, 4.3.2). */
@@ -65,13 +80,15 @@ class Lookup {
   readonly #call: Call;
   readonly #cluster: DnsCluster;
   readonly #question: readonly string[];
+  readonly #onlyPassing: boolean;
   readonly #followed: string[] = [];
 
-  constructor(type: string, call: Call, cluster: DnsCluster, question: readonly string[]) {
+  constructor(type: string, call: Call, cluster: DnsCluster, question: readonly string[], onlyPassing: boolean) {
     this.#type = type;
     this.#call = call;
     this.#cluster = cluster;
     this.#question = question;
+    this.#onlyPassing = onlyPassing;
   }
 
   /** @returns `null` if the name has only aliases that lead in a circle, or too far */
@@ -93,7 +110,8 @@ class Lookup {
     switch (name.kind) {
       case 'service': {
         const scope = scopeOfService(name.service, datacenter);
-        const view = answersView(name, servedTypes.has(type) ? type : '', domain);
+        const asked = this.#onlyPassing ? { ...name, onlyPassing: true } : name;
+        const view = answersView(asked, servedTypes.has(type) ? type : '', domain);
         return andThen(this.#call.run(operations.listing, { scope, view }, ownState), ({ value }) => value as Answers);
       }
       case 'node': {
@@ -143,7 +161,6 @@ function areAliases(answers: Answers): answers is readonly Alias[] {
 
 function responseWith(answers: Answers, zone: string): Response {
   if (!answers?.length) return { code: answers ? 'NOERROR' : 'NXDOMAIN', authority: authorities.get(zone) };
-  // Many clients use only the first record.
   // The first record is random, because many clients use only that record.
   return { code: 'NOERROR', answers, first: Math.floor(Math.random() * answers.length) };
 }

@@ -18,7 +18,7 @@ import {
   matcherOf,
   selectorOfName,
 } from '../../model/selector/selector.ts';
-import { choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
+import { type Choice, choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
 import { hostInRegion, parseHost, type ServiceName } from './names.ts';
 
 /** Where a name sends its clients. */
@@ -27,6 +27,8 @@ export interface Target extends Endpoint {
   readonly weight: number;
   /** The name of the node, if it has a host agent and `host` is its address. */
   readonly node?: string | undefined;
+  /** Consul's tagged addresses of the service, such as `lan_ipv6`. */
+  readonly tagged?: Readonly<Record<string, { readonly Address: string }>> | undefined;
 }
 
 const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
@@ -53,7 +55,7 @@ export function* findingTargets(
   let hasLongerName = false;
   for (const instance of instances) {
     if (slice.isOver(longStep)) yield;
-    const choice = choiceOf(conditionOf(instance), 'dns');
+    const choice = choiceFor(instance, name);
     const shown = choice === never || choice > best ? null : shownService(instance);
     if (!shown) continue;
     const endpoint = isSelected(instance) && endpointFor(instance, shown, name);
@@ -78,6 +80,7 @@ export function* findingTargets(
       port: endpoint.port,
       weight: weightOf(instance),
       node: nodeAt(instance, host),
+      tagged: shown.others.TaggedAddresses as Target['tagged'],
     });
   }
   return found.size > 0 || hasLongerName ? [...found.values()] : null;
@@ -97,13 +100,24 @@ function* findingNearest(
   const fitting: Instance[] = [];
   for (const instance of instances) {
     if (slice.isOver(longStep)) yield;
-    const shown =
-      choiceOf(conditionOf(instance), 'dns') === never || !isSelected(instance) ? null : shownService(instance);
+    const shown = choiceFor(instance, name) === never || !isSelected(instance) ? null : shownService(instance);
     const endpoint = shown && endpointFor(instance, shown, name);
     if (endpoint && hostFor(instance, endpoint)) fitting.push(instance);
   }
   // Without a target, the name can still be the end of a longer name in any region.
   return fitting.length > 0 ? nearestInstances(fitting) : instances;
+}
+
+function choiceFor(instance: Instance, { onlyPassing }: ServiceName): Choice {
+  return choiceOf(conditionOf(instance), onlyPassing ? 'consul' : 'dns');
+}
+
+/** Returns the host of a target for a type of record. A tagged address supplies the IP version that the host lacks. */
+export function hostForType({ host, tagged }: Target, type: string): string {
+  if (!tagged || (type !== 'A' && type !== 'AAAA')) return host;
+  const version = type === 'A' ? 4 : 6;
+  const other = hostOf(tagged[`lan_ipv${version}`]?.Address ?? '');
+  return other && isIP(other) === version && isIP(host) !== version ? other : host;
 }
 
 function isInRegionOf({ datacenter }: ServiceName, { registration }: Instance): boolean {
@@ -162,6 +176,10 @@ function endpointFor(
   if (shown.name.toLowerCase() !== service) return undefined;
   if (id !== undefined && registration.id.toLowerCase() !== id) return undefined;
   if (type === undefined) return { host: shown.address, port: shown.port };
+  // A port that is named `grpc` must win over the interface `gRPC`, which has the default port.
+  const ports = shown.others.Ports as readonly { readonly Name: string; readonly Port: number }[] | undefined;
+  const named = ports?.find(({ Name }) => Name.toLowerCase() === type);
+  if (named && named.Port > 0 && named.Port <= 65_535) return { host: shown.address, port: named.Port };
   const endpoints = endpointsOf(registration.interfaces);
   const ofType = (wanted: string) => endpoints.find((each) => each.type.toLowerCase() === wanted);
   return ofType(type) ?? (type === 'http' ? ofType('rest') : undefined);

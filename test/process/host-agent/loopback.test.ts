@@ -1,4 +1,4 @@
-/** Runs the host agent and a member on loopback. The other files of this folder need root, and run only on request. */
+/** Runs the host agent and a member on loopback. The other files of this folder need root, and most run only on request. */
 
 import { execFile } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
