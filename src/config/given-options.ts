@@ -10,6 +10,8 @@ export interface OptionSources {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The path of a JSON or YAML file. Without this field, the variable `MANIFEST_CONFIG` names the file. */
   readonly configFile?: string | undefined;
+  /** Wraps the reading of each secret file that no flag or variable names. */
+  readonly guardReading?: (<T>(file: string, read: () => T) => T) | undefined;
 }
 
 /** A value and where it came from, so that an error can quote the option as the user wrote it. */

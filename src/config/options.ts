@@ -37,15 +37,9 @@ export function readOptions(sources: OptionSources): MemberOptions {
   const given = gatherOptions(sources, problems, warnings);
   const values = parseValues(given, problems, warnings);
   problems.push(...brokenRules(values, given));
-  const tokens = readSecretFile('auth-token-file', readTokenFile, values, given, problems, warnings);
-  const secrets = readSecretFile(
-    'cluster-secret-file',
-    readClusterSecretFile,
-    withStoredSecret(values),
-    given,
-    problems,
-    warnings,
-  );
+  const files = { values: withStoredSecret(values), given, guardReading: sources.guardReading };
+  const tokens = readSecretFile('auth-token-file', readTokenFile, files, problems, warnings);
+  const secrets = readSecretFile('cluster-secret-file', readClusterSecretFile, files, problems, warnings);
   if (problems.length > 0) throw new OptionsError(problems);
   // Without problems every option has its value.
   const options = assemble(values as OptionValues, tokens, secrets);
@@ -104,19 +98,25 @@ function withStoredSecret(values: Partial<OptionValues>): Partial<OptionValues> 
   return existsSync(file) ? { ...values, 'cluster-secret-file': file } : values;
 }
 
+interface SecretSources extends Pick<OptionSources, 'guardReading'> {
+  readonly values: Partial<OptionValues>;
+  readonly given: ReadonlyMap<string, GivenOption>;
+}
+
 /** Reads the file that an option names. Returns `null` if the option is not set, or if the file has a problem. */
 function readSecretFile<T>(
   name: 'auth-token-file' | 'cluster-secret-file',
   read: (file: string, warn: (problem: string) => void) => T,
-  values: Partial<OptionValues>,
-  given: ReadonlyMap<string, GivenOption>,
+  { values, given, guardReading }: SecretSources,
   problems: string[],
   warnings: string[],
 ): T | null {
   const file = values[name];
   if (!file) return null;
   try {
-    return read(file, (problem) => warnings.push(`${asWritten(name, given.get(name))}: ${problem}`));
+    const option = given.get(name);
+    const readFile = () => read(file, (problem) => warnings.push(`${asWritten(name, option)}: ${problem}`));
+    return guardReading && (!option || option.form === 'file') ? guardReading(file, readFile) : readFile();
   } catch (error) {
     problems.push(`${asWritten(name, given.get(name))}: ${errorText(error)}`);
     return null;

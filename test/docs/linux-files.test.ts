@@ -38,9 +38,9 @@ test.each(units)('the package creates the user of %s.service, and a purge names 
   const unit = read(`deploy/linux/${name}.service`);
   const setting = (key: string) => new RegExp(`^${key}=(.*)$`, 'm').exec(unit)?.[1];
   expect(read('deploy/linux/sysusers.conf')).toContain(`\nu ${setting('User')} `);
-  expect(read('scripts/release/linux/debian-files/postrm').split(/[ ;]/)).toContain(
-    `/var/lib/${setting('StateDirectory')}`,
-  );
+  const kept = read('scripts/release/linux/debian-files/postrm').split(/[ ;]/);
+  expect(kept).toContain(`/var/lib/${setting('StateDirectory')}`);
+  expect(kept).toContain(/\/etc\/manifest[\w-]*/.exec(unit)?.[0]);
   expect(unit).toContain(`\nEnvironmentFile=-/etc/default/${name}\n`);
 });
 

@@ -7,6 +7,8 @@ import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../.
 import { devDirectory, secretFileIn } from '../../config/secret-files.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import type { MemberFlags } from './config-option.ts';
+import { installedFiles } from './installed-files.ts';
+import { readWithOwnerRights } from './owner-rights.ts';
 
 export interface ServeFlags {
   readonly config?: string;
@@ -57,8 +59,14 @@ export function optionsOfMembers({
   // do not conflict with the member's token in the file.
   const ofUser = config || process.env[configVariable] ? { MANIFEST_AUTH_TOKEN: '', MANIFEST_AUTH_TOKEN_FILE: '' } : {};
   const environment = { ...process.env, ...ofUser };
+  const path = resolve(config || process.env[configVariable] || '');
+  const guardReading: OptionSources['guardReading'] = (file, read) =>
+    path === installedFiles().memberConfig && file !== secretFileIn(devDirectory)
+      ? readWithOwnerRights(path, file, read)
+      : read();
+  const readGuarded = (sources: OptionSources) => readOptions({ ...sources, guardReading });
   const optionsAt = (place: ServeFlags): MemberOptions =>
-    memberOptionsFrom({ ...(config && { config }), clusterSecretFile, ...place }, environment);
+    readWith(readGuarded, { ...(config && { config }), clusterSecretFile, ...place }, environment);
   return [optionsAt({}), ...ofDev.map(optionsAt)];
 }
 

@@ -49,12 +49,19 @@ const digestOf = (invitation: string): string => createHash('sha256').update(inv
 
 export type JoinFlags = ServeFlags & { readonly peerAddress?: string };
 
+/** A place for a member's options outside its data directory. */
+export interface OptionsFile {
+  readonly config: string;
+  write(options: Readonly<Record<string, unknown>>): void;
+}
+
 /**
  * Manages the files that `join` stores in the data directory of a new member, from which `serve` can start the member.
  */
 export class InvitedMember {
   /** The path of the file that stores the member's options. */
   readonly config: string;
+  readonly #write: OptionsFile['write'];
   readonly #flags: JoinFlags;
   /** The options as the operator gave them, without the options that the cluster passes on. */
   readonly #options: MemberOptions;
@@ -62,12 +69,13 @@ export class InvitedMember {
   readonly #joiningFile: string;
 
   /** @throws CommandError if the options are invalid */
-  constructor(flags: JoinFlags) {
+  constructor(flags: JoinFlags, file?: OptionsFile) {
     this.#flags = flags;
     // `rejoin` is turned off for this validation, because it requires the peers, which only the invitation provides.
     // `#redeem` stores the value that the operator gave.
     this.#options = memberOptionsFrom({ ...flags, rejoin: 'false' });
-    this.config = optionsFileIn(this.#options.dataDir);
+    this.config = file?.config ?? optionsFileIn(this.#options.dataDir);
+    this.#write = (options) => (file ? file.write(options) : storeOptions(this.#options.dataDir, options));
     this.#joiningFile = join(this.#options.dataDir, 'joining');
   }
 
@@ -156,7 +164,7 @@ export class InvitedMember {
     for (const name of pathFlags) if (stored[name]) stored[name] = resolve(String(stored[name]));
     writeSecretFile(secretFileIn(options.dataDir), clusterSecrets);
     if (!given.has('auth-token-file') && authTokens) writeSecretFile(tokenFile, authTokens);
-    storeOptions(options.dataDir, stored);
+    this.#write(stored);
     return notes.filter((note) => note !== null);
   }
 
@@ -175,7 +183,7 @@ export class InvitedMember {
     if (before === undefined || before === dataDir) return;
     const stored = this.#stored();
     if (stored['auth-token-file'] === join(before, 'auth-token')) stored['auth-token-file'] = tokenFileIn(dataDir);
-    storeOptions(dataDir, { ...stored, 'data-dir': dataDir });
+    this.#write({ ...stored, 'data-dir': dataDir });
   }
 
   /**
@@ -201,7 +209,7 @@ export class InvitedMember {
     };
     // The options are validated before they are stored, because a mistake would prevent all later starts.
     memberOptionsFrom({ ...flags, config, peers: changed.peers });
-    storeOptions(this.#options.dataDir, changed);
+    this.#write(changed);
   }
 }
 

@@ -18,6 +18,7 @@ import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
 import { servingOptionsFrom } from './client-token.ts';
+import { refuseSecondFounding, setupMarkBeside } from './lost-data.ts';
 import { availableHost, checkPorts, portsOf } from './ports.ts';
 import { explainStartFailure } from './start-failure.ts';
 import { takeStartNotifier } from './systemd.ts';
@@ -31,6 +32,9 @@ export async function runMember(
 ): Promise<void> {
   refuseOptionsOfMovedDirectory(flags);
   const given = servingOptionsFrom(flags, process.env);
+  const config = flags.config ?? process.env[configVariable] ?? '';
+  const isFromSetup = config !== '' && existsSync(setupMarkBeside(config));
+  if (isFromSetup) refuseSecondFounding(config, given);
   process.umask(privateUmask);
   const options = given.clusterSecrets === null && needsClusterSecret(given) ? await withNewSecret(given) : given;
   const logger = createLogger(options.logLevel, { node: options.nodeId }, logDestination?.(options));
@@ -44,7 +48,7 @@ export async function runMember(
 
   void signals.again.then((signal) => endAtOnce(`ended at once after a second signal (${signal})`));
   const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
-  const starting = start(options, logger, isInDataDir(flags, options)).then((member) => {
+  const starting = start(options, logger, isFromSetup || isInDataDir(flags, options)).then((member) => {
     logger.info({ rest: options.restAddress, grpc: options.grpcAddress }, 'serving');
     const { dataDir, storage } = options;
     if (storage === 'disk' && isOpenToOthers(dataDir)) {

@@ -12,11 +12,12 @@ import { commandLine, run, type Show } from './service.ts';
 export async function enrolHost(given: GivenInvitation, io: CommandIo): Promise<void> {
   const show: Show = (line) => io.writeError(`${line}\n`);
   const agent = new InstalledAgent();
-  const { service } = agent;
+  const { service, url: earlierUrl } = agent;
   agent.prepare();
   const { node, services, report } = agent.dryRun();
   show(report);
-  const earlier = agent.isEnrolled ? await validIdentityOf(agent) : null;
+  const earlier = agent.isEnrolled ? await validIdentityOf(agent, given) : null;
+  if (earlier?.node && earlier.node !== node) throw otherName(agent, earlier.node, node);
   if (earlier) show(`${node} is already enrolled at ${agent.url}, so the invitation is not used.`);
   else await agent.enrol(given, node);
 
@@ -35,7 +36,7 @@ export async function enrolHost(given: GivenInvitation, io: CommandIo): Promise<
 
   try {
     // The unit conflicts with Consul's unit, so systemd stops Consul now.
-    service.systemctl(earlier ? 'start' : 'restart');
+    service.systemctl(earlier && agent.url === earlierUrl ? 'start' : 'restart');
     await service.waitFor(() => checkRegistered(agent, node), show);
   } catch (error) {
     if (hasConsul) {
@@ -54,17 +55,41 @@ export async function enrolHost(given: GivenInvitation, io: CommandIo): Promise<
 }
 
 /** Returns `null` if the cluster has deleted the token, as it does when it removes the node. @throws CommandError */
-async function validIdentityOf(agent: InstalledAgent): Promise<IdentityRecord | null> {
+async function validIdentityOf(agent: InstalledAgent, { address }: GivenInvitation): Promise<IdentityRecord | null> {
   try {
-    return await agent.identity();
+    return await agent.identity().catch(async (error: unknown) => {
+      // All members may have been replaced. Only the stored CA can prove that the given address is of the same cluster.
+      if (isRejection(error) || !agent.hasCa) throw error;
+      const url = new URL(`https://${address.replace(/^https?:\/\//i, '')}`).origin;
+      const identity = await agent.identity(url);
+      agent.addUrl(url);
+      return identity;
+    });
   } catch (error) {
-    if (error instanceof CommandError && error.exitCode === exitCodes.unauthorized) return null;
+    if (isRejection(error)) return null;
     throw new CommandError(
-      `this host is already enrolled at ${agent.url}, but cannot check its token there: ${errorText(error)}`,
+      `this host is already enrolled at ${agent.url}, but cannot check its token: ${errorText(error)}`,
       exitCodes.unavailable,
       `repeat this command when a member runs. To enrol the host in another cluster, delete ${agent.directory} first`,
     );
   }
+}
+
+function isRejection(error: unknown): boolean {
+  return error instanceof CommandError && error.exitCode === exitCodes.unauthorized;
+}
+
+function otherName({ directory, dataDir }: InstalledAgent, enrolled: string, node: string): CommandError {
+  return new CommandError(
+    `this host is named ${node}, but has the token of the node ${enrolled}`,
+    exitCodes.failure,
+    [
+      'do one of the following, and repeat this command:',
+      `If this host is a clone of ${enrolled}, stop its agent, and delete ${directory} and ${dataDir}.`,
+      `To rename the node, stop its agent, and run this on a member once the node is silent: chora-manifest nodes remove ${shellWord(enrolled)}`,
+      `To keep the node's name, set node_name to "${enrolled}" in /etc/consul.d.`,
+    ].join('\n  '),
+  );
 }
 
 function lackOfRights(

@@ -6,9 +6,9 @@ import type { InvitationList } from '../../model/access/invitations.ts';
 import { createSecretFile, writeSecretFile } from '../../server/secret-file.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { lostData, planFileIn } from '../serve/lost-data.ts';
 import { checkPorts, portsOf } from '../serve/ports.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
-import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { InstalledMember } from './installed-member.ts';
 import { commandLine } from './service.ts';
 
@@ -24,8 +24,8 @@ const invitationsPath = '/v1/cluster/invitations';
 /** Sets up the first member of a secured cluster, and prints a command for each missing member. @throws CommandError */
 export async function foundCluster(flags: ServeFlags, members: number | undefined, io: CommandIo): Promise<void> {
   const member = new InstalledMember();
-  const { dataDir, backupDir, optionsFile, service } = member;
-  const planFile = join(dataDir, 'setup.json');
+  const { dataDir, backupDir, config, service } = member;
+  const planFile = planFileIn(dataDir);
   const savePlan = (plan: Plan) => {
     writeSecretFile(planFile, [JSON.stringify(plan)]);
     service.own(planFile);
@@ -33,11 +33,11 @@ export async function foundCluster(flags: ServeFlags, members: number | undefine
   const earlier = existsSync(planFile) ? (JSON.parse(readFileSync(planFile, 'utf8')) as Plan) : null;
   const plan = { members: members ?? earlier?.members ?? 3, invitations: earlier?.invitations ?? [] };
   if (!earlier) member.refuseData();
-  if (existsSync(optionsFile)) {
+  if (earlier && existsSync(config)) {
     member.store(flags, existsSync(join(dataDir, memberPath)));
     savePlan(plan);
   } else {
-    if (member.wasLinked) throw lostData(member);
+    if (member.wasSetUp) throw lostData(config, dataDir);
     const all = { secure: 'true', massSilenceGrace: '10m', dataDir, backupDir, ...flags };
     const options = memberOptionsFrom(all);
     await checkPorts(portsOf(options), options.host);
@@ -47,7 +47,7 @@ export async function foundCluster(flags: ServeFlags, members: number | undefine
     member.store(all, false);
   }
 
-  const status = await member.start('start', io);
+  const status = await member.start('start', flags, io);
   if (!status) return io.writeError('\nThen repeat this "setup" command, which prints the next step.\n');
   io.writeError(`${status.node} serves at ${member.options.restAddress}.\n`);
   io.writeError(`Keep a copy of ${secretFileIn(dataDir)} outside the cluster, because backups do not contain it.\n`);
@@ -72,12 +72,4 @@ async function revokeUnused(member: InstalledMember, plan: Plan, io: CommandIo):
   const unused = invitations.filter(({ id }) => plan.invitations.includes(id));
   for (const { id } of unused) await member.call({ method: 'DELETE', path: `${invitationsPath}/${id}` });
   if (unused.length > 0) io.writeError('The unused invitations of the last run no longer work.\n');
-}
-
-function lostData({ dataDir, config }: InstalledMember): CommandError {
-  return new CommandError(
-    `this machine was a member of a cluster, but its data is missing from ${dataDir}`,
-    exitCodes.failure,
-    `mount its disk. If the data is lost, run "chora-manifest member replace" on another member. To found a new, empty cluster instead, delete ${config}`,
-  );
 }

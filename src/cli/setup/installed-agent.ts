@@ -1,4 +1,4 @@
-import { chmodSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { chmodSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
@@ -10,7 +10,7 @@ import { clientFor } from '../options/connection-options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { enrol, newHostToken } from './enrolment.ts';
 import type { GivenInvitation } from './given-invitation.ts';
-import { entriesOf, makePublicDirectory, run, Service } from './service.ts';
+import { entriesOf, makePublicDirectory, Service, thisProgram } from './service.ts';
 
 /** This first line of `agent.env` is written before anything else, and marks the directory as that of `setup`. */
 const heading = '# Written by "chora-manifest setup". Put your own settings into /etc/default/chora-manifest-agent.';
@@ -23,13 +23,13 @@ export class InstalledAgent {
   readonly service = new Service('chora-manifest-agent', 'consul');
   readonly directory = this.service.path('/etc/manifest-agent');
   readonly #configDir = this.service.path('/etc/consul.d');
-  readonly #dataDir = this.service.path('/var/lib/chora-manifest-agent');
+  readonly dataDir = this.service.path('/var/lib/chora-manifest-agent');
   readonly #defaultsFile = this.service.path('/etc/default/chora-manifest-agent');
   readonly #envFile = join(this.directory, 'agent.env');
   readonly #tokenFile = join(this.directory, 'token');
   /** The token waits here until the enrolment is stored, so that a repetition presents the same token. */
   readonly #pendingFile = join(this.directory, 'token.pending');
-  readonly #hadData = entriesOf(this.#dataDir).length > 0;
+  readonly #hadData = entriesOf(this.dataDir).length > 0;
 
   /** @throws CommandError if the agent was configured in another way */
   constructor() {
@@ -54,37 +54,50 @@ export class InstalledAgent {
     return existsSync(this.#tokenFile) && !existsSync(this.#pendingFile);
   }
 
-  /** The variables that the unit gives to the agent. */
-  get #variables(): NodeJS.Dict<string> {
-    const files = [join(this.#configDir, 'consul.env'), this.#envFile, this.#defaultsFile];
-    return Object.assign({}, ...files.map(variablesIn));
+  /** What the enrolment has stored. Root trusts only these variables, because the agent's user may own `consul.env`. */
+  get #stored(): NodeJS.Dict<string> {
+    return variablesIn(this.#envFile);
+  }
+
+  /** The variables that the unit would give to the agent if `agent.env` contained `stored`. */
+  #variablesWith(stored: NodeJS.Dict<string>): NodeJS.Dict<string> {
+    return { ...variablesIn(join(this.#configDir, 'consul.env')), ...stored, ...variablesIn(this.#defaultsFile) };
   }
 
   /** The command that starts the agent as its unit would. It has no variable that may hold a secret. */
   get command(): readonly string[] {
-    const variables = this.#variables;
+    const variables = this.#variablesWith(this.#stored);
     const shown = ['MANIFEST_URL', 'MANIFEST_CA_FILE', 'MANIFEST_AGENT_NODE'].filter((name) => variables[name]);
+    return this.service.command(
+      this.#argumentsFor(variables),
+      shown.map((name) => `${name}=${variables[name]}`),
+    );
+  }
+
+  #argumentsFor(variables: NodeJS.Dict<string>): readonly string[] {
     const ownOptions = variables.AGENT_OPTIONS?.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? [];
-    const args = [
-      ...['agent', '--config-dir', this.#configDir, '--data-dir', this.#dataDir],
+    return [
+      ...['agent', '--config-dir', this.#configDir, '--data-dir', this.dataDir],
       ...(this.isEnrolled ? ['--token-file', this.#tokenFile] : []),
       ...ownOptions.map((word) => word.replace(/(["'])(.*?)\1/g, '$2')),
     ];
-    return ['env', ...shown.map((name) => `${name}=${variables[name]}`), ...this.service.command(args)];
   }
 
   prepare(): void {
     makePublicDirectory(this.#configDir);
-    this.service.makePrivateDirectory(this.#dataDir);
+    this.service.makePrivateDirectory(this.dataDir);
     if (this.isEnrolled) this.service.own(this.#tokenFile);
   }
 
   /**
    * Lets the agent read the host's files as its own user, who may be unable to read what root can.
+   * The result has the name that the host has now, and not the name of an earlier enrolment.
    * @throws CommandError if the agent could not start, or would omit something
    */
   dryRun(): { readonly node: string; readonly services: readonly string[]; readonly report: string } {
-    const { ok, output } = run([...this.command, '--dry-run'], { ...process.env, ...this.#variables });
+    const { MANIFEST_AGENT_NODE: _enrolledName, ...stored } = this.#stored;
+    const variables = this.#variablesWith(stored);
+    const { ok, output } = this.service.run([...thisProgram, ...this.#argumentsFor(variables), '--dry-run'], variables);
     const node = /^node (\S+) at /.exec(output)?.[1];
     if (ok && node) return { node, services: servicesIn(output), report: output };
     throw new CommandError(
@@ -117,20 +130,33 @@ export class InstalledAgent {
   undoStart(): void {
     this.service.systemctl('stop');
     if (this.#hadData) return;
-    for (const name of entriesOf(this.#dataDir)) rmSync(join(this.#dataDir, name), { recursive: true });
+    this.service.run(['rm', '-rf', ...entriesOf(this.dataDir).map((name) => join(this.dataDir, name))]);
   }
 
   get url(): string {
-    return this.#variables.MANIFEST_URL ?? '';
+    return this.#stored.MANIFEST_URL ?? '';
+  }
+
+  get hasCa(): boolean {
+    return Boolean(this.#stored.MANIFEST_CA_FILE);
+  }
+
+  addUrl(url: string): void {
+    const line = `MANIFEST_URL="${[...new Set([url, ...this.url.split(',')])].join()}"`;
+    writePublicFile(this.#envFile, [
+      textOf(this.#envFile)
+        .trimEnd()
+        .replace(/^MANIFEST_URL=.*/m, () => line),
+    ]);
   }
 
   get #connection(): OperatorFlags {
-    return { url: this.url, ca: this.#variables.MANIFEST_CA_FILE, tokenFile: this.#tokenFile, hasTokenFlag: true };
+    return { url: this.url, ca: this.#stored.MANIFEST_CA_FILE, tokenFile: this.#tokenFile, hasTokenFlag: true };
   }
 
   /** Asks the members for the rights of the agent's token. */
-  async identity(): Promise<IdentityRecord> {
-    const response = await callAsOperator(this.#connection, { method: 'GET', path: '/v1/whoami' });
+  async identity(url = this.url): Promise<IdentityRecord> {
+    const response = await callAsOperator({ ...this.#connection, url }, { method: 'GET', path: '/v1/whoami' });
     return (await json(response)) as IdentityRecord;
   }
 

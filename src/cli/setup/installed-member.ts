@@ -1,5 +1,5 @@
-import { existsSync, lstatSync, readlinkSync, symlinkSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { existsSync, lstatSync, readFileSync, readlinkSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { RestRequest } from '../../client/rest/requests.ts';
@@ -9,34 +9,34 @@ import type { MemberOptions } from '../../config/options.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { schemeOf } from '../../config/security.ts';
 import type { ClusterStatus } from '../../model/service.ts';
-import { movingAway, optionsFileIn, storeOptions } from '../../server/member-files.ts';
+import { movingAway, optionsFileIn } from '../../server/member-files.ts';
+import { writeSecretFile } from '../../server/secret-file.ts';
 import { callAsOperator } from '../cluster/operator-call.ts';
 import { authoritiesWith } from '../options/authorities.ts';
 import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
-import { pathFlags } from '../serve/invited-member.ts';
+import { type OptionsFile, pathFlags } from '../serve/invited-member.ts';
+import { setupMarkBeside } from '../serve/lost-data.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { commandLine, entriesOf, makePublicDirectory, Service } from './service.ts';
 
-/**
- * The member of this machine. Its options and secrets are in its data directory, and its configuration file is a link to
- * them. So a member that has lost its disk cannot start, where it might otherwise found a second, empty cluster.
- */
-export class InstalledMember {
+/** The member of this machine. Its configuration belongs to root, because root's commands act on what it says. */
+export class InstalledMember implements OptionsFile {
   readonly service = new Service('manifest', 'manifest');
   readonly config = this.service.path('/etc/manifest/manifest.json');
   readonly dataDir = this.service.path('/var/lib/manifest');
   readonly backupDir = this.service.path('/var/backups/manifest');
-  readonly optionsFile = optionsFileIn(this.dataDir);
   /** Whether a member has been set up here before, even if its data is gone. */
-  readonly wasLinked: boolean;
+  readonly wasSetUp: boolean;
 
   /** @throws CommandError if the machine has another configuration */
   constructor() {
     const { config } = this;
     const found = lstatSync(config, { throwIfNoEntry: false });
-    this.wasLinked = found !== undefined;
-    if (!found || (found.isSymbolicLink() && resolve(dirname(config), readlinkSync(config)) === this.optionsFile))
+    this.wasSetUp = found !== undefined;
+    if (!found || existsSync(setupMarkBeside(config))) return;
+    // A recovery leaves such a link, which holds no options itself.
+    if (found.isSymbolicLink() && resolve(dirname(config), readlinkSync(config)) === optionsFileIn(this.dataDir))
       return;
     throw new CommandError(
       `${config} exists, and "setup" did not write it`,
@@ -46,7 +46,22 @@ export class InstalledMember {
   }
 
   get options(): MemberOptions {
-    return memberOptionsFrom({ config: this.optionsFile });
+    return memberOptionsFrom({ config: this.config });
+  }
+
+  write(options: Readonly<Record<string, unknown>>): void {
+    const { config, service } = this;
+    makePublicDirectory(dirname(config));
+    writeSecretFile(setupMarkBeside(config), [
+      'While this file exists, a member that has lost its data founds no new cluster.',
+    ]);
+    writeSecretFile(config, [JSON.stringify(options, null, 2)]);
+    service.letRead(config);
+  }
+
+  /** Copies the configuration of a member that is being replaced, because an operator may have edited it. */
+  keepEarlierConfig(): void {
+    if (existsSync(this.config)) writeSecretFile(`${this.config}~`, [readFileSync(this.config, 'utf8').trimEnd()]);
   }
 
   /** @throws CommandError unless the data directory is empty */
@@ -66,7 +81,7 @@ export class InstalledMember {
    * @throws CommandError
    */
   store(flags: ServeFlags, isFinal: boolean): void {
-    const file = this.optionsFile;
+    const file = this.config;
     const exists = existsSync(file);
     const stored = (exists ? parseConfig(readSavedFile(file), file, () => {}) : {}) as Record<string, unknown>;
     const changes = Object.entries(givenFlags(flags))
@@ -81,7 +96,7 @@ export class InstalledMember {
       );
     }
     memberOptionsFrom({ ...flags, ...(exists && { config: file }) });
-    storeOptions(this.dataDir, { ...stored, ...Object.fromEntries(changes) });
+    this.write({ ...stored, ...Object.fromEntries(changes) });
   }
 
   /**
@@ -89,12 +104,11 @@ export class InstalledMember {
    * @returns `null` if the operator has to start the member
    * @throws CommandError
    */
-  async start(verb: 'start' | 'restart', io: CommandIo): Promise<ClusterStatus | null> {
+  async start(verb: 'start' | 'restart', flags: ServeFlags, io: CommandIo): Promise<ClusterStatus | null> {
     const { service, config, dataDir, options } = this;
-    for (const name of ['.', ...entriesOf(dataDir)]) service.own(join(dataDir, name));
-    if (options.backupDir) service.makePrivateDirectory(options.backupDir);
-    makePublicDirectory(dirname(config));
-    if (!this.wasLinked) symlinkSync(this.optionsFile, config);
+    for (const name of ['.', ...entriesOf(dataDir)]) service.own(`${dataDir}/${name}`);
+    service.letRead(config);
+    if (options.backupDir) this.#prepareBackups(options.backupDir, flags);
     const status = () => this.call<ClusterStatus>({ method: 'GET', path: '/v1/cluster' });
     if (service.isManaged) {
       io.writeError(`Starting ${options.nodeId} as ${service.unit}.service.\n`);
@@ -109,6 +123,17 @@ export class InstalledMember {
       async () => checkJoined(await status(), options),
       (line) => io.writeError(`${line}\n`),
     );
+  }
+
+  /** Root gives away only a directory that root has chosen. A stored path can come from another member. @throws CommandError */
+  #prepareBackups(path: string, { backupDir: given }: ServeFlags): void {
+    const { service } = this;
+    if (path === this.backupDir || (given && path === resolve(String(given)))) service.makePrivateDirectory(path);
+    else
+      service.makeOwnDirectory(
+        path,
+        `if backups belong there, repeat this command with --backup-dir ${shellWord(path)}`,
+      );
   }
 
   /** Sends a request to this member as its admin. */

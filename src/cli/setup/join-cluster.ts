@@ -13,15 +13,16 @@ import { InstalledMember } from './installed-member.ts';
 export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: CommandIo): Promise<void> {
   const { address, invitation } = given;
   const member = new InstalledMember();
-  const { dataDir, backupDir, optionsFile, service } = member;
+  const { dataDir, backupDir, config, service } = member;
   // Only root can create the backup directory that the cluster passes on.
-  const invited = new InvitedMember({ ...(service.isPersonal && { backupDir }), ...flags, dataDir });
-  const storedText = () => (existsSync(optionsFile) ? readFileSync(optionsFile, 'utf8') : '');
+  const invited = new InvitedMember({ ...(service.isPersonal && { backupDir }), ...flags, dataDir }, member);
+  const storedText = () => (existsSync(config) ? readFileSync(config, 'utf8') : '');
   const before = storedText();
   const isNew = !invited.hasAccepted(invitation);
   if (isNew) {
     member.refuseData();
     service.makePrivateDirectory(dataDir);
+    member.keepEarlierConfig();
   }
   if (isNew || invited.isJoining) {
     const notes = await invited.accept(address, invitation, flags.host ? undefined : await addressTowards(address));
@@ -29,7 +30,7 @@ export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: 
   }
   member.store(flags, !invited.isJoining);
 
-  const status = await member.start(storedText() === before ? 'start' : 'restart', io);
+  const status = await member.start(storedText() === before ? 'start' : 'restart', flags, io);
   if (!status) return;
   invited.joined();
   const { replaces } = member.options;

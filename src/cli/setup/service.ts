@@ -1,5 +1,18 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, existsSync, lchownSync, mkdirSync, readdirSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  closeSync,
+  constants,
+  existsSync,
+  fchownSync,
+  fstatSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  statSync,
+} from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { errorText } from '../../base/text/error-text.ts';
@@ -10,6 +23,9 @@ const patienceMs = 120_000;
 const lookEveryMs = 250;
 const reportEveryMs = 10_000;
 
+/** Starts this program, even if it is not in the `PATH`. */
+export const thisProgram: readonly string[] = [process.execPath, process.argv[1] ?? ''];
+
 export type Show = (line: string) => void;
 
 interface Outcome {
@@ -19,8 +35,8 @@ interface Outcome {
 }
 
 /** Runs a program to its end. It runs in `/`, because a service's user may have no access to the working directory. */
-export function run([program = '', ...args]: readonly string[], env = process.env): Outcome {
-  const { status, stdout, stderr, error } = spawnSync(program, args, { encoding: 'utf8', cwd: '/', env });
+export function run([program = '', ...args]: readonly string[], env = process.env, input = ''): Outcome {
+  const { status, stdout, stderr, error } = spawnSync(program, args, { encoding: 'utf8', cwd: '/', env, input });
   return { ok: status === 0, output: error ? error.message : `${stdout}${stderr}`.trim() };
 }
 
@@ -60,24 +76,74 @@ export class Service {
     return join(this.#root, installed);
   }
 
-  /** Gives a file to the service's user. It follows no link, because that user could have placed the link. */
+  /** Gives a file to the service's user. It skips symbolic and hard links, because that user could have placed them. */
   own(path: string): void {
-    if (this.#owner) lchownSync(path, this.#owner.uid, this.#owner.gid);
+    const found = lstatSync(path, { throwIfNoEntry: false });
+    if (!this.#owner || !found || found.uid === this.#owner.uid || !(found.isFile() || found.isDirectory())) return;
+    const file = openSync(path, constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    try {
+      const opened = fstatSync(file);
+      if (opened.isDirectory() || opened.nlink === 1) fchownSync(file, this.#owner.uid, this.#owner.gid);
+    } finally {
+      closeSync(file);
+    }
+  }
+
+  /** Lets the service read, but not change, a file in a directory of root. */
+  letRead(path: string): void {
+    if (!this.#owner || !lstatSync(path).isFile()) return;
+    chownSync(path, 0, this.#owner.gid);
+    chmodSync(path, 0o640);
   }
 
   /** Creates a directory that only the service can open. A directory that is in use keeps its owner and mode. */
   makePrivateDirectory(path: string): void {
+    if (this.#controls(path)) {
+      this.makeOwnDirectory(path, 'correct the links and owners in that path, and repeat this command');
+      return;
+    }
     makePublicDirectory(path);
     if (entriesOf(path).length > 0) return;
     chmodSync(path, 0o700);
-    this.own(path);
+    this.own(`${path}/.`);
   }
 
-  /** The command that runs this program as the service's user. It does not depend on the program being in the `PATH`. */
-  command(args: readonly string[]): readonly string[] {
+  /** Creates a directory with only the rights of the service. @throws CommandError unless the service can write there */
+  makeOwnDirectory(path: string, hint: string): void {
+    if (this.run(['mkdir', '-p', '-m', '700', '--', path]).ok && this.run(['test', '-w', path]).ok) return;
+    throw new CommandError(`the user of ${this.unit}.service cannot write to ${path}`, exitCodes.failure, hint);
+  }
+
+  /** Whether the service's user can decide where a path leads, because it owns a link or a directory on the way. */
+  #controls(path: string): boolean {
+    const [uid, parent] = [this.#owner?.uid, dirname(path)];
+    if (uid === undefined || parent === path) return false;
+    const found = lstatSync(path, { throwIfNoEntry: false });
+    if (found?.isSymbolicLink() && found.uid === uid) return true;
+    return statSync(parent, { throwIfNoEntry: false })?.uid === uid || this.#controls(parent);
+  }
+
+  get #asOwner(): readonly string[] {
     const owner = this.#owner;
-    const asOwner = owner ? ['setpriv', `--reuid=${owner.uid}`, `--regid=${owner.gid}`, '--init-groups'] : [];
-    return [...asOwner, process.execPath, process.argv[1] ?? '', ...args];
+    return owner ? ['setpriv', `--reuid=${owner.uid}`, `--regid=${owner.gid}`, '--init-groups'] : [];
+  }
+
+  /** The command that runs this program as the service's user. The variables apply only after the change of user. */
+  command(args: readonly string[], assignments: readonly string[] = []): readonly string[] {
+    return [...this.#asOwner, ...(assignments.length > 0 ? ['env', ...assignments] : []), ...thisProgram, ...args];
+  }
+
+  /**
+   * Runs a command as the service's user, without root's variables and terminal. That user may have chosen `variables`,
+   * so a shell sets them after the change of user. It reads them from its input, because all users can see arguments.
+   */
+  run(command: readonly string[], variables: NodeJS.Dict<string> = {}): Outcome {
+    if (!this.#owner) return run(command, { ...process.env, ...variables });
+    const lines = Object.entries(variables)
+      .filter(([name]) => /^[a-z_]\w*$/i.test(name))
+      .map(([name, value]) => ['export', `${name}=${value}`]);
+    const script = [...lines, ['exec', ...command]].map(commandLine).join('');
+    return run(['setsid', '--wait', ...this.#asOwner, 'sh'], { PATH: process.env.PATH }, script);
   }
 
   /** @throws CommandError */

@@ -88,7 +88,7 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     joins = (await succeeds(first, `MANIFEST_REST_PORT=1 ${found} --datacenter eu`)).out.trim().split('\n');
 
     expect([joins.length, first.read(secret), first.has('run/manifest.enabled')]).toEqual([2, firstSecret, true]);
-    expect([secret, config].map((file) => first.access(file))).toEqual(['service 600', 'service 600']);
+    expect([secret, config].map((file) => first.access(file))).toEqual(['service 600', 'root 640']);
     for (const name of ['lib', 'backups']) expect(first.access(`var/${name}/manifest`)).toBe('service 700');
     await fails(first, `${found} --datacenter us`, 'another value of --datacenter');
   });
@@ -128,10 +128,45 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     expect((await succeeds(first, found)).out).toBe('');
   });
 
+  test('can be repeated after an editor has replaced the configuration', async () => {
+    await succeeds(first, `sed -i 's|^{|{ "log-level": "info",|' ${config}; ${found}`);
+  });
+
+  test("gives the member's user nothing that a stored path or its own link names", async () => {
+    const [join, before] = [`${joins[0]} --host ${network}2`, second.read(config)];
+    onTestFinished(() => second.write(config, before));
+    await succeeds(second, `mkdir -p private/empty; touch private/file; ln private/file var/lib/manifest/hard`);
+    await succeeds(second, `${asNobody} ln -s ../private backups/link`);
+    for (const [path, flag] of [
+      ['private/empty', ''],
+      ['backups/link/empty', '--backup-dir backups/link/empty'],
+    ]) {
+      second.write(config, JSON.stringify({ ...JSON.parse(before), 'backup-dir': `${second.root}/${path}` }));
+      await fails(second, `${join} ${flag}`, 'cannot write to');
+    }
+    expect(['empty', 'file'].map((name) => second.access(`private/${name}`))).toEqual(['root 700', 'root 600']);
+  });
+
+  test("root's commands read no secret that the member's user has chosen but cannot read", async () => {
+    const machine = newMachine();
+    machine.write('only-root', first.read(secret), 0o640);
+    machine.write(config, JSON.stringify({ 'data-dir': `${machine.root}/data` }));
+    await fails(
+      machine,
+      `${asNobody} sh -c 'mkdir data; ln -s ../only-root data/cluster-secret'; chora-manifest ca`,
+      'EACCES',
+    );
+    machine.write(config, JSON.stringify({ 'cluster-secret-file': `${machine.root}/only-root` }));
+    await fails(machine, `chown nobody ${config}; chora-manifest ca`, 'EACCES');
+    await succeeds(machine, `chora-manifest ca --config ${config} --cluster-secret-file only-root`);
+  });
+
   test('replaces a founder that has lost its disk, and founds no second cluster', async () => {
     await succeeds(first, 'systemctl stop manifest');
-    first.remove('var/lib/manifest');
-    await fails(first, 'sh run/manifest.sh', 'manifest.json');
+    const [copySecrets = ''] = blocksIn(sectionOf('members.md', 'Rejoin automatically'), 'sh');
+    await succeeds(first, copySecrets.replace(/systemctl.*/, '').replaceAll(/\/(?=etc|var)/g, `${first.root}/`));
+    await succeeds(first, 'find var/lib/manifest -mindepth 1 -delete');
+    await fails(first, 'timeout 20 sh run/manifest.sh', 'its data is missing');
     await fails(first, found, 'member replace');
     const printed = await waitFor(() => admin('member replace node-1'), { timeoutMs: 60_000, what: 'a new leader' });
     first.write('invitation', printed);
@@ -180,6 +215,56 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     host.start((await succeeds(host, enrol)).out);
     await servesPg(8);
     expect(host.read('etc/manifest-agent/token')).not.toContain(token);
+  });
+
+  describe('on a further host', () => {
+    let enrol: string;
+    beforeAll(async () => {
+      enrol = await admin("nodes invite 'db-*' --write pg --uses 9");
+    });
+    const newHost = (number: number): Machine => {
+      const host = newMachine({ hasSystemd: false });
+      addService(host, number);
+      return host;
+    };
+
+    test("applies the variables of consul.env only as the agent's user", async () => {
+      const host = newHost(10);
+      for (const name of ['env', 'setpriv', 'setsid', 'sh'])
+        host.write(`own/${name}`, `#!/bin/sh\n: >${host.root}/ran`, 0o755);
+      host.write('etc/consul.d/consul.env', `PATH=${host.root}/own\nMANIFEST_AGENT_NODE=db-env\nTEXT="it's a text"`);
+      const { out, err } = await host.run(enrol);
+      expect(host.has('ran')).toBe(false);
+      expect(out, err).toMatch(/^setpriv .*MANIFEST_AGENT_NODE=db-env/);
+    });
+
+    test('refuses the token of another name, and renames the host once the old node is removed', async () => {
+      const host = newHost(11);
+      await succeeds(host, enrol);
+      addService(host, 12);
+      const refusal = await fails(host, enrol, 'is named db-12, but has the token of the node db-11');
+      await admin(`${/nodes remove .*/.exec(refusal)}`);
+      host.start((await succeeds(host, enrol)).out);
+      await servesPg(12);
+    });
+
+    test('uses the given address if all stored members are gone, but only with the stored CA', async () => {
+      const host = newHost(13);
+      const [file, ca] = ['etc/manifest-agent/agent.env', 'etc/manifest-agent/ca.pem'];
+      await succeeds(host, enrol);
+      host.write(file, host.read(file).replaceAll(':8500', ':8509'));
+      const ownCa = host.read(ca);
+      await succeeds(
+        host,
+        `MANIFEST_CLUSTER_SECRET=the-secret-of-quite-another-cluster-in-a-test chora-manifest ca >${ca}`,
+      );
+      await fails(host, enrol, 'cannot check its token');
+      host.write(ca, ownCa);
+      expect(await succeeds(host, enrol)).toMatchObject({
+        out: expect.stringContaining(':8500'),
+        err: expect.stringContaining('already enrolled'),
+      });
+    });
   });
 
   test('founds a cluster without systemd, and prints the invitations once the member runs', async () => {
