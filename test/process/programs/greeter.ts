@@ -106,7 +106,11 @@ export class Greeter {
 
   async record(): Promise<{ readonly status: string; readonly version: string } | undefined> {
     const instances = await this.#registry.send('GET', '/v1/services/greeter/instances');
-    return instances.find(({ interfaces }: { interfaces: { REST: string } }) => interfaces.REST === this.url);
+    // Without an HTTP check, a registration through Consul's API has only a TCP interface.
+    return instances.find(
+      ({ interfaces }: { interfaces: { REST?: string; TCP?: string } }) =>
+        (interfaces.REST ?? `http://${interfaces.TCP}`) === this.url,
+    );
   }
 
   becomes(status: 'up' | 'unhealthy') {
