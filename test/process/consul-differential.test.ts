@@ -35,9 +35,10 @@ function normalised(value: unknown): unknown {
   if ('CheckID' in fields) delete fields.ServiceTags;
   if ('CheckID' in fields && (fields.Type !== 'ttl' || fields.Status === 'passing')) delete fields.Output;
   // In `agent/health/service`, Consul leaves the type of a check empty, so its output cannot be compared either.
+  // The definition has only zero values there.
   if ('AggregatedStatus' in fields) {
     fields.Checks =
-      (fields.Checks as Record<string, unknown>[] | null)?.map(({ Type, Output, ...rest }) => rest) ?? null;
+      (fields.Checks as Record<string, unknown>[] | null)?.map(({ Type, Output, Definition, ...rest }) => rest) ?? null;
   }
   for (const added of ['consul', 'lan_ipv4', 'wan_ipv4']) delete fields[added];
   const entries = Object.entries(fields).flatMap(([key, each]) => {
