@@ -2,12 +2,12 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
 /**
- * Debian has no Consul, Traefik, Vault, grpcurl, Helm or Kubernetes server, its nginx cannot use SRV records, and its
- * Prometheus lacks `consul_sd`.
+ * Debian has no Consul, Traefik, Vault, grpcurl, Helm, current Compose or Kubernetes server, its nginx cannot use SRV
+ * records, and its Prometheus lacks `consul_sd`.
  */
 const fromCondaForge = [
   ...['consul', 'traefik', 'prometheus', 'nginx', 'vault', 'grpcurl'],
-  ...['kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm'],
+  ...['kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm', 'docker-compose'],
 ];
 
 /**
