@@ -49,6 +49,7 @@ export interface InspectedContainer {
   /** It begins with a slash. */
   readonly Name: string;
   readonly State: ContainerState;
+  readonly RestartCount?: number;
   readonly Config?: {
     readonly Image?: string;
     readonly Labels?: Labels | null;

@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { plainAddress } from '../../base/networks.ts';
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import { hasNoAddress } from '../../model/consul/meta.ts';
 import { nodeOf, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import { type Endpoint, endpointsOf } from '../../model/endpoints.ts';
 import type { Instance } from '../../model/machine.ts';
@@ -172,6 +173,7 @@ function endpointFor(
   { service, interface: type, id }: ServiceName,
 ): Endpoint | undefined {
   if (isNodeInstance(registration)) return undefined;
+  if (hasNoAddress(shown.meta)) return undefined;
   // For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name.
   if (shown.name.toLowerCase() !== service) return undefined;
   if (id !== undefined && registration.id.toLowerCase() !== id) return undefined;

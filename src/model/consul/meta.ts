@@ -12,3 +12,10 @@ export function environmentIn(meta: Readonly<Record<string, string>> = {}): Envi
   const name = meta.environment?.trim().toLowerCase() ?? '';
   return environments.find((each) => each === name || otherNames[each]?.includes(name));
 }
+
+/** The key of `Meta` that is `true` in a service that nobody can call. DNS would otherwise return its node's address. */
+export const noAddressKey = 'manifest_no_address';
+
+export function hasNoAddress(meta: Readonly<Record<string, string>>): boolean {
+  return meta[noAddressKey] === 'true';
+}

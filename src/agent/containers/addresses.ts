@@ -1,0 +1,104 @@
+/** Finds the address and the port at which callers reach a port of a container. */
+
+import { isIP } from 'node:net';
+import { isLoopback } from '../../base/loopback.ts';
+import type { Endpoint } from '../../model/endpoints.ts';
+import type { ContainerNetwork, InspectedContainer } from './engine.ts';
+import { labelOf } from './labels.ts';
+import { type Label, wrongLabel } from './wishes.ts';
+
+export type Networked = Pick<InspectedContainer, 'Config' | 'HostConfig' | 'NetworkSettings'>;
+
+export interface Place {
+  /** It is `null` if other machines cannot reach the port. The empty host stands for the address of the node. */
+  readonly endpoint: Endpoint | null;
+  /** The rule that has decided, in words. */
+  readonly rule: string;
+}
+
+export const composeProjectLabel = 'com.docker.compose.project';
+
+const anyAddresses = ['', '0.0.0.0', '::'];
+
+/** Returns the ports inside the container among which a service without a labelled port chooses. */
+export function offeredPorts(container: Networked): number[] {
+  const keys = Object.keys({ ...container.Config?.ExposedPorts, ...container.NetworkSettings?.Ports });
+  const all = [...new Set(keys.map((key) => Number.parseInt(key, 10)))]
+    .filter((port) => port > 0)
+    .sort((a, b) => a - b);
+  if (labelOf(container, 'network') || hasHostNetwork(container)) return all;
+  const published = all.filter((port) => bindingsOf(container, port).length > 0);
+  const reachable = published.filter((port) => bindingsOf(container, port).some(({ host }) => !isLoopback(host)));
+  if (reachable.length > 0) return reachable;
+  const rest = published.length > 0 ? published : all;
+  // Nobody has to choose among ports that give no address.
+  return rest.length === 1 || labelOf(container, 'address') ? rest : [];
+}
+
+/** @param port the port inside the container, or 0 for a service without a port */
+export function placeOf(container: Networked, port: number, nodeAddress: string): Place {
+  const own = ownPlaceOf(container, port, nodeAddress);
+  const label = labelOf(container, 'address');
+  if (label) return { endpoint: { host: hostIn(label), port: own.endpoint?.port ?? port }, rule: `from ${label.key}` };
+  if (!own.endpoint || !isLoopback(own.endpoint.host)) return own;
+  return { endpoint: null, rule: `port ${port} is published only on loopback` };
+}
+
+/**
+ * Returns where the agent probes a port. The label `manifest.address` plays no part, because an image could otherwise
+ * make the agent fetch any URL, and publish the response as the output of a check.
+ */
+export function probeTargetOf(container: Networked, port: number, nodeAddress: string): Endpoint | null {
+  const { endpoint } = ownPlaceOf(container, port, nodeAddress);
+  if (endpoint) return { ...endpoint, host: endpoint.host || nodeAddress };
+  const host = Object.values(container.NetworkSettings?.Networks ?? {})
+    .map(addressIn)
+    .find(Boolean);
+  return host ? { host, port } : null;
+}
+
+function ownPlaceOf(container: Networked, port: number, nodeAddress: string): Place {
+  const network = labelOf(container, 'network');
+  if (network && !(network.value === 'host' && hasHostNetwork(container))) {
+    return { endpoint: { host: addressOn(container, network), port }, rule: `in the network ${network.value}` };
+  }
+  if (port === 0) return { endpoint: null, rule: 'no port is published for other machines' };
+  if (hasHostNetwork(container)) return { endpoint: { host: '', port }, rule: "in the host's network" };
+  // Docker can choose different ports for IPv4 and IPv6, so the version of the node's address comes first.
+  const rank = ({ host }: Endpoint) =>
+    isLoopback(host) ? 2 : Number(host.includes(':') !== nodeAddress.includes(':'));
+  const [bound] = bindingsOf(container, port).sort((a, b) => rank(a) - rank(b));
+  if (!bound) return { endpoint: null, rule: `port ${port} is not published` };
+  const host = anyAddresses.includes(bound.host) ? '' : bound.host;
+  return { endpoint: { host, port: bound.port }, rule: `port ${port} is published there` };
+}
+
+function hasHostNetwork({ HostConfig }: Networked): boolean {
+  return HostConfig?.NetworkMode === 'host';
+}
+
+function bindingsOf({ NetworkSettings }: Networked, port: number): Endpoint[] {
+  return ['tcp', 'udp', 'sctp']
+    .flatMap((protocol) => NetworkSettings?.Ports?.[`${port}/${protocol}`] ?? [])
+    .map(({ HostIp, HostPort }) => ({ host: HostIp ?? '', port: Number(HostPort) }))
+    .filter((bound) => bound.port > 0);
+}
+
+/** Compose puts the project's name before the name that a network has in the file. The label may have either name. */
+function addressOn({ Config, NetworkSettings }: Networked, { key, value }: Label): string {
+  const networks = new Map(Object.entries(NetworkSettings?.Networks ?? {}));
+  const address = addressIn(networks.get(value) ?? networks.get(`${Config?.Labels?.[composeProjectLabel]}_${value}`));
+  if (address) return address;
+  const usable = [...networks].flatMap(([name, network]) => (addressIn(network) ? name : []));
+  const fix = usable.length > 0 ? `Use ${usable.join(' or ')}.` : 'Remove the label, and publish a port.';
+  throw wrongLabel(key, `names no network in which the container has an address. ${fix}`);
+}
+
+function addressIn(network: ContainerNetwork | null | undefined): string | undefined {
+  return network?.IPAddress || network?.GlobalIPv6Address;
+}
+
+function hostIn({ key, value }: Label): string {
+  if (!anyAddresses.includes(value) && (isIP(value) !== 0 || /^\w[\w.-]{0,252}$/.test(value))) return value;
+  throw wrongLabel(key, 'must be the IP address or the host name that callers use, without a port.');
+}
