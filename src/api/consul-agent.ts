@@ -18,7 +18,7 @@ import type { InstanceKey, ServedOptions } from '../model/service.ts';
 import { ownedBySource } from '../model/sources/source-errors.ts';
 import { isInMaintenance } from '../model/traffic.ts';
 import { renewOne } from './heartbeats.ts';
-import { instancesOfNode } from './nodes/belongings.ts';
+import { instancesOfNode, isUpWithoutAgent } from './nodes/belongings.ts';
 import { beginMaintenance } from './nodes/hosted-maintenance.ts';
 import { findNode, leaseToReplace, refuseTakenName, requireDeadNode } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
@@ -171,19 +171,20 @@ export class ConsulAgent {
     for (const step of steps) await step();
   }
 
-  /** Removes the node that has this agent's name with its services, if its host agent is silent. */
+  /** Removes the node that has this agent's name if its host agent is silent. Programs that are still up stay. */
   async removeDeadNode(): Promise<void> {
     requireDeadNode(this.#agent, await findNode(this.#compat, this.#agent, this.#options));
-    await this.removeAll(await instancesOfNode(this.#compat, this.#agent.toLowerCase(), this.#options));
+    const instances = await instancesOfNode(this.#compat, this.#agent.toLowerCase(), this.#options);
+    await this.removeAll(instances.filter((instance) => !isUpWithoutAgent(instance)));
   }
 
   /** Removes nothing unless the caller may remove each of the instances. */
-  async removeAll(registrations: readonly Registration[]): Promise<void> {
-    for (const registration of registrations) {
+  async removeAll(instances: readonly Instance[]): Promise<void> {
+    for (const { registration } of instances) {
       const refusal = this.#caller.refusalToChange(registration) ?? this.#refusalAtBoundary(registration, 'before');
       if (refusal) throw refusal;
     }
-    for (const registration of registrations) await this.remove({ registration });
+    for (const instance of instances) await this.remove(instance);
   }
 
   addCheck(serviceId: string, check: CheckDefinition): Promise<void> {

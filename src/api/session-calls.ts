@@ -1,7 +1,7 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
-import { createHash, randomUUID } from 'node:crypto';
-import { owningNodeOfSession, refusalOutsideNode } from '../model/access/node-limits.ts';
+import { randomUUID } from 'node:crypto';
+import { crossingToSession, outsideNode } from '../model/access/node-limits.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { type SessionBody, termsOf } from '../model/consul/session-body.ts';
@@ -13,7 +13,7 @@ import type { FoundSessions, Session, SessionCheck, SessionGuard, SessionService
 import type { Instance } from '../model/machine.ts';
 import { agentCheckId } from '../model/nodes/nodes.ts';
 import type { ServedOptions } from '../model/service.ts';
-import type { Identity } from './access/identity.ts';
+import { creatorOf } from './access/identity.ts';
 import type { CompatOptions } from './api-options.ts';
 import { findNode, refuseSessionOfRival } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
@@ -112,8 +112,8 @@ export function renewSession(
   caller: Permissions,
 ): Promise<Session | null> {
   const guard: SessionGuard = (session, heldKeys) => {
-    const refusal = refusalOutsideNode(options.onNode, 'session', owningNodeOfSession(session));
-    if (refusal) throw refusal;
+    const crossing = crossingToSession(options.onNode, 'session', session);
+    if (crossing) throw outsideNode(options.onNode, crossing);
     guardFor(caller, 'renew')(session, heldKeys);
   };
   return compatOf(services).sessions.renew(id, guard, options);
@@ -173,15 +173,6 @@ function guardFor(caller: Permissions, action: 'renew' | 'destroy' | 'lock a key
     }
     if (!holdsKeys) throw caller.refusalTo(`${action} a session that another token has created`);
   };
-}
-
-/** A hash keeps the text short. A token and the workloads of several issuers can all have the same name. */
-function creatorOf({ kind, issuer, name }: Identity): string {
-  return kind === 'anonymous'
-    ? ''
-    : createHash('sha256')
-        .update(JSON.stringify([kind, issuer, name]))
-        .digest('base64url');
 }
 
 function compatOf({ compat }: Services): CompatOptions & { readonly sessions: SessionService } {

@@ -5,6 +5,7 @@
 
 import {
   crossingTo,
+  crossingToSession,
   type NodeCrossing,
   type NodeLimit,
   owningNodeOf,
@@ -41,8 +42,21 @@ interface State {
 export function carriesAgentNode(command: Command, { node, hasOwnToken }: NodeLimit): boolean {
   // A session that is created for the agent's own node belongs to that node, whichever token creates it.
   if (command.type === 'create-session') return !hasOwnToken || command.session.node.toLowerCase() === node;
-  if (command.type === 'destroy-session') return !hasOwnToken;
+  if (sessionsUsedBy(command).length > 0) return !hasOwnToken;
   return command.type === 'register' || command.type === 'deregister' || command.type === 'set-check';
+}
+
+/** Returns the ids of the sessions that the command ends, or with which it locks or unlocks a key. */
+function sessionsUsedBy(command: Command): string[] {
+  if (command.type === 'destroy-session') return [command.id];
+  if (command.type !== 'transact-keys') return [];
+  return command.operations.flatMap((step) => (step.verb === 'lock' || step.verb === 'unlock' ? step.session : []));
+}
+
+/** Returns the part of the limit that the state machine needs to judge this command. */
+export function limitInLog({ type }: Command, { node, isOfToken, creator }: NodeLimit): NodeLimit {
+  const canReachSession = type === 'destroy-session' || type === 'transact-keys';
+  return { node, isOfToken, ...(canReachSession && creator && { creator }) };
 }
 
 /** Applies the rule for the requests that the agent of `node` has forwarded. */
@@ -76,12 +90,11 @@ function nodesChangedBy(
       return nodesOfListed(command);
     case 'create-session':
       return [command.session.node];
-    case 'destroy-session': {
-      const lease = sessions.find(command.id);
-      return lease ? [owningNodeOfSession(lease.session)] : [];
-    }
     default:
-      return [];
+      return sessionsUsedBy(command).map((id) => {
+        const lease = sessions.find(id);
+        return lease && owningNodeOfSession(lease.session);
+      });
   }
 }
 
@@ -170,7 +183,7 @@ export class NodeBoundary {
 
   #ofSession(id: string, subject: NodeCrossing['subject'], limit: NodeLimit): NodeCrossing | null {
     const lease = this.#state.locks.sessions.find(id);
-    return lease ? crossingTo(limit, subject, owningNodeOfSession(lease.session)) : null;
+    return lease ? crossingToSession(limit, subject, lease.session) : null;
   }
 
   #ofStep(step: KeyOperation, limit: NodeLimit): NodeCrossing | null {

@@ -4,7 +4,7 @@ import { nodeNames } from '../../model/nodes/nodes.ts';
 import { idempotencyKeyHeader } from '../request-id.ts';
 import { forwardingNodeHeader, lentTokenHeader } from './agent-protocol.ts';
 import { type Caller, tokenOf } from './credentials.ts';
-import type { Identity } from './identity.ts';
+import { creatorOf, type Identity } from './identity.ts';
 
 /**
  * The longest header value that a gateway forwards. Members reject more than 16 KiB of headers, and the gateway would
@@ -43,8 +43,9 @@ export function senderOf(caller: Pick<Caller, 'header'>, client: string): string
 }
 
 /** Returns the limit of the caller's token, or else that of the host agent which has forwarded the request. */
-export function nodeLimitFor({ node, kind }: Identity, caller: Caller): NodeLimit | undefined {
-  if (node !== undefined) return { node: node.toLowerCase(), isOfToken: true };
+export function nodeLimitFor(identity: Identity, caller: Caller): NodeLimit | undefined {
+  const { node, kind } = identity;
+  if (node !== undefined) return { node: node.toLowerCase(), isOfToken: true, creator: creatorOf(identity) };
   const forwarding = caller.header(forwardingNodeHeader);
   if (forwarding === undefined) return undefined;
   const hasOwnToken = kind !== 'anonymous' && caller.header(lentTokenHeader) === undefined;

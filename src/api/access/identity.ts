@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { Eventually } from '../../base/eventually.ts';
 import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
 
@@ -54,4 +55,16 @@ export function toIdentityRecord(identity: Identity): IdentityRecord {
     }),
     expires_at,
   };
+}
+
+/**
+ * Returns the `creator` of the caller's sessions.
+ * A hash keeps the text short. A token and the workloads of several issuers can all have the same name.
+ */
+export function creatorOf({ kind, issuer, name }: Identity): string {
+  return kind === 'anonymous'
+    ? ''
+    : createHash('sha256')
+        .update(JSON.stringify([kind, issuer, name]))
+        .digest('base64url');
 }

@@ -29,7 +29,7 @@ import { ConsulAgent } from '../consul-agent.ts';
 import { asRegistryError } from '../error-table.ts';
 import { onlyMembers, type Permissions, type Services } from '../operation-context.ts';
 import { destroySession } from '../session-calls.ts';
-import { instancesOfNode, sessionsOfNode } from './belongings.ts';
+import { instancesOfNode, refuseNodeInUse, sessionsOfNode } from './belongings.ts';
 import { findNode, requireDeadNode } from './node-names.ts';
 
 export function nodeInvitationsOf({ nodeInvitations }: Services): NodeInvitationService {
@@ -114,7 +114,7 @@ export async function enrolNode(
   }
 }
 
-/** Removes a node that has no live agent, with its tokens, its sessions and its instances. */
+/** Removes a node on which nothing runs any more, with its tokens, its sessions and its instances. */
 export async function removeNode(
   services: Services,
   name: string,
@@ -128,10 +128,15 @@ export async function removeNode(
   const owned = (await tokens.list()).filter((token) => isTokenOfNode(token, node)).map((token) => token.name);
   const holder = compat && (await findNode(compat.service, node, options));
   if (holder && isHosted(holder.registration)) requireDeadNode(node, holder);
+  const findBelongings = () =>
+    Promise.all([
+      compat ? instancesOfNode(compat.service, node, options) : [],
+      sessionsOfNode(services, node, options),
+    ]);
+  refuseNodeInUse(node, ...(await findBelongings()));
   // The tokens go first, so that the host can add nothing meanwhile, and keeps no access if a later step fails.
   for (const token of owned) await tokens.delete(token, actor);
-  const instances = compat ? await instancesOfNode(compat.service, node, options) : [];
-  const sessions = await sessionsOfNode(services, node, options);
+  const [instances, sessions] = await findBelongings();
   if (owned.length + instances.length + sessions.length === 0) {
     throw new RegistryError('not_found', `There is no node "${name}". "chora-manifest nodes" lists the nodes.`);
   }

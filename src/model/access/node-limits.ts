@@ -14,6 +14,8 @@ export interface NodeLimit {
    * the request, which only must not add, remove or replace what belongs to another live node.
    */
   readonly isOfToken: boolean;
+  /** The `creator` of the sessions that the caller's token creates, if that token belongs to the node. */
+  readonly creator?: string;
   /** Whether the caller of an agent has sent a valid token of its own. The log does not store this. */
   readonly hasOwnToken?: boolean;
 }
@@ -61,6 +63,16 @@ export function crossingTo(
   owner: string | undefined,
 ): NodeCrossing | null {
   return limit?.isOfToken && owner?.toLowerCase() !== limit.node ? { subject, node: owner ?? null } : null;
+}
+
+/** A token also keeps the sessions that it created in the name of its node before it was limited to that node. */
+export function crossingToSession(
+  limit: NodeLimit | undefined,
+  subject: NodeCrossing['subject'],
+  session: Session,
+): NodeCrossing | null {
+  const isCreator = session.creator !== '' && session.creator === limit?.creator;
+  return crossingTo(limit, subject, isCreator ? session.node.toLowerCase() : owningNodeOfSession(session));
 }
 
 /** Returns the error for `crossingTo`. A member uses it where no command carries the limit, as with a renewal. */

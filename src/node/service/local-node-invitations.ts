@@ -101,10 +101,10 @@ function errorOf(
       'unauthorized',
       `The invitation ${how}. Create a new invitation with "chora-manifest nodes invite".`,
     );
-  const taken = (how: string) =>
+  const taken = (how: string, otherWay = '') =>
     new RegistryError(
       'validation_error',
-      `The node ${node} ${how}. Give this host another name. If it replaces that node, first run "chora-manifest nodes remove ${node}" on a member.`,
+      `The node ${node} ${how}. Give this host another name. If it replaces that node, first run "chora-manifest nodes remove ${node}" on a member.${otherWay}`,
       { field: 'node' },
     );
   switch (refusal) {
@@ -121,7 +121,10 @@ function errorOf(
     case 'has-token':
       return taken('already has a token');
     case 'has-node':
-      return taken('is already registered, or has instances or sessions');
+      return taken(
+        'is already registered, or has instances or sessions',
+        ` If this host is that node, or runs the member with that name, give its agent a token from "chora-manifest token create NAME --node ${node} --write PATTERN" instead.`,
+      );
     case 'address':
       return new RegistryError(
         'forbidden',

@@ -24,6 +24,13 @@ async function createSession(url: string, token?: string, more = {}): Promise<st
   return (await succeed<{ ID: string }>(url, token, ['PUT', '/session/create', { Checks: [], ...more }])).ID;
 }
 
+test("a host with a member's name learns how to get a token without removing that member's services", async () => {
+  await succeed(apis.url, 'operator', ['PUT', '/agent/service/register?hosted=node-1', { Name: 'local', Port: 1 }]);
+  const { message } = await enrol('node-1');
+  await succeed(apis.url, 'operator', ['PUT', '/agent/service/deregister/local?hosted=node-1']);
+  expect(message).toContain('token create NAME --node node-1');
+});
+
 test("a node with a member's name has its own sessions, but not those of the member's clients", async () => {
   const token = await apis.secured.create('namesake', { node: 'node-1', write_keys: [''] });
   const agent = await startAgent(apis.url, 'node-1', token);
@@ -36,8 +43,12 @@ test("a node with a member's name has its own sessions, but not those of the mem
 });
 
 test('no host enrols under a name to which something belongs, until that node is removed', async () => {
-  await asAdmin('PUT', '/catalog/register', { Node: 'Listed', Address: '127.0.0.1', Service: { Service: 'pg' } });
-  await asAdmin('POST', '/services', { ...program('pg'), metadata: { manifest_owner_node: 'owner' } });
+  await asAdmin('PUT', '/catalog/register', {
+    Node: 'Listed',
+    Address: '127.0.0.1',
+    Service: { Service: 'pg' },
+  });
+  await asAdmin('POST', '/services', { ...program('pg'), permanent: true, metadata: { manifest_owner_node: 'owner' } });
   await createSession(apis.url, await apis.secured.create('locker', { node: 'locker', write_keys: [''] }));
   await asAdmin('DELETE', '/tokens/locker');
   for (const node of ['listed', 'Owner', 'locker']) {
@@ -86,4 +97,45 @@ test.each(['another node', 'no node'])('a node cannot confirm the handover of a 
   expect((await ask(apis.url, token, confirmation)).status).toBe(403);
   expect(await succeed(apis.url, ofLeader, confirmation)).toMatchObject({ resigned: true });
   await succeed(apis.url, token, registration);
+});
+
+test('a node without an agent keeps its token while its program or its session lives', async () => {
+  const token = await apis.secured.create('bare', { node: 'bare', write: ['*'], write_keys: [''] });
+  await succeed(apis.url, token, ['POST', '/services', program('live')]);
+  const id = await createSession(apis.url, token, { TTL: '60s' });
+  expect((await asAdmin('DELETE', '/nodes/bare')).body.message).toMatch(`instance live/program, session ${id}`);
+  await succeed(apis.url, token, ['DELETE', '/services/live/program']);
+  expect((await asAdmin('DELETE', '/nodes/bare')).body.message).toMatch(`session ${id}`);
+  for (const verb of ['renew', 'destroy']) await succeed(apis.url, token, ['PUT', `/session/${verb}/${id}`]);
+  expect((await asAdmin('DELETE', '/nodes/bare')).body).toEqual({ deleted_tokens: ['bare'] });
+});
+
+test("an agent does not lend a shared token for the locks of another live node's session", async () => {
+  const token = await apis.secured.create('shared', { write: ['*'], write_keys: [''] });
+  const [own, other] = [await startAgent(apis.url, 'holder', token), await startAgent(apis.url, 'lender', token)];
+  const id = await createSession(own);
+  const put = (verb: string): Request => ['PUT', `/kv/shared?${verb}=${id}`, {}];
+  expect(await succeed(own, undefined, put('acquire'))).toBe(true);
+  for (const verb of ['release', 'acquire']) expect((await ask(other, undefined, put(verb))).status, verb).toBe(403);
+  expect(await succeed(own, undefined, ['GET', '/kv/shared'])).toMatchObject([{ Session: id }]);
+  for (const verb of ['release', 'acquire']) expect(await succeed(other, token, put(verb))).toBe(true);
+  expect(await succeed(other, undefined, ['DELETE', '/kv/shared'])).toBe(true);
+});
+
+test("a token that is limited to a node later keeps the sessions that it has created in that node's name", async () => {
+  const token = await apis.secured.create('patroni', { write: ['*'], write_keys: [''] });
+  for (const node of ['primary', 'replica']) await succeed(apis.url, token, hosting(node));
+  // Like a session from before feature level 11, each of these has only the name of its node.
+  const sessions = [
+    [200, await createSession(apis.url, token, { Node: 'primary' })],
+    [403, await createSession(apis.url, token, { Node: 'replica' })],
+    [403, await createSession(apis.url, 'operator', { Node: 'primary' })],
+  ] as const;
+  await asAdmin('PATCH', '/tokens/patroni', { node: 'primary' });
+  for (const [status, id] of sessions) {
+    await succeed(apis.url, 'operator', ['PUT', `/kv/${id}?acquire=${id}`, {}]);
+    const writes = ['', `?acquire=${id}`, `?release=${id}`].map((query) => `/kv/${id}${query}`);
+    for (const path of [`/session/renew/${id}`, ...writes, `/session/destroy/${id}`])
+      expect((await ask(apis.url, token, ['PUT', path, {}])).status, path).toBe(status);
+  }
 });
