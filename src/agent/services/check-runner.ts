@@ -2,7 +2,7 @@ import { type Environment, sleep } from '../../client/calls/environment.ts';
 import { asOutput } from '../../model/checks/checks.ts';
 import { Streak } from '../../model/checks/thresholds.ts';
 import { hashOf } from '../../model/consul/mapping.ts';
-import type { OwnedCheck, Status } from './definitions.ts';
+import { isEngineCheck, type OwnedCheck, type Status } from './definitions.ts';
 
 export interface Result {
   readonly status: Status;
@@ -140,6 +140,7 @@ export class CheckRunner {
   }
 
   #expireLater(running: Running, ageMs = 0): void {
+    if (isEngineCheck(running.check)) return;
     running.ttlBeganAtMs = this.#environment.monotonicMs() - ageMs;
     running.cancelExpiry?.();
     running.cancelExpiry = this.#environment.after(running.check.options.timeout * 1_000 - ageMs, () => {

@@ -3,6 +3,7 @@ import type { Environment } from '../../client/calls/environment.ts';
 import { textHeaders } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
 import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
+import { type ContainerOptions, Follower } from '../containers/follower.ts';
 import type { MemberLink } from '../member-link.ts';
 import type { Probe } from './check-runner.ts';
 import { type Endpoint, readEndpoints, write, writeEndpoints } from './endpoints.ts';
@@ -29,6 +30,8 @@ export interface HostServicesOptions {
   readonly onLeave: () => void;
   readonly token?: HostParts['token'];
   readonly findAddress?: HostParts['findAddress'];
+  /** With this option, the labelled containers of an engine are registered too. */
+  readonly containers?: ContainerOptions | undefined;
   /** The simulator replaces the data directory and the targets of the checks. */
   readonly store?: Store;
   readonly probe?: Probe;
@@ -39,13 +42,16 @@ const prefix = '/v1/agent/';
 /** Owns the services and checks of this host, and serves `/v1/agent/…`. */
 export class HostServices {
   readonly #host: Host;
+  readonly #follower: Follower | undefined;
   readonly #endpoints: readonly Endpoint[];
 
   constructor(options: HostServicesOptions) {
     const { link, environment, log, dataDirectory, config, token, findAddress, onReload, onLeave } = options;
     const { store = new DiskStore(dataDirectory, log), probe = systemProbe(environment) } = options;
     const members = new MemberCalls(link, environment);
-    const host = new Host({ members, environment, log, store, probe, token, findAddress }, config);
+    const followsContainers = options.containers !== undefined;
+    const host = new Host({ members, environment, log, store, probe, token, findAddress, followsContainers }, config);
+    this.#follower = options.containers && new Follower(options.containers, host, environment, log);
     this.#host = host;
     this.#endpoints = [
       ...writeEndpoints(host),
@@ -86,9 +92,10 @@ export class HostServices {
     return { ...json({ status: 'not ready', reason }), status: 503 };
   }
 
-  /** Opens the data directory, and starts the checks. It does not wait for a member. */
-  start(): Promise<void> {
-    return this.#host.start();
+  /** Opens the data directory, and starts the checks. It does not wait for a member or a container engine. */
+  async start(): Promise<void> {
+    await this.#host.start();
+    void this.#follower?.run();
   }
 
   /** Replaces the definitions from files. If it throws, nothing has changed. */

@@ -3,8 +3,10 @@
 import { nodeCriticalSeconds, nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import { noCurrentResult, type SavedResult, subjectOf } from './check-runner.ts';
-import type { OwnedCheck } from './definitions.ts';
-import type { Opened } from './store.ts';
+import { isEngineCheck, type OwnedCheck } from './definitions.ts';
+import type { Inventory } from './inventory.ts';
+import type { SavedInstance } from './slot.ts';
+import type { Opened, Saved } from './store.ts';
 
 /** After a stop of this length, the members may have taken the node's services out of lookups. */
 const longStopMs = (nodeCriticalSeconds - nodeHeartbeatSeconds) * 1_000;
@@ -22,6 +24,27 @@ export function canBeClone({ saved, isCopy }: Opened, { name, address }: HostNod
 }
 
 /**
+ * Returns the instances with which the registrar starts.
+ * @param reason why the inventory lacks a saved container
+ */
+export function firstInstances(
+  saved: Saved | undefined,
+  inventory: Inventory,
+  keepsLeases: boolean,
+  reason: string,
+): readonly SavedInstance[] {
+  const instances = new Map(
+    saved?.instances.map((each) => [each.key, keepsLeases ? each : { ...each, target: undefined }]),
+  );
+  for (const { id: key, token } of inventory.record.services) instances.set(key, { ...instances.get(key), key, token });
+  for (const { id: key, container, body: service } of saved?.inventory.services ?? []) {
+    if (container && !inventory.service(key))
+      instances.set(key, { ...instances.get(key), key, ending: { service, reason } });
+  }
+  return [...instances.values()];
+}
+
+/**
  * After a short stop, all results count, and each TTL begins again because its program could not report. After a long
  * stop, only failures count, and the reports whose TTL has not expired.
  */
@@ -34,7 +57,7 @@ export function currentResults(opened: Opened, checks: readonly OwnedCheck[]): r
     const result = results.get(subject);
     if ((result?.status ?? check.initialStatus) === 'critical') return result ? [{ ...result, ageMs: 0 }] : [];
     const ageMs = (result?.ageMs ?? 0) + sinceSaveMs;
-    const isCurrent = result && check.kind === 'ttl' && ageMs < check.options.timeout * 1_000;
+    const isCurrent = result && check.kind === 'ttl' && !isEngineCheck(check) && ageMs < check.options.timeout * 1_000;
     return [isCurrent ? { ...result, ageMs } : { subject, ...noCurrentResult }];
   });
 }

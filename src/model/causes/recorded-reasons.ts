@@ -31,6 +31,8 @@ interface Fields {
   /** A signal that nobody forwarded ended the process. */
   killed: { signal: string };
   exception: { name: string };
+  /** The kernel ended the process, because it or its machine had no memory left. */
+  'out-of-memory': object;
   /** The process was asked to end. */
   stopped: { signal: string };
   'no-heartbeat': object;
@@ -99,6 +101,7 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   exit: worded(({ code }) => `exit code ${code}`, /^exit code (?<code>-?\d+)$/),
   killed: worded(({ signal }) => `signal ${signal}`, /^signal (?<signal>[A-Z0-9]+)$/),
   exception: worded(({ name }) => `exception ${name}`, /^exception (?<name>\S+)$/),
+  'out-of-memory': fixed('out of memory'),
   stopped: worded(({ signal }) => `stopped by ${signal}`, /^stopped by (?<signal>SIG[A-Z0-9]+)$/),
   'no-heartbeat': fixed('no heartbeat'),
   'mass-silence': fixed('most hosts fell silent together'),
@@ -155,9 +158,10 @@ export function readReason(text: string | undefined): RecordedReason | undefined
   return undefined;
 }
 
-export type CrashReason = RecordedReason<'exit' | 'killed' | 'exception'>;
+export type CrashReason = RecordedReason<'exit' | 'killed' | 'exception' | 'out-of-memory'>;
 
 /** Returns whether the reason of a deregistration says that the process failed. */
 export function isCrashReason(reason: RecordedReason | undefined): reason is CrashReason {
-  return reason?.kind === 'exit' ? reason.code !== '0' : reason?.kind === 'killed' || reason?.kind === 'exception';
+  if (reason?.kind === 'exit') return reason.code !== '0';
+  return reason?.kind === 'killed' || reason?.kind === 'exception' || reason?.kind === 'out-of-memory';
 }

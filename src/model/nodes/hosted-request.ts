@@ -7,7 +7,7 @@ import { RegistryError } from '../errors.ts';
 import { checkJson } from '../validation/json-values.ts';
 import { type HostedInstance, hostedCheckKinds, maxHostedChecks } from './hosted.ts';
 import { agentCheckId, maxNodeMetaBytes, nodeNames } from './nodes.ts';
-import { maxRefusedServices } from './refused-services.ts';
+import { maxCauseCharacters, maxRefusedServices } from './refused-services.ts';
 
 const text = z.string({ error: 'must be a string' });
 const line = text.regex(/^[^\p{Cc}\p{Bidi_Control}]*$/u, 'must not contain control characters');
@@ -67,7 +67,16 @@ const hostedInstance = z.object(
     checks: z
       .array(check, { error: 'must be an array' })
       .refine((all) => new Set(all.map(({ id }) => id)).size === all.length, 'must not have two checks with one id'),
-    refused: z.array(z.object({ name: line.max(256), of_token: z.boolean(), since_ms: z.number() })).optional(),
+    refused: z
+      .array(
+        z.object({
+          name: line.max(256),
+          of_token: z.boolean(),
+          since_ms: z.number(),
+          cause: line.max(2 * maxCauseCharacters).optional(),
+        }),
+      )
+      .optional(),
     maintenance: z.string({ error: 'must be a reason, or null' }).nullish(),
   },
   { error: 'must be a JSON object' },

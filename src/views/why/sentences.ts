@@ -62,7 +62,7 @@ export function clauseOf({ kind, instance, event }: Loss): string {
   const { source } = instance.registration;
   switch (kind) {
     case 'crash':
-      return `${subject} crashed with ${shortLine(event?.reason ?? '', maxQuotedCharacters)}`;
+      return `${subject} ${crashText(event?.reason)}`;
     case 'check': {
       const { id = '', type, target, output } = failingCheckOf(instance) ?? {};
       if (nodeNameOf(instance.registration) !== undefined) {
@@ -110,11 +110,16 @@ export function removalClauseOf(event: RegistryEvent): string {
     return `${subject} was removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
   }
   if (type !== 'deregistered') return `${subject} was moved to another environment${byWhom(event)}`;
-  if (isCrash(event)) return `${subject} crashed with ${shortLine(reason ?? '', maxQuotedCharacters)}`;
+  if (isCrash(event)) return `${subject} ${crashText(reason)}`;
   const kind = readReason(reason)?.kind;
   if (kind === 'exit') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
   if (kind === 'stopped') return `${subject} was ${reason}, and deregistered${byWhom(event)}`;
   return `${subject} was deregistered${byWhom(event)}${withReason(reason)}`;
+}
+
+function crashText(reason = ''): string {
+  if (readReason(reason)?.kind === 'out-of-memory') return 'ran out of memory';
+  return `crashed with ${shortLine(reason, maxQuotedCharacters)}`;
 }
 
 /** Describes missing heartbeats of an instance that may have sent some, which were refused. */

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import type { Body } from '../../../src/agent/config/agent-config.ts';
+import type { ContainerOptions } from '../../../src/agent/containers/follower.ts';
 import { type MemberLink, type MemberRequest, NoMemberError } from '../../../src/agent/member-link.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
@@ -32,6 +33,7 @@ export class TestHost {
   isRebooted = false;
   /** The address of the machine, if it is not that of the configuration. `null` stands for none. */
   address: string | null | undefined;
+  containers: ContainerOptions | undefined;
   services!: HostServices;
 
   constructor(member: Secured | null, config: Partial<HostConfig> = {}) {
@@ -59,6 +61,7 @@ export class TestHost {
       ...{ link: this.#link, environment: this.time, log, dataDirectory: this.directory.path, config: this.config },
       onReload: () => this.services.reload(this.config),
       onLeave() {},
+      containers: this.containers,
       findAddress: async () => (this.address === undefined ? this.config.address : this.address),
       store: {
         origin: () => `${disk.origin()} ${this.isRebooted}`,

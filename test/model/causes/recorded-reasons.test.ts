@@ -17,6 +17,7 @@ const source = 'k8s';
 const samples: { readonly [Kind in ReasonKind]: Sample<Kind> } = {
   exit: ['exit code 7', { code: '7' }],
   killed: ['signal SIGKILL', { signal: 'SIGKILL' }],
+  'out-of-memory': ['out of memory', {}],
   exception: ['exception ValueError', { name: 'ValueError' }],
   stopped: ['stopped by SIGTERM', { signal: 'SIGTERM' }],
   'no-heartbeat': ['no heartbeat'],

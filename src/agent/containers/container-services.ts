@@ -1,0 +1,168 @@
+import { errorText } from '../../base/text/error-text.ts';
+import { shortLine } from '../../base/text/printable.ts';
+import { maxCauseCharacters, type RefusedService } from '../../model/nodes/refused-services.ts';
+import type { Result } from '../services/check-runner.ts';
+import { isEngineCheck, type OwnedService, readCheck, readService } from '../services/definitions.ts';
+import type { Host } from '../services/host.ts';
+import type { Inventory } from '../services/inventory.ts';
+import type { Log } from '../services/problems.ts';
+import { ComposeNames } from './compose.ts';
+import type { InspectedContainer, ListedContainer } from './engine.ts';
+import { containerName, type PlannedService, planOf } from './plan.ts';
+import { plainReasons, resultOf } from './states.ts';
+
+/** The containers are listed this often, so an end whose event is lost goes unnoticed for at most this time. */
+export const compareSeconds = 10;
+
+/** The problems are part of the node's metadata, which has a size limit. The log has all of them. */
+const maxShownProblems = 5;
+
+/** The key of the engine's own problem. The other keys are the ids of containers. */
+const engineKey = '';
+
+/** With a warning, an instance stays in DNS, but does not count towards a minimum. */
+const unconfirmed: Result = { status: 'warning', output: 'The engine does not say whether the container runs' };
+
+export type ContainerHost = Pick<
+  Host,
+  'inventory' | 'node' | 'stopped' | 'resultOf' | 'adopt' | 'setResult' | 'showProblems'
+>;
+
+/** Puts the services of containers into the inventory of the host, and reports the containers that cannot have theirs. */
+export class ContainerServices {
+  readonly #host: ContainerHost;
+  readonly #log: Log;
+  readonly #readsVariables: boolean;
+  readonly #names: ComposeNames;
+  readonly #problems = new Map<string, RefusedService>();
+  /** The plan that the inventory has for each container, as JSON. */
+  readonly #plans = new Map<string, string>();
+
+  constructor(host: ContainerHost, log: Log, readsVariables: boolean) {
+    this.#host = host;
+    this.#log = log;
+    this.#readsVariables = readsVariables;
+    this.#names = new ComposeNames(readsVariables);
+  }
+
+  /** The containers that have a service or a problem. */
+  get containerIds(): readonly string[] {
+    const registered = this.#host.inventory.record.services.flatMap(({ container }) => container ?? []);
+    return [...new Set([...registered, ...this.#problems.keys()])].filter((id) => id !== engineKey);
+  }
+
+  learn(container: Pick<InspectedContainer, 'Config'>): void {
+    this.#names.learn(container);
+  }
+
+  /** Registers or updates a container that runs. */
+  put(container: InspectedContainer): void {
+    const { Id: id, State: state } = container;
+    try {
+      this.#define(id, this.#planned(container));
+      this.#endProblem(id);
+    } catch (error) {
+      const name = containerName(container);
+      const service = container.Config?.Labels?.['manifest.service'] || name;
+      this.#define(id, []);
+      this.#beginProblem(id, service, `the container ${name} is not registered: ${errorText(error)}`);
+    }
+    for (const service of this.#servicesOf(id)) this.#report(service, resultOf(state));
+  }
+
+  end(id: string, reason: string): void {
+    this.#define(id, [], reason);
+    this.#plans.delete(id);
+    this.#endProblem(id);
+  }
+
+  noteSilence(cause: string): void {
+    if (!this.#problems.has(engineKey))
+      this.#beginProblem(engineKey, 'containers', `its container engine does not respond: ${cause}`);
+    for (const service of this.#host.inventory.record.services) this.#doubt(service);
+  }
+
+  endSilence(): void {
+    if (this.#endProblem(engineKey)) this.#log.info({}, 'the container engine responds again');
+  }
+
+  noteUnreadable({ Id: id, Names: names }: ListedContainer, cause: string): void {
+    const name = names?.[0]?.replace(/^\//, '') ?? id;
+    this.#beginProblem(id, name, `the container ${name} cannot be inspected: ${cause}`);
+    for (const service of this.#servicesOf(id)) this.#doubt(service);
+  }
+
+  #planned(container: InspectedContainer): readonly PlannedService[] {
+    const plan = planOf(container, {
+      nodeAddress: this.#host.node.address,
+      readsVariables: this.#readsVariables,
+      namesOf: this.#names.namesOf,
+    });
+    if (plan.kind === 'wrong') throw new Error(plan.problem);
+    return plan.kind === 'services' ? plan.services : [];
+  }
+
+  /** Gives a container exactly these services. If it throws, nothing has changed. */
+  #define(container: string, planned: readonly PlannedService[], reason: string = plainReasons.changed): void {
+    const [before, text] = [this.#servicesOf(container), JSON.stringify(planned)];
+    if (before.length === planned.length && (planned.length === 0 || this.#plans.get(container) === text)) return;
+    const left = before.filter(({ id }) => !planned.some((each) => each.id === id));
+    let next = this.#host.inventory;
+    for (const { id } of left) next = next.withoutService(id);
+    for (const each of planned) next = withPlanned(next, container, each);
+    this.#plans.set(container, text);
+    for (const { id } of left) this.#log.info({ id, reason }, 'the service of a container is deregistered');
+    const changed = [...left, ...planned].map(({ id }) => id);
+    this.#host.adopt(next, changed, reason);
+  }
+
+  #servicesOf(id: string): readonly OwnedService[] {
+    return this.#host.inventory.record.services.filter(({ container }) => container === id);
+  }
+
+  #report({ id }: OwnedService, result: Result): void {
+    const check = this.#host.inventory.checksFor(id).find(isEngineCheck);
+    // The words before the colon name the state. The output of a health check after it may differ each time.
+    const stateIn = ({ output }: Result) => output.split(':')[0];
+    if (check && stateIn(this.#host.resultOf(check)) !== stateIn(result)) this.#host.setResult(check, result);
+  }
+
+  /** A service with a probe of its own needs no engine, and one that has failed must not return to traffic. */
+  #doubt(service: OwnedService): void {
+    const own = this.#host.inventory.checksFor(service.id).filter(({ serviceId }) => serviceId !== '');
+    if (own.every((check) => isEngineCheck(check) && this.#host.resultOf(check).status === 'passing'))
+      this.#report(service, unconfirmed);
+  }
+
+  #beginProblem(key: string, name: string, text: string): void {
+    const [before, cause] = [this.#problems.get(key), shortLine(text.replace(/\.$/, ''), maxCauseCharacters)];
+    if (before?.cause === cause) return;
+    this.#log.warn({ cause: text }, key === engineKey ? 'the container engine is silent' : 'a container has a problem');
+    const since_ms = before?.since_ms ?? Date.now();
+    this.#problems.set(key, { name: shortLine(name, 64), of_token: false, since_ms, cause });
+    this.#showProblems();
+  }
+
+  #endProblem(key: string): boolean {
+    const hadProblem = this.#problems.delete(key);
+    if (hadProblem) this.#showProblems();
+    return hadProblem;
+  }
+
+  #showProblems(): void {
+    const ofEngine = this.#problems.get(engineKey);
+    this.#host.showProblems(ofEngine ? [ofEngine] : [...this.#problems.values()].slice(0, maxShownProblems));
+  }
+}
+
+function withPlanned(inventory: Inventory, container: string, { id, body }: PlannedService): Inventory {
+  const holder = inventory.service(id);
+  if (holder && !holder.container) {
+    const origin = holder.isFromFile ? 'A file' : 'A program';
+    throw new Error(`${origin} has registered a service with the ID ${JSON.stringify(id)}. Rename one of them.`);
+  }
+  const origin = { isFromFile: false, container };
+  const { service, checks } = readService(body, origin);
+  const ofEngine = { ID: `container:${id}`, Name: 'Container', ServiceID: id, TTL: `${compareSeconds}s` };
+  return inventory.withService({ service, checks: [readCheck(ofEngine, origin), ...checks] }, false);
+}

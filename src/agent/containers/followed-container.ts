@@ -1,0 +1,157 @@
+import type { Environment } from '../../client/calls/environment.ts';
+import type { ContainerServices } from './container-services.ts';
+import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
+import { type Exit, exitIn, isAlive, killedCode, reasonOfEnd, signalName, stopSignalOf } from './states.ts';
+
+/** The time that both engines give a container between its stop signal and SIGKILL, unless it has its own. */
+const defaultStopSeconds = 10;
+const killingMs = 2_000;
+
+/** `docker stop --time` can wait longer than the container's own time, so a request explains an end for this long. */
+const longestStopMs = 300_000;
+
+/** A container can survive the kill of one of its processes, so a lack of memory explains only an end within this time. */
+const memoryMs = 10_000;
+
+/** A killed container waits this long for the inspection that shows whether it lacked memory. */
+const inspectionMs = 500;
+
+/** After these events, an inspection shows the new state. */
+const changes = /^(create|start|restart|stop|die|died|pause|unpause|rename|destroy|remove|health_status)\b/;
+
+export interface ContainerParts {
+  readonly environment: Environment;
+  readonly services: ContainerServices;
+  readonly stopped: AbortSignal;
+  inspect(id: string): Promise<InspectedContainer | null>;
+  /** An inspection that an event has caused has failed. */
+  onFailure(): void;
+}
+
+/** What is known about a container between one start and its end. */
+interface Run {
+  startedAt?: string | undefined;
+  askedToStopAtMs?: number;
+  lackedMemoryAtMs?: number;
+  exit?: Exit | undefined;
+  /** The container stays unregistered while it shuts down. */
+  isStopping?: boolean;
+}
+
+/** Follows one container. Only a current inspection registers it, and events make its end known sooner and explain it. */
+export class FollowedContainer {
+  /** Counts the events that make an earlier response of the engine useless. */
+  version = 0;
+  readonly #id: string;
+  readonly #parts: ContainerParts;
+  #run: Run = {};
+  #stopSignal = 'SIGTERM';
+  #stopSeconds = defaultStopSeconds;
+  #looking: Promise<void> | undefined;
+  #cancelTimer = () => {};
+
+  constructor(id: string, parts: ContainerParts) {
+    this.#id = id;
+    this.#parts = parts;
+  }
+
+  get isBusy(): boolean {
+    return this.#looking !== undefined;
+  }
+
+  take(event: EngineEvent): void {
+    const { Action: action = '', Actor } = event;
+    const nowMs = this.#parts.environment.monotonicMs();
+    const signal = Actor?.Attributes?.signal;
+    if (action === 'kill' && signal && signalName(signal) === this.#stopSignal) this.#beginStop(nowMs);
+    else if (action === 'oom') this.#run.lackedMemoryAtMs = nowMs;
+    else if (action === 'stop') this.#run.askedToStopAtMs = nowMs;
+    else if (action === 'die' || action === 'died') this.#die(exitIn(event));
+    else if (action === 'start') this.#beginRun();
+    if (!changes.test(action)) return;
+    this.version++;
+    this.look().catch(this.#parts.onFailure);
+  }
+
+  /** Inspects the container, and brings its services up to date. @throws the error of the engine */
+  look(): Promise<void> {
+    this.#looking ??= this.#inspect();
+    return this.#looking;
+  }
+
+  /** Removes the services of the container. */
+  end(state?: ContainerState): void {
+    this.#parts.services.end(this.#id, this.#reason(state));
+    this.#run = {};
+    this.#cancelTimer();
+  }
+
+  release(): void {
+    this.#cancelTimer();
+  }
+
+  async #inspect(): Promise<void> {
+    try {
+      for (;;) {
+        const { version } = this;
+        const container = await this.#parts.inspect(this.#id);
+        if (this.#parts.stopped.aborted) return;
+        if (version === this.version) return this.#apply(container);
+      }
+    } finally {
+      this.#looking = undefined;
+    }
+  }
+
+  #apply(container: InspectedContainer | null): void {
+    if (container) {
+      this.#stopSignal = stopSignalOf(container);
+      this.#stopSeconds = Math.max(container.Config?.StopTimeout ?? 0, defaultStopSeconds);
+      this.#parts.services.learn(container);
+    }
+    if (!container || !isAlive(container.State)) {
+      this.end(container?.State);
+      return;
+    }
+    const { StartedAt } = container.State;
+    if (this.#run.exit || (this.#run.startedAt ?? StartedAt) !== StartedAt) this.#beginRun();
+    this.#run.startedAt = StartedAt;
+    if (!this.#run.isStopping) this.#parts.services.put(container);
+  }
+
+  #beginRun(): void {
+    if (this.#run.exit) this.end();
+    this.#run = {};
+    this.#cancelTimer();
+  }
+
+  /** The services are deregistered at once, because a failing check would make a planned stop look like a failure. */
+  #beginStop(nowMs: number): void {
+    this.#run = { startedAt: this.#run.startedAt, askedToStopAtMs: nowMs, isStopping: true };
+    this.#parts.services.end(this.#id, this.#reason());
+    this.#after(this.#stopSeconds * 1_000 + killingMs, () => {
+      this.#run.isStopping = false;
+      this.look().catch(this.#parts.onFailure);
+    });
+  }
+
+  #die(exit: Exit | undefined): void {
+    this.#run.exit = exit;
+    if (exit && exit.code !== killedCode) this.end();
+    else this.#after(inspectionMs, () => this.end());
+  }
+
+  #reason(state?: ContainerState): string {
+    const { exit, askedToStopAtMs, lackedMemoryAtMs } = this.#run;
+    const isWithin = (atMs: number | undefined, durationMs: number) =>
+      atMs !== undefined && this.#parts.environment.monotonicMs() - atMs < durationMs;
+    const wasAskedToStop = isWithin(askedToStopAtMs, longestStopMs);
+    const lackedMemory = isWithin(lackedMemoryAtMs, memoryMs);
+    return reasonOfEnd({ exit, wasAskedToStop, lackedMemory }, state, this.#stopSignal);
+  }
+
+  #after(delayMs: number, callback: () => void): void {
+    this.#cancelTimer();
+    this.#cancelTimer = this.#parts.environment.after(delayMs, callback);
+  }
+}

@@ -1,0 +1,211 @@
+/** The follower keeps the services of a host equal to its containers. It subscribes to the events first, and then lists. */
+
+import { errorText } from '../../base/text/error-text.ts';
+import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { untilAborted } from '../services/member-calls.ts';
+import type { Log } from '../services/problems.ts';
+import { type ContainerHost, ContainerServices, compareSeconds } from './container-services.ts';
+import type { Engine, EngineEvent, ListedContainer } from './engine.ts';
+import { FollowedContainer } from './followed-container.ts';
+import { mayRegister } from './plan.ts';
+
+export interface ContainerOptions {
+  readonly engine: Engine;
+  /** Whether registrator's variables count like its labels. */
+  readonly readsVariables?: boolean | undefined;
+}
+
+const patienceMs = 10_000;
+const retryMs = 1_000;
+
+/** The pause between two lists while the engine gives no events, for example because a proxy forbids them. */
+const pollMs = 5_000;
+
+/** An engine counts as silent after it has given no list for this long, so that a quick restart changes nothing. */
+const silenceMs = 5_000;
+
+/** The list hides some changes, such as Podman's health status, so every so many lists all containers are inspected. */
+const listsPerInspection = 3;
+
+const parallelInspections = 4;
+
+const hasEnded = ({ State = '' }: ListedContainer): boolean =>
+  ['created', 'exited', 'stopped', 'dead', 'removing', 'restarting'].includes(State);
+
+export class Follower {
+  readonly #engine: Engine;
+  readonly #readsVariables: boolean;
+  readonly #environment: Environment;
+  readonly #stopped: AbortSignal;
+  readonly #services: ContainerServices;
+  readonly #followed = new Map<string, FollowedContainer>();
+  readonly #requests = new Set<AbortController>();
+  /** How each container was listed before its latest inspection. */
+  readonly #inspectedAs = new Map<string, string>();
+  #lists = 0;
+  #failure: string | undefined;
+  #cancelSilence: (() => void) | undefined;
+  #subscription: AbortController | undefined;
+  /** It is aborted to compare the list before its time. */
+  #pause = new AbortController();
+
+  constructor(options: ContainerOptions, host: ContainerHost, environment: Environment, log: Log) {
+    this.#engine = options.engine;
+    this.#readsVariables = options.readsVariables ?? false;
+    this.#environment = environment;
+    this.#stopped = host.stopped;
+    this.#services = new ContainerServices(host, log, this.#readsVariables);
+  }
+
+  /** Runs until the host stops, and never rejects. */
+  async run(): Promise<void> {
+    this.#stopped.addEventListener('abort', () => {
+      for (const each of [this.#pause, this.#subscription, ...this.#requests]) each?.abort();
+      for (const container of this.#followed.values()) container.release();
+      this.#cancelSilence?.();
+    });
+    while (!this.#stopped.aborted) {
+      this.#expectList();
+      this.#pause = new AbortController();
+      try {
+        if (!this.#subscription) await this.#subscribe().catch(() => {});
+        await this.#compare();
+        const pauseMs = this.#subscription ? compareSeconds * 1_000 : pollMs;
+        await sleep(this.#environment, pauseMs - retryMs, this.#pause.signal);
+      } catch (error) {
+        if (this.#stopped.aborted) return;
+        // The connection of the events may be dead without having been closed.
+        this.#subscription?.abort();
+        this.#subscription = undefined;
+        this.#failure = errorText(error);
+      }
+      await sleep(this.#environment, retryMs, this.#stopped);
+    }
+  }
+
+  #expectList(): void {
+    this.#cancelSilence ??= this.#environment.after(silenceMs, () => {
+      this.#inspectedAs.clear();
+      this.#services.noteSilence(this.#failure ?? `It has sent no list for ${silenceMs / 1_000} s.`);
+    });
+  }
+
+  async #subscribe(): Promise<void> {
+    const subscription = new AbortController();
+    const events = await this.#ask((signal) => this.#engine.events(signal), subscription);
+    this.#subscription = subscription;
+    this.#inspectedAs.clear();
+    const onEnd = () => {
+      subscription.abort();
+      if (this.#subscription !== subscription) return;
+      this.#subscription = undefined;
+      this.#pause.abort();
+    };
+    this.#read(events, subscription.signal).then(onEnd, onEnd);
+  }
+
+  async #read(events: AsyncIterable<EngineEvent>, signal: AbortSignal): Promise<void> {
+    for await (const event of events) {
+      if (signal.aborted || this.#stopped.aborted) return;
+      const { ID: id, Attributes: labels } = event.Actor ?? {};
+      if (!id || (event.Type ?? 'container') !== 'container') continue;
+      // Podman omits the labels in some events.
+      const matters = this.#followed.has(id) || event.Action === 'start' || mayRegister(labels, this.#readsVariables);
+      this.#inspectedAs.delete(id);
+      if (matters) this.#container(id).take(event);
+    }
+  }
+
+  /** The list only says which containers to inspect, so an old list can neither revive nor remove one. */
+  async #compare(): Promise<void> {
+    const listed = (await this.#list()).filter(({ Labels }) => mayRegister(Labels, this.#readsVariables));
+    // The names of all containers must be known before any dependency is translated.
+    await inParallel(
+      listed.filter(({ Id }) => !this.#followed.has(Id)),
+      async ({ Id, Labels = null }) => {
+        const source = this.#readsVariables ? await this.#inspect(Id).catch(() => null) : { Config: { Labels } };
+        if (source) this.#services.learn(source);
+        this.#container(Id);
+      },
+    );
+    const running = new Map(
+      listed.filter((each) => !hasEnded(each)).map((each) => [each.Id, `${each.State} ${each.Status} ${each.Names}`]),
+    );
+    if (++this.#lists % listsPerInspection === 0) this.#inspectedAs.clear();
+    const changed = [...running.keys()].filter((id) => this.#inspectedAs.get(id) !== running.get(id));
+    // Those that have ended come first, because they still get traffic.
+    const ended = this.#services.containerIds.filter((id) => !running.has(id));
+    await inParallel([...ended, ...changed], (id) => {
+      this.#inspectedAs.set(id, running.get(id) ?? '');
+      return this.#look(id);
+    });
+    const kept = new Set([...listed.map(({ Id }) => Id), ...this.#services.containerIds]);
+    for (const [id, container] of this.#followed) {
+      if (kept.has(id) || container.isBusy) continue;
+      container.release();
+      this.#followed.delete(id);
+    }
+  }
+
+  /** If an inspection fails, a new list shows whether the engine has failed, or only this container is odd. */
+  async #look(id: string): Promise<void> {
+    const container = this.#container(id);
+    try {
+      await container.look();
+    } catch (error) {
+      this.#inspectedAs.delete(id);
+      const { version } = container;
+      const listed = (await this.#list()).find(({ Id }) => Id === id);
+      if (version !== container.version) return;
+      if (!listed || hasEnded(listed)) container.end();
+      else this.#services.noteUnreadable(listed, errorText(error));
+    }
+  }
+
+  #container(id: string): FollowedContainer {
+    const container =
+      this.#followed.get(id) ??
+      new FollowedContainer(id, {
+        environment: this.#environment,
+        services: this.#services,
+        stopped: this.#stopped,
+        inspect: (each) => this.#inspect(each),
+        onFailure: () => this.#pause.abort(),
+      });
+    this.#followed.set(id, container);
+    return container;
+  }
+
+  async #list(): Promise<readonly ListedContainer[]> {
+    const listed = await this.#ask((signal) => this.#engine.list(signal));
+    this.#cancelSilence?.();
+    this.#cancelSilence = undefined;
+    this.#failure = undefined;
+    this.#services.endSilence();
+    return listed;
+  }
+
+  #inspect(id: string): ReturnType<Engine['inspect']> {
+    return this.#ask((signal) => this.#engine.inspect(id, signal));
+  }
+
+  async #ask<T>(send: (signal: AbortSignal) => Promise<T>, request = new AbortController()): Promise<T> {
+    this.#stopped.throwIfAborted();
+    const response = send(request.signal);
+    const cancel = this.#environment.after(patienceMs, () => request.abort());
+    this.#requests.add(request);
+    await untilAborted(response, request.signal);
+    this.#requests.delete(request);
+    cancel();
+    if (request.signal.aborted) throw new Error(`The engine has not responded within ${patienceMs / 1_000} s.`);
+    return response;
+  }
+}
+
+async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
+  const remaining = items.values();
+  const worker = async () => {
+    for (const item of remaining) await work(item);
+  };
+  await Promise.all(Array.from({ length: parallelInspections }, worker));
+}

@@ -1,0 +1,83 @@
+/** Translates what an engine says about a container into the result of a check, or into the reason for its end. */
+
+import { constants } from 'node:os';
+import { writeReason } from '../../model/causes/recorded-reasons.ts';
+import type { Result } from '../services/check-runner.ts';
+import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
+
+const signals: Readonly<Record<string, number>> = { ...constants.signals };
+
+/** A process that a signal has ended has this exit code plus the number of the signal. */
+const signalBase = 128;
+export const killedCode = 137;
+
+/** These reasons are for an end whose cause nobody knows. The members treat them like a user's own words. */
+export const plainReasons = {
+  gone: 'the container no longer runs',
+  changed: 'the container no longer defines this service',
+  rebooted: 'the machine was restarted',
+  disabled: 'the agent was started without --containers',
+} as const;
+
+export interface Exit {
+  readonly code: number;
+  /** Whether a request to stop the container would have been noticed. */
+  readonly showsRequests: boolean;
+}
+
+/** What the events have shown about one run of a container. */
+export interface Witnessed {
+  readonly exit?: Exit | undefined;
+  readonly wasAskedToStop: boolean;
+  readonly lackedMemory: boolean;
+}
+
+export function isAlive({ Running, Paused, Restarting }: ContainerState): boolean {
+  return Boolean(Running || Paused) && !Restarting;
+}
+
+export function resultOf({ Paused, Health }: ContainerState): Result {
+  if (Paused) return { status: 'critical', output: 'The container is paused' };
+  if (Health?.Status === 'starting') return { status: 'critical', output: 'The container is starting' };
+  if (Health?.Status !== 'unhealthy') return { status: 'passing', output: 'The container is running' };
+  const output = Health.Log?.at(-1)?.Output?.trim();
+  return { status: 'critical', output: `The container is unhealthy${output ? `: ${output}` : ''}` };
+}
+
+/** Engines write a signal as `15`, `TERM` or `SIGTERM`. */
+export function signalName(given: string | number): string {
+  const text = String(given).toUpperCase().replace(/^SIG/, '');
+  // Images with systemd stop on SIGRTMIN+3, which events report as 37.
+  const realTime = /^RTMIN(\+\d+)?$/.exec(text);
+  if (realTime) return `SIG${34 + Number(realTime[1] ?? 0)}`;
+  return Object.keys(signals).find((name) => String(signals[name]) === text) ?? `SIG${text.replace(/[^A-Z0-9]/g, '')}`;
+}
+
+export function stopSignalOf({ Config }: InspectedContainer): string {
+  return signalName(Config?.StopSignal || 'SIGTERM');
+}
+
+/** Reads the event `die`. Only Podman sends `containerExitCode`, and it does not announce every stop. */
+export function exitIn({ Actor }: EngineEvent): Exit | undefined {
+  const { exitCode, containerExitCode } = Actor?.Attributes ?? {};
+  const code = Number.parseInt(exitCode ?? containerExitCode ?? '', 10);
+  return Number.isNaN(code) ? undefined : { code, showsRequests: containerExitCode === undefined };
+}
+
+/**
+ * An event has priority over the inspection, which shows the code 0 after an automatic restart.
+ * @param state the state after the end, unless the container is gone or runs again
+ */
+export function reasonOfEnd(witnessed: Witnessed, state: ContainerState | undefined, stopSignal: string): string {
+  const { exit, wasAskedToStop, lackedMemory } = witnessed;
+  const code = exit?.code ?? state?.ExitCode;
+  const stopped = writeReason({ kind: 'stopped', signal: stopSignal });
+  if (state?.Status === 'stopping' || code === signalBase + (signals[stopSignal] ?? Number.NaN)) return stopped;
+  if (code !== 0 && (lackedMemory || state?.OOMKilled)) return writeReason({ kind: 'out-of-memory' });
+  if (wasAskedToStop && (!code || code === killedCode || !exit?.showsRequests)) return stopped;
+  if (code === undefined) return plainReasons.gone;
+  // A stop that runs into its timeout ends with SIGKILL, so this code alone proves no crash.
+  if (code === killedCode && !exit?.showsRequests && !state?.Restarting)
+    return writeReason({ kind: 'stopped', signal: 'SIGKILL' });
+  return writeReason({ kind: 'exit', code: String(code) });
+}

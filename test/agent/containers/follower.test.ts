@@ -1,0 +1,219 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { Labels } from '../../../src/agent/containers/engine.ts';
+import type { PastChange } from '../../../src/model/history.ts';
+import type { NodeProblem } from '../../../src/model/nodes/node-problems.ts';
+import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
+import { inFile, TestHost } from '../services/test-host.ts';
+import { ScriptedEngine } from './scripted-engine.ts';
+
+let member: Secured;
+let services = 0;
+
+beforeAll(async () => {
+  member = await startSecured();
+});
+
+afterAll(() => member.stop());
+
+/** Starts a host with one container, whose name is also that of its service. */
+async function running(labels: Labels = {}) {
+  const [host, engine, name] = [new TestHost(member), new ScriptedEngine(), `app${++services}`];
+  host.containers = { engine };
+  engine.start(name, labels);
+  await host.start();
+  const read = (path: string) => host.settle().then(() => host.atMember(path));
+  const changes = async (): Promise<PastChange[]> => (await read(`history?service=${name}`)).changes;
+  return {
+    ...{ host, engine, name, read, changes },
+    reasons: async () => (await changes()).flatMap(({ type, reason }) => (type === 'deregistered' ? reason : [])),
+    check: async () => (await read(`health/checks/${name}`))[0],
+    problem: async () => {
+      const problems: NodeProblem[] = (await read('overview')).node_problems ?? [];
+      return problems.find(({ node, kind }) => node === host.config.nodeName && kind === 'refused')?.refusal;
+    },
+  };
+}
+
+describe('the reason for the end of a container', () => {
+  test.each([
+    { how: 'a crash', code: 7, reason: 'exit code 7' },
+    { how: 'a finished job', code: 0, reason: 'exit code 0' },
+    { how: 'a stop with a timeout', event: 'kill', signal: '15', code: 137, reason: 'stopped by SIGTERM' },
+    { how: 'a kill', event: 'kill', signal: '9', code: 137, reason: 'exit code 137' },
+    { how: 'a crash after a reload', event: 'kill', signal: '1', code: 1, reason: 'exit code 1' },
+    { how: 'the event oom', event: 'oom', code: 137, reason: 'out of memory' },
+    { how: 'the flag OOMKilled', state: { OOMKilled: true }, code: 137, reason: 'out of memory' },
+    { how: "Podman's timeout", details: { containerExitCode: '137' }, code: 137, reason: 'stopped by SIGKILL' },
+  ])('is "$reason" after $how', async ({ event, signal = '', code, state, details, reason }) => {
+    const { host, engine, name, reasons } = await running();
+    if (event) engine.emit(name, event, { signal });
+    engine.die(name, code, state, details);
+    expect(await reasons()).toEqual([reason]);
+    expect(await host.listed()).toEqual([]);
+  });
+
+  test('explains the outage, if the container lacked memory', async () => {
+    const { engine, name, read } = await running();
+    engine.die(name, 137, { OOMKilled: true });
+    expect(await read(`why/${name}`)).toMatchObject({
+      summary: expect.stringContaining('ran out of memory'),
+      verdict: { needs_attention: true },
+    });
+  });
+
+  test('is recorded although the container has restarted at once', async () => {
+    const { engine, name, reasons, check } = await running();
+    engine.die(name, 3);
+    engine.start(name);
+    expect(await reasons()).toEqual(['exit code 3']);
+    expect(await check()).toMatchObject({ Status: 'passing' });
+  });
+
+  test('outlasts an outage of the members and a restart of the agent', async () => {
+    const { host, engine, name, reasons } = await running();
+    host.member = null;
+    engine.die(name, 4);
+    engine.containers.clear();
+    await host.settle();
+    host.member = member;
+    await host.restart();
+    expect(await reasons()).toEqual(['exit code 4']);
+  });
+
+  test('is found by the next list if its event is lost', async () => {
+    const { host, engine, name, reasons } = await running();
+    engine.losesEvents = true;
+    engine.die(name, 5);
+    await host.pass(10);
+    expect(await reasons()).toEqual(['exit code 5']);
+  });
+});
+
+test('a container leaves at its stop signal, and returns if it keeps running', async () => {
+  const { host, engine, name } = await running();
+  engine.emit(name, 'kill', { signal: '15' });
+  await host.pass(11);
+  expect(await host.listed()).toEqual([]);
+  await host.pass(2);
+  expect(await host.listed()).toEqual([name]);
+});
+
+test('the check follows the health and the pauses of the container', async () => {
+  const { engine, name, check } = await running();
+  for (const [event, state, Status, words] of [
+    ['start', { Health: { Status: 'starting' } }, 'critical', 'starting'],
+    [
+      'health_status: unhealthy',
+      { Health: { Status: 'unhealthy', Log: [{ Output: 'no disk' }] } },
+      'critical',
+      'no disk',
+    ],
+    ['health_status: healthy', { Health: { Status: 'healthy' } }, 'passing', 'running'],
+    ['pause', { Paused: true }, 'critical', 'paused'],
+  ] as const) {
+    engine.change(name, state);
+    engine.emit(name, event);
+    expect(await check()).toMatchObject({ Status, Output: expect.stringContaining(words) });
+  }
+});
+
+test('an inspection from before its end does not revive a container', async () => {
+  const { host, engine, name, check } = await running();
+  engine.beforeResponse = () => new Promise<void>((resolve) => host.time.after(1_000, resolve));
+  engine.emit(name, 'unpause');
+  await host.settle();
+  engine.die(name, 1);
+  await host.pass(1);
+  expect(await check()).toBeUndefined();
+});
+
+describe('a restart of the agent', () => {
+  test('changes nothing for a container that runs', async () => {
+    const { host, engine, changes } = await running();
+    const before = await changes();
+    engine.beforeResponse = () => new Promise<void>((resolve) => host.time.after(1_000, resolve));
+    await host.restart();
+    await host.pass(40);
+    expect(await changes()).toEqual(before);
+  });
+
+  test('finds why a container has ended meanwhile', async () => {
+    const { host, engine, name, reasons } = await running();
+    await host.services.stop();
+    engine.die(name, 9);
+    await host.start();
+    expect(await reasons()).toEqual(['exit code 9']);
+  });
+
+  test.each([
+    [{ isRebooted: true }, 'the machine was restarted'],
+    [{ containers: undefined }, 'the agent was started without --containers'],
+  ])('with %o restores no container from the disk', async (change, reason) => {
+    const { host, engine, reasons } = await running();
+    engine.beforeResponse = () => Promise.reject(new Error('not started'));
+    await Object.assign(host, change).restart();
+    expect(await reasons()).toEqual([reason]);
+    expect(await host.listed()).toEqual([]);
+  });
+});
+
+test.each([
+  ['fails', () => Promise.reject(new Error('refused'))],
+  ['hangs', () => new Promise(() => {})],
+])('an engine that %s is reported, and its containers stay with a warning', async (_, failure) => {
+  const { host, engine, check, problem } = await running();
+  engine.beforeResponse = failure;
+  await host.pass(15);
+  expect([(await check()).Status, await problem()]).toEqual([
+    'warning',
+    expect.stringContaining('engine does not respond'),
+  ]);
+  engine.beforeResponse = async () => {};
+  await host.pass(10);
+  expect([(await check()).Status, await problem()]).toEqual(['passing', undefined]);
+});
+
+test('a wrong label and a failed inspection are reported, and stop no other container', async () => {
+  const { host, engine, name, problem } = await running({ 'manifest.port': 'eighty\u001b' });
+  engine.beforeResponse = async (id) => id === 'odd' && Promise.reject(new Error('broken'));
+  engine.start('odd');
+  engine.start('sound');
+  await host.pass(1);
+  expect(await problem()).toMatch(new RegExp(`${name} is not registered: .*manifest.port.*odd cannot be inspected`));
+  expect(await host.listed()).toEqual(['sound']);
+  engine.containers.clear();
+  await host.pass(10);
+  expect(await problem()).toBeUndefined();
+});
+
+test("a request can change only the maintenance of a container's service, and a file can replace it", async () => {
+  const { host, name, check, problem } = await running();
+  expect(await host.put('service/register', { Name: name })).toBe(400);
+  for (const path of ['service/deregister/', 'check/deregister/container:', 'check/fail/container:'])
+    expect(await host.put(path + name)).toBe(400);
+  for (const enable of [true, false]) expect(await host.put(`service/maintenance/${name}?enable=${enable}`)).toBe(200);
+  await host.services.reload({ ...host.config, services: [inFile({ Name: name })] });
+  await host.pass(30);
+  expect([await check(), await problem()]).toEqual([undefined, expect.stringContaining('A file has registered')]);
+});
+
+test('the drain of a restart outlasts the container, and keeps the minimum', async () => {
+  const labels = { 'manifest.service': 'guarded', 'manifest.min_up': '1' };
+  const { host, engine, name } = await running(labels);
+  const instances = async () =>
+    (await member.member.registry.list({})).value.instances.filter((each) => each.name === 'guarded');
+  const [own] = await instances();
+  await running(labels);
+  const drain = async (id?: string) =>
+    (await member.ask(adminToken, 'PATCH', `/v1/services/guarded/${id}/maintenance`, { draining: true, restart: true }))
+      .status;
+  expect(await drain(own?.id)).toBe(200);
+  engine.emit(name, 'kill', { signal: '15' });
+  engine.die(name, 0);
+  await host.settle();
+  const [other] = await instances();
+  engine.start(name, labels);
+  await host.settle();
+  expect((await instances()).find(({ id }) => id === own?.id)).toMatchObject({ status: 'up', draining: true });
+  expect(await drain(other?.id)).toBe(409);
+});
