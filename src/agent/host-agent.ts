@@ -18,7 +18,7 @@ import { createForwarding, type Forwarding } from './forwarding.ts';
 import { listenOnAll } from './listening.ts';
 import { serveMetrics } from './metrics.ts';
 import { ownAddressFinder } from './own-address.ts';
-import { HostServices } from './services/host-services.ts';
+import { HostServices, type HostServicesOptions } from './services/host-services.ts';
 import { StartError } from './start-error.ts';
 import { TakeoverStore } from './takeover/takeover.ts';
 import { type RunningWatches, startWatches } from './watches/watches.ts';
@@ -35,6 +35,7 @@ export interface HostAgentOptions {
   readonly dataDirectory: string;
   /** The host names, in lower case, that callers may use besides `localhost` and IP addresses. */
   readonly allowedHosts?: readonly string[];
+  readonly containers?: HostServicesOptions['containers'];
   readonly log: AgentLog;
   readonly environment?: Environment;
 }
@@ -59,6 +60,7 @@ const fixedSettings = {
  * - `services/` runs the health checks of the host, and sends the whole state of an instance to a member with
  *   `PUT /v1/agent/hosted`. The member writes only what differs from the stored instance. The same request restores an
  *   instance that the cluster has lost.
+ * - `containers/` turns the labelled containers of Docker or Podman into services of the host.
  * - `memory/` caches responses, by the request and a hash of the caller's token.
  *
  * `src/model/nodes/nodes.ts` says how the registry stores the host itself.
@@ -114,6 +116,7 @@ export class HostAgent {
       dataDirectory,
       config,
       token,
+      containers: options.containers,
       onReload,
       onLeave,
     });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
-import { HostAgent } from '../../src/agent/host-agent.ts';
+import { HostAgent, type HostAgentOptions } from '../../src/agent/host-agent.ts';
 import { startMember } from '../api/dns/dns-member.ts';
 import { directoryWith } from './config/directories.ts';
 
@@ -14,7 +14,7 @@ export interface WholeAgent {
 }
 
 /** Starts a member and the agent `web-4` in this process. The agent has only the ports that the settings give it. */
-export async function startAgent(settings: object): Promise<WholeAgent> {
+export async function startAgent(settings: object, containers?: HostAgentOptions['containers']): Promise<WholeAgent> {
   const member = await startMember();
   onTestFinished(member.stop);
   const defaults = { node_name: 'web-4', advertise_addr: '127.0.0.1', ports: { http: -1, dns: -1 } };
@@ -24,6 +24,7 @@ export async function startAgent(settings: object): Promise<WholeAgent> {
     urls: [member.url],
     config: await readConfig(),
     readConfig,
+    containers,
     dataDirectory: join(directory, 'data'),
     log: pino({ level: 'silent' }),
   });

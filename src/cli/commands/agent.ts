@@ -29,8 +29,12 @@ export function addAgentCommand(program: Command, io: CommandIo): void {
     new Option('--allowed-hosts <NAME,…>', 'other host names under which programs reach the agent')
       .env('MANIFEST_ALLOWED_HOSTS')
       .default('', 'localhost and IP addresses'),
+    new Option('--containers <SOCKET>', 'register the labelled containers of Docker or Podman at this socket')
+      .env('MANIFEST_AGENT_CONTAINERS')
+      .argParser<string>(once),
+    new Option('--container-variables', "also read registrator's variables, such as SERVICE_NAME"),
     new Option('--log-level <LEVEL>', 'least severe level to log').choices(logLevels).default('info'),
-    new Option('--dry-run', 'show what the files define and what would not work, and start nothing'),
+    new Option('--dry-run', 'show what the files and containers define and what would not work, and start nothing'),
     // The systemd unit runs this before a reload. Unlike a dry run, it accepts settings that the agent only warns about.
     new Option('--check-restart-of <PID>', 'fail if the running agent could not start again').hideHelp(),
   ];
@@ -49,6 +53,7 @@ Examples:
   $ chora-manifest agent --config-dir /etc/consul.d --dry-run
   $ chora-manifest agent --config-dir /etc/consul.d --url http://10.0.0.1:8500,http://10.0.0.2:8500
   $ chora-manifest agent --url https://10.0.0.1:8500 --ca ca.pem --token-file token
+  $ chora-manifest agent --containers /var/run/docker.sock --dry-run
 
 Exit codes:
   0 stopped   1 could not start, or a dry run found something unsupported

@@ -3,7 +3,9 @@ import { isatty } from 'node:tty';
 import { type AgentConfig, ConfigError } from '../../agent/config/agent-config.ts';
 import { dryRunText, problemLines, worksCompletely } from '../../agent/config/dry-run.ts';
 import { readConfiguration } from '../../agent/config/read-configuration.ts';
-import { HostAgent } from '../../agent/host-agent.ts';
+import { containerReport } from '../../agent/containers/dry-run.ts';
+import { SocketEngine } from '../../agent/containers/socket-engine.ts';
+import { HostAgent, type HostAgentOptions } from '../../agent/host-agent.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
 import { addressAtStart } from '../../agent/own-address.ts';
 import { Inventory } from '../../agent/services/inventory.ts';
@@ -30,6 +32,8 @@ export interface AgentFlags {
   readonly dataDir: string;
   readonly node?: string;
   readonly allowedHosts: string;
+  readonly containers?: string;
+  readonly containerVariables?: boolean;
   readonly logLevel: string;
   readonly dryRun?: boolean;
   /** The process id of the running agent, if this process only checks whether that agent could start again. */
@@ -49,10 +53,13 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const ca = flags.ca ? usable('', () => certificatesIn(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
   const allowedHosts = hostNamesOf(flags);
   const dataDirectory = flags.dataDir || '.manifest/agent';
+  const containers = containersOf(flags);
   if (flags.dryRun) {
     const address = await addressAtStart({ config, urls, dataDirectory, log: createLogger('silent', {}, io) });
     io.write(dryRunText({ ...config, address }, report) + (await takeoverText(dataDirectory, config)));
-    if (worksCompletely(config)) return;
+    const found = containers && (await containerReport(containers.engine, { ...containers, nodeAddress: address }));
+    if (found) io.write(found.text);
+    if (worksCompletely(config) && (found?.works ?? true)) return;
     throw new CommandEnded(exitCodes.failure);
   }
   if (urls.length === 0 && !(flags.checkRestartOf && hasUrlArgument(flags.checkRestartOf)))
@@ -77,6 +84,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     readConfig: async () => withProblemsLogged(await configOf(flags)),
     dataDirectory,
     allowedHosts,
+    containers,
     log,
   });
   const signals = watchStopSignals(io.signals, undefined, false);
@@ -140,6 +148,18 @@ function tokenOf({ tokenFile }: AgentFlags): (() => string) | undefined {
   const given = process.env.MANIFEST_AUTH_TOKEN?.trim();
   const token = given && usable('MANIFEST_AUTH_TOKEN: ', () => checkedToken(given));
   return token ? () => token : undefined;
+}
+
+function containersOf({
+  containers,
+  containerVariables: readsVariables = false,
+}: AgentFlags): HostAgentOptions['containers'] {
+  if (containers) {
+    const open = () => new SocketEngine(containers, { readsVariables });
+    return { engine: usable('--containers (or MANIFEST_AGENT_CONTAINERS): ', open), readsVariables };
+  }
+  if (readsVariables) throw new CommandError('--container-variables needs --containers SOCKET', exitCodes.usage);
+  return undefined;
 }
 
 function hostNamesOf({ allowedHosts }: AgentFlags): readonly string[] {

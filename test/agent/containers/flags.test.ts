@@ -1,0 +1,63 @@
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { SocketEngine } from '../../../src/agent/containers/socket-engine.ts';
+import { queryOf } from '../../api/dns/dns-member.ts';
+import { run } from '../../cli/command-line.ts';
+import { freePorts } from '../../process/cluster.ts';
+import { directoryWith } from '../config/directories.ts';
+import { askDns, send, temporaryDirectory } from '../forward/bench.ts';
+import { startAgent } from '../whole-agent.ts';
+import { composed, running, serveEngine } from './served-engine.ts';
+
+const containers = [
+  running('web-1', { 'manifest.service': 'web', ...composed('web', 'db:service_started') }, { '80/tcp': [' 8080'] }),
+  running('db-1', composed('db'), { '5432/tcp': null }, { Env: ['SERVICE_NAME=pg', 'SERVICE_PASSWORD=hunter2'] }),
+  running('odd', { 'manifest.service': 'odd' }, { '80/tcp': [' 80'], '90/tcp': [' 90'] }),
+  running('plain', {}),
+];
+
+function dryRun(...args: string[]): ReturnType<typeof run> {
+  const directory = directoryWith({ 'a.json': { node_name: 'web-4', advertise_addr: '10.0.0.4' } });
+  return run(['agent', '--config-dir', directory, '--dry-run', ...args]);
+}
+
+test('a dry run says what each container would register, and why one would not', async () => {
+  const { code, out } = await dryRun('--containers', (await serveEngine(containers)).address, '--container-variables');
+  expect(code).toBe(1);
+  expect(out.slice(out.indexOf('Container '), -1).split('\n')).toEqual([
+    'Container db-1 registers pg without an address in DNS (port 5432 is not published).',
+    'Container plain is skipped, because it has no label manifest.service.',
+    'Container web-1 registers web at 10.0.0.4:8080 (port 80 is published there).',
+    '  metadata: dependencies=pg',
+    'Container odd cannot register. The label "manifest.port" is missing, and the container has 2 ports. Set it to one of them, such as 80 or 90.',
+  ]);
+});
+
+test('a dry run succeeds only if it can read the engine', async () => {
+  expect((await dryRun('--containers', (await serveEngine()).address)).code).toBe(0);
+  expect(await dryRun('--containers', join(temporaryDirectory(), 'none'))).toMatchObject({
+    code: 1,
+    out: expect.stringContaining('The socket does not exist'),
+  });
+});
+
+test.each([['--container-variables'], ['--containers=ssh://']])('the agent refuses %s', async (flag) => {
+  expect(await dryRun(flag)).toMatchObject({ code: 2, err: expect.stringContaining('--containers') });
+});
+
+test('a container without a published port is listed, but is not in DNS', async () => {
+  const [http = 0, dns = 0] = await freePorts(2);
+  const { address, requests } = await serveEngine(containers);
+  const engine = new SocketEngine(address, { readsVariables: true });
+  const { memberPort } = await startAgent({ ports: { http, dns } }, { engine, readsVariables: true });
+  const passing = async (name: string) => (await send(memberPort, `/v1/health/service/${name}?passing`)).text;
+  await vi.waitFor(async () => {
+    expect(await passing('pg')).toContain('db-1');
+    expect(await passing('web')).toContain('"dependencies":"pg"');
+  }, 15_000);
+  expect((await askDns(dns, queryOf('web.service.consul'))).answers).toMatchObject([{ data: '127.0.0.1' }]);
+  expect((await askDns(dns, queryOf('pg.service.consul'))).answers).toEqual([]);
+  expect((await passing('pg')) + (await send(http, '/v1/agent/services')).text).not.toContain('hunter2');
+  await send(http, '/containers/id-web-1/kill', { method: 'POST' });
+  expect(requests.filter((each) => !each.startsWith('GET ') || each.includes('kill'))).toEqual([]);
+});
