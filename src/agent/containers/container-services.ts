@@ -76,6 +76,29 @@ export class ContainerServices {
     this.#endProblem(id);
   }
 
+  /**
+   * Registers a container that has crashed before any inspection, so that its deregistration can record the reason.
+   * Its check has no result, so it gets no traffic.
+   */
+  async recordCrash(container: InspectedContainer, reason: string): Promise<void> {
+    const { Id: id, Config } = container;
+    // A probe needs a port, which a stopped container has lost.
+    const labels = Object.entries(Config?.Labels ?? {}).filter(([key]) => !key.startsWith('manifest.check.'));
+    try {
+      const all = this.#planned({ ...container, Config: { ...Config, Labels: Object.fromEntries(labels) } });
+      const planned = all.filter((each) => !this.#host.inventory.service(each.id));
+      const next = planned.reduce((inventory, each) => withPlanned(inventory, id, each), this.#host.inventory);
+      await this.#host.adopt(
+        next,
+        planned.map((each) => each.id),
+      );
+    } catch (error) {
+      const fields = { container: containerName(container), reason, cause: errorText(error) };
+      this.#log.warn(fields, 'a container has crashed before it could be registered');
+    }
+    this.end(id, reason);
+  }
+
   noteSilence(cause: string): void {
     if (!this.#problems.has(engineKey))
       this.#beginProblem(engineKey, 'containers', `its container engine does not respond: ${cause}`);
@@ -113,7 +136,7 @@ export class ContainerServices {
     this.#plans.set(container, text);
     for (const { id } of left) this.#log.info({ id, reason }, 'the service of a container is deregistered');
     const changed = [...left, ...planned].map(({ id }) => id);
-    this.#host.adopt(next, changed, reason);
+    void this.#host.adopt(next, changed, reason);
   }
 
   #servicesOf(id: string): readonly OwnedService[] {

@@ -1,4 +1,5 @@
 import type { Environment } from '../../client/calls/environment.ts';
+import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
 import { type Exit, exitIn, isAlive, killedCode, reasonOfEnd, signalName, stopSignalOf } from './states.ts';
@@ -31,6 +32,8 @@ export interface ContainerParts {
 /** What is known about a container between one start and its end. */
 interface Run {
   startedAt?: string | undefined;
+  /** An event has shown the start, but no inspection has shown the container running. */
+  isUnseen?: boolean;
   askedToStopAtMs?: number;
   lackedMemoryAtMs?: number;
   exit?: Exit | undefined;
@@ -47,6 +50,8 @@ export class FollowedContainer {
   #run: Run = {};
   #stopSignal = 'SIGTERM';
   #stopSeconds = defaultStopSeconds;
+  /** The reason of a crash that has ended an unseen run. */
+  #unrecorded: string | undefined;
   #looking: Promise<void> | undefined;
   #cancelTimer = () => {};
 
@@ -67,7 +72,7 @@ export class FollowedContainer {
     else if (action === 'oom') this.#run.lackedMemoryAtMs = nowMs;
     else if (action === 'stop') this.#run.askedToStopAtMs = nowMs;
     else if (action === 'die' || action === 'died') this.#die(exitIn(event));
-    else if (action === 'start') this.#beginRun();
+    else if (action === 'start') this.#beginRun({ isUnseen: !this.#parts.services.containerIds.includes(this.#id) });
     if (!changes.test(action)) return;
     this.version++;
     this.look().catch(this.#parts.onFailure);
@@ -81,7 +86,9 @@ export class FollowedContainer {
 
   /** Removes the services of the container. */
   end(state?: ContainerState): void {
-    this.#parts.services.end(this.#id, this.#reason(state));
+    const reason = this.#reason(state);
+    if (this.#run.isUnseen && isCrashReason(readReason(reason))) this.#unrecorded = reason;
+    this.#parts.services.end(this.#id, reason);
     this.#run = {};
     this.#cancelTimer();
   }
@@ -96,7 +103,13 @@ export class FollowedContainer {
         const { version } = this;
         const container = await this.#parts.inspect(this.#id);
         if (this.#parts.stopped.aborted) return;
-        if (version === this.version) return this.#apply(container);
+        if (version !== this.version) continue;
+        // If the container runs again, its earlier crash must be recorded first.
+        if (!container || !this.#unrecorded) this.#apply(container);
+        const reason = this.#unrecorded;
+        this.#unrecorded = undefined;
+        if (!container || !reason) return;
+        await this.#parts.services.recordCrash(container, reason);
       }
     } finally {
       this.#looking = undefined;
@@ -116,12 +129,13 @@ export class FollowedContainer {
     const { StartedAt } = container.State;
     if (this.#run.exit || (this.#run.startedAt ?? StartedAt) !== StartedAt) this.#beginRun();
     this.#run.startedAt = StartedAt;
-    if (!this.#run.isStopping) this.#parts.services.put(container);
+    this.#run.isUnseen = false;
+    if (!this.#run.isStopping && !this.#unrecorded) this.#parts.services.put(container);
   }
 
-  #beginRun(): void {
+  #beginRun(run: Run = {}): void {
     if (this.#run.exit) this.end();
-    this.#run = {};
+    this.#run = run;
     this.#cancelTimer();
   }
 

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Labels } from '../../../src/agent/containers/engine.ts';
 import type { PastChange } from '../../../src/model/history.ts';
@@ -67,6 +68,18 @@ describe('the reason for the end of a container', () => {
     engine.start(name);
     expect(await reasons()).toEqual(['exit code 3']);
     expect(await check()).toMatchObject({ Status: 'passing' });
+  });
+
+  test('is recorded although the container has crashed before any inspection', async () => {
+    const { engine, name, reasons, changes, check } = await running();
+    engine.die(name, 0);
+    await reasons();
+    engine.beforeResponse = () => setImmediate();
+    engine.start(name);
+    engine.die(name, 2);
+    await expect.poll(reasons).toEqual(['exit code 2', 'exit code 0']);
+    expect((await changes()).slice(0, 2).map(({ record }) => record.status)).not.toContain('up');
+    expect(await check()).toBeUndefined();
   });
 
   test('outlasts an outage of the members and a restart of the agent', async () => {
