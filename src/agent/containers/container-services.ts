@@ -1,7 +1,8 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
+import { endpointText } from '../../model/endpoints.ts';
 import { maxCauseCharacters, type RefusedService } from '../../model/nodes/refused-services.ts';
-import type { Result } from '../services/check-runner.ts';
+import type { Probe, Result } from '../services/check-runner.ts';
 import { isEngineCheck, type OwnedService, readCheck, readService } from '../services/definitions.ts';
 import type { Host } from '../services/host.ts';
 import type { Inventory } from '../services/inventory.ts';
@@ -22,6 +23,13 @@ const engineKey = '';
 
 /** With a warning, an instance stays in DNS, but does not count towards a minimum. */
 const unconfirmed: Result = { status: 'warning', output: 'The engine does not say whether the container runs' };
+
+const unreachable: Result = {
+  status: 'critical',
+  output: 'The engine is silent, and the port of the container is closed',
+};
+
+type Planned = PlannedService & { readonly usesTcp: boolean };
 
 export type ContainerHost = Pick<
   Host,
@@ -105,6 +113,29 @@ export class ContainerServices {
     for (const service of this.#host.inventory.record.services) this.#doubt(service);
   }
 
+  /**
+   * Tests the ports of the services that the engine has left in doubt, because containers often end with their engine.
+   * It tests only the node's own address, because the agent may have no route to any other.
+   */
+  async probeDoubted(probe: Probe, signal: AbortSignal): Promise<void> {
+    const { inventory, node } = this.#host;
+    const probing = inventory.checks.filter(isEngineCheck).map(async (check) => {
+      const service = inventory.service(check.serviceId);
+      const isDoubted = () => [unconfirmed.output, unreachable.output].includes(this.#host.resultOf(check).output);
+      if (!service?.usesTcp || (service.address || node.address) !== node.address || !isDoubted()) return;
+      const options = {
+        ...check.options,
+        type: 'tcp',
+        target: endpointText({ host: node.address, port: service.port }),
+        timeout: 2,
+      } as const;
+      const result = await probe({ ...check, kind: 'tcp', options }, signal);
+      if (result && !signal.aborted && isDoubted())
+        this.#report(service, result.status === 'critical' ? unreachable : unconfirmed);
+    });
+    await Promise.all(probing);
+  }
+
   endSilence(): void {
     if (this.#endProblem(engineKey)) this.#log.info({}, 'the container engine responds again');
   }
@@ -115,18 +146,20 @@ export class ContainerServices {
     for (const service of this.#servicesOf(id)) this.#doubt(service);
   }
 
-  #planned(container: InspectedContainer): readonly PlannedService[] {
+  #planned(container: InspectedContainer): readonly Planned[] {
     const plan = planOf(container, {
       nodeAddress: this.#host.node.address,
       readsVariables: this.#readsVariables,
       namesOf: this.#names.namesOf,
     });
     if (plan.kind === 'wrong') throw new Error(plan.problem);
-    return plan.kind === 'services' ? plan.services : [];
+    return plan.kind === 'services'
+      ? plan.services.map((each) => ({ ...each, usesTcp: hasTcpPort(container, each) }))
+      : [];
   }
 
   /** Gives a container exactly these services. If it throws, nothing has changed. */
-  #define(container: string, planned: readonly PlannedService[], reason: string = plainReasons.changed): void {
+  #define(container: string, planned: readonly Planned[], reason: string = plainReasons.changed): void {
     const [before, text] = [this.#servicesOf(container), JSON.stringify(planned)];
     if (before.length === planned.length && (planned.length === 0 || this.#plans.get(container) === text)) return;
     const left = before.filter(({ id }) => !planned.some((each) => each.id === id));
@@ -178,7 +211,17 @@ export class ContainerServices {
   }
 }
 
-function withPlanned(inventory: Inventory, container: string, { id, body }: PlannedService): Inventory {
+function hasTcpPort({ Config, NetworkSettings }: InspectedContainer, { body }: PlannedService): boolean {
+  const published = Object.entries(NetworkSettings?.Ports ?? {}).flatMap(
+    ([key, bindings]) => (key.endsWith('/tcp') && bindings) || [],
+  );
+  return (
+    published.some(({ HostPort }) => Number(HostPort) === body.Port) ||
+    `${body.Port}/tcp` in (Config?.ExposedPorts ?? {})
+  );
+}
+
+function withPlanned(inventory: Inventory, container: string, { id, body, usesTcp }: Planned): Inventory {
   const holder = inventory.service(id);
   if (holder && !holder.container) {
     const origin = holder.isFromFile ? 'A file' : 'A program';
@@ -187,5 +230,8 @@ function withPlanned(inventory: Inventory, container: string, { id, body }: Plan
   const origin = { isFromFile: false, container };
   const { service, checks } = readService(body, origin);
   const ofEngine = { ID: `container:${id}`, Name: 'Container', ServiceID: id, TTL: `${compareSeconds}s` };
-  return inventory.withService({ service, checks: [readCheck(ofEngine, origin), ...checks] }, false);
+  return inventory.withService(
+    { service: { ...service, usesTcp }, checks: [readCheck(ofEngine, origin), ...checks] },
+    false,
+  );
 }

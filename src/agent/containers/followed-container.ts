@@ -2,7 +2,7 @@ import type { Environment } from '../../client/calls/environment.ts';
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
-import { type Exit, exitIn, isAlive, killedCode, reasonOfEnd, signalName, stopSignalOf } from './states.ts';
+import { exitCodeIn, isAlive, killedCode, reasonOfEnd, signalName, stopSignalOf } from './states.ts';
 
 /** The time that both engines give a container between its stop signal and SIGKILL, unless it has its own. */
 const defaultStopSeconds = 10;
@@ -24,6 +24,7 @@ export interface ContainerParts {
   readonly environment: Environment;
   readonly services: ContainerServices;
   readonly stopped: AbortSignal;
+  hidesStops(): boolean;
   inspect(id: string): Promise<InspectedContainer | null>;
   /** An inspection that an event has caused has failed. */
   onFailure(): void;
@@ -36,7 +37,7 @@ interface Run {
   isUnseen?: boolean;
   askedToStopAtMs?: number;
   lackedMemoryAtMs?: number;
-  exit?: Exit | undefined;
+  exitCode?: number | undefined;
   /** The container stays unregistered while it shuts down. */
   isStopping?: boolean;
 }
@@ -71,7 +72,7 @@ export class FollowedContainer {
     if (action === 'kill' && signal && signalName(signal) === this.#stopSignal) this.#beginStop(nowMs);
     else if (action === 'oom') this.#run.lackedMemoryAtMs = nowMs;
     else if (action === 'stop') this.#run.askedToStopAtMs = nowMs;
-    else if (action === 'die' || action === 'died') this.#die(exitIn(event));
+    else if (action === 'die' || action === 'died') this.#die(exitCodeIn(event));
     else if (action === 'start') this.#beginRun({ isUnseen: !this.#parts.services.containerIds.includes(this.#id) });
     if (!changes.test(action)) return;
     this.version++;
@@ -127,14 +128,14 @@ export class FollowedContainer {
       return;
     }
     const { StartedAt } = container.State;
-    if (this.#run.exit || (this.#run.startedAt ?? StartedAt) !== StartedAt) this.#beginRun();
+    if (this.#run.exitCode !== undefined || (this.#run.startedAt ?? StartedAt) !== StartedAt) this.#beginRun();
     this.#run.startedAt = StartedAt;
     this.#run.isUnseen = false;
     if (!this.#run.isStopping && !this.#unrecorded) this.#parts.services.put(container);
   }
 
   #beginRun(run: Run = {}): void {
-    if (this.#run.exit) this.end();
+    if (this.#run.exitCode !== undefined) this.end();
     this.#run = run;
     this.#cancelTimer();
   }
@@ -149,19 +150,20 @@ export class FollowedContainer {
     });
   }
 
-  #die(exit: Exit | undefined): void {
-    this.#run.exit = exit;
-    if (exit && exit.code !== killedCode) this.end();
+  #die(code: number | undefined): void {
+    this.#run.exitCode = code;
+    if (code !== undefined && code !== killedCode) this.end();
     else this.#after(inspectionMs, () => this.end());
   }
 
   #reason(state?: ContainerState): string {
-    const { exit, askedToStopAtMs, lackedMemoryAtMs } = this.#run;
+    const { exitCode, askedToStopAtMs, lackedMemoryAtMs } = this.#run;
     const isWithin = (atMs: number | undefined, durationMs: number) =>
       atMs !== undefined && this.#parts.environment.monotonicMs() - atMs < durationMs;
     const wasAskedToStop = isWithin(askedToStopAtMs, longestStopMs);
     const lackedMemory = isWithin(lackedMemoryAtMs, memoryMs);
-    return reasonOfEnd({ exit, wasAskedToStop, lackedMemory }, state, this.#stopSignal);
+    const hidesStops = this.#parts.hidesStops();
+    return reasonOfEnd({ exitCode, hidesStops, wasAskedToStop, lackedMemory }, state, this.#stopSignal);
   }
 
   #after(delayMs: number, callback: () => void): void {

@@ -2,12 +2,14 @@
 
 import { errorText } from '../../base/text/error-text.ts';
 import { type Environment, sleep } from '../../client/calls/environment.ts';
+import type { Probe } from '../services/check-runner.ts';
+import type { HostParts } from '../services/host.ts';
 import { untilAborted } from '../services/member-calls.ts';
-import type { Log } from '../services/problems.ts';
 import { type ContainerHost, ContainerServices, compareSeconds } from './container-services.ts';
 import type { Engine, EngineEvent, ListedContainer } from './engine.ts';
 import { FollowedContainer } from './followed-container.ts';
 import { mayRegister } from './plan.ts';
+import { isOfPodman } from './states.ts';
 
 export interface ContainerOptions {
   readonly engine: Engine;
@@ -23,6 +25,7 @@ const pollMs = 5_000;
 
 /** An engine counts as silent after it has given no list for this long, so that a quick restart changes nothing. */
 const silenceMs = 5_000;
+const probeMs = 4_000;
 
 /** The list hides some changes, such as Podman's health status, so every so many lists all containers are inspected. */
 const listsPerInspection = 3;
@@ -36,6 +39,7 @@ export class Follower {
   readonly #engine: Engine;
   readonly #readsVariables: boolean;
   readonly #environment: Environment;
+  readonly #probe: Probe;
   readonly #stopped: AbortSignal;
   readonly #services: ContainerServices;
   readonly #followed = new Map<string, FollowedContainer>();
@@ -43,13 +47,17 @@ export class Follower {
   /** How each container was listed before its latest inspection. */
   readonly #inspectedAs = new Map<string, string>();
   #lists = 0;
+  #isPodman = false;
   #failure: string | undefined;
-  #cancelSilence: (() => void) | undefined;
+  /** It is aborted when the expected list arrives. */
+  #expectation: AbortController | undefined;
   #subscription: AbortController | undefined;
   /** It is aborted to compare the list before its time. */
   #pause = new AbortController();
 
-  constructor(options: ContainerOptions, host: ContainerHost, environment: Environment, log: Log) {
+  constructor(options: ContainerOptions, host: ContainerHost, parts: Pick<HostParts, 'environment' | 'log' | 'probe'>) {
+    const { environment, log, probe } = parts;
+    this.#probe = probe;
     this.#engine = options.engine;
     this.#readsVariables = options.readsVariables ?? false;
     this.#environment = environment;
@@ -60,12 +68,11 @@ export class Follower {
   /** Runs until the host stops, and never rejects. */
   async run(): Promise<void> {
     this.#stopped.addEventListener('abort', () => {
-      for (const each of [this.#pause, this.#subscription, ...this.#requests]) each?.abort();
+      for (const each of [this.#pause, this.#subscription, this.#expectation, ...this.#requests]) each?.abort();
       for (const container of this.#followed.values()) container.release();
-      this.#cancelSilence?.();
     });
     while (!this.#stopped.aborted) {
-      this.#expectList();
+      if (!this.#expectation) void this.#expectList();
       this.#pause = new AbortController();
       try {
         if (!this.#subscription) await this.#subscribe().catch(() => {});
@@ -83,11 +90,16 @@ export class Follower {
     }
   }
 
-  #expectList(): void {
-    this.#cancelSilence ??= this.#environment.after(silenceMs, () => {
+  async #expectList(): Promise<void> {
+    this.#expectation = new AbortController();
+    const { signal } = this.#expectation;
+    await sleep(this.#environment, silenceMs, signal);
+    while (!signal.aborted) {
       this.#inspectedAs.clear();
       this.#services.noteSilence(this.#failure ?? `It has sent no list for ${silenceMs / 1_000} s.`);
-    });
+      await this.#services.probeDoubted(this.#probe, signal);
+      await sleep(this.#environment, probeMs, signal);
+    }
   }
 
   async #subscribe(): Promise<void> {
@@ -109,7 +121,8 @@ export class Follower {
       if (signal.aborted || this.#stopped.aborted) return;
       const { ID: id, Attributes: labels } = event.Actor ?? {};
       if (!id || (event.Type ?? 'container') !== 'container') continue;
-      // Podman omits the labels in some events.
+      this.#isPodman = isOfPodman(event);
+      // An engine need not send the labels with its events.
       const matters = this.#followed.has(id) || event.Action === 'start' || mayRegister(labels, this.#readsVariables);
       this.#inspectedAs.delete(id);
       if (matters) this.#container(id).take(event);
@@ -170,6 +183,7 @@ export class Follower {
         services: this.#services,
         stopped: this.#stopped,
         inspect: (each) => this.#inspect(each),
+        hidesStops: () => this.#isPodman,
         onFailure: () => this.#pause.abort(),
       });
     this.#followed.set(id, container);
@@ -178,8 +192,8 @@ export class Follower {
 
   async #list(): Promise<readonly ListedContainer[]> {
     const listed = await this.#ask((signal) => this.#engine.list(signal));
-    this.#cancelSilence?.();
-    this.#cancelSilence = undefined;
+    this.#expectation?.abort();
+    this.#expectation = undefined;
     this.#failure = undefined;
     this.#services.endSilence();
     return listed;

@@ -19,15 +19,11 @@ export const plainReasons = {
   disabled: 'the agent was started without --containers',
 } as const;
 
-export interface Exit {
-  readonly code: number;
-  /** Whether a request to stop the container would have been noticed. */
-  readonly showsRequests: boolean;
-}
-
 /** What the events have shown about one run of a container. */
 export interface Witnessed {
-  readonly exit?: Exit | undefined;
+  readonly exitCode: number | undefined;
+  /** Whether the engine stops containers without announcing it. */
+  readonly hidesStops: boolean;
   readonly wasAskedToStop: boolean;
   readonly lackedMemory: boolean;
 }
@@ -57,11 +53,16 @@ export function stopSignalOf({ Config }: InspectedContainer): string {
   return signalName(Config?.StopSignal || 'SIGTERM');
 }
 
-/** Reads the event `die`. Only Podman sends `containerExitCode`, and it does not announce every stop. */
-export function exitIn({ Actor }: EngineEvent): Exit | undefined {
+/** Only the events of Podman have this attribute, and Podman does not announce every stop. */
+export function isOfPodman({ Actor }: EngineEvent): boolean {
+  return Actor?.Attributes?.containerExitCode !== undefined;
+}
+
+/** Reads the event `die`. */
+export function exitCodeIn({ Actor }: EngineEvent): number | undefined {
   const { exitCode, containerExitCode } = Actor?.Attributes ?? {};
   const code = Number.parseInt(exitCode ?? containerExitCode ?? '', 10);
-  return Number.isNaN(code) ? undefined : { code, showsRequests: containerExitCode === undefined };
+  return Number.isNaN(code) ? undefined : code;
 }
 
 /**
@@ -69,15 +70,14 @@ export function exitIn({ Actor }: EngineEvent): Exit | undefined {
  * @param state the state after the end, unless the container is gone or runs again
  */
 export function reasonOfEnd(witnessed: Witnessed, state: ContainerState | undefined, stopSignal: string): string {
-  const { exit, wasAskedToStop, lackedMemory } = witnessed;
-  const code = exit?.code ?? state?.ExitCode;
+  const { exitCode, hidesStops, wasAskedToStop, lackedMemory } = witnessed;
+  const code = exitCode ?? state?.ExitCode;
   const stopped = writeReason({ kind: 'stopped', signal: stopSignal });
   if (state?.Status === 'stopping' || code === signalBase + (signals[stopSignal] ?? Number.NaN)) return stopped;
   if (code !== 0 && (lackedMemory || state?.OOMKilled)) return writeReason({ kind: 'out-of-memory' });
-  if (wasAskedToStop && (!code || code === killedCode || !exit?.showsRequests)) return stopped;
+  if (wasAskedToStop && (!code || code === killedCode || hidesStops)) return stopped;
   if (code === undefined) return plainReasons.gone;
-  // A stop that runs into its timeout ends with SIGKILL, so this code alone proves no crash.
-  if (code === killedCode && !exit?.showsRequests && !state?.Restarting)
-    return writeReason({ kind: 'stopped', signal: 'SIGKILL' });
+  // A stop that runs into its timeout ends with SIGKILL, so with Podman this code proves no crash.
+  if (code === killedCode && hidesStops) return writeReason({ kind: 'stopped', signal: 'SIGKILL' });
   return writeReason({ kind: 'exit', code: String(code) });
 }

@@ -51,7 +51,7 @@ export class HostServices {
     const members = new MemberCalls(link, environment);
     const followsContainers = options.containers !== undefined;
     const host = new Host({ members, environment, log, store, probe, token, findAddress, followsContainers }, config);
-    this.#follower = options.containers && new Follower(options.containers, host, environment, log);
+    this.#follower = options.containers && new Follower(options.containers, host, { environment, log, probe });
     this.#host = host;
     this.#endpoints = [
       ...writeEndpoints(host),

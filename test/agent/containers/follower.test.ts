@@ -16,16 +16,23 @@ beforeAll(async () => {
 
 afterAll(() => member.stop());
 
-/** Starts a host with one container, whose name is also that of its service. */
+/** Starts a host with the token of its node and one container, whose name is also that of its service. */
 async function running(labels: Labels = {}) {
   const [host, engine, name] = [new TestHost(member), new ScriptedEngine(), `app${++services}`];
   host.containers = { engine };
+  const node = host.config.nodeName;
+  host.config = { ...host.config, tokens: { agent: await member.create(node, { node, write: ['*'] }) } };
+  const port = { isOpen: true };
+  host.probe = async ({ options }) => ({
+    status: port.isOpen && options.target === '10.0.0.7:20001' ? 'passing' : 'critical',
+    output: '',
+  });
   engine.start(name, labels);
   await host.start();
   const read = (path: string) => host.settle().then(() => host.atMember(path));
   const changes = async (): Promise<PastChange[]> => (await read(`history?service=${name}`)).changes;
   return {
-    ...{ host, engine, name, read, changes },
+    ...{ host, engine, name, port, read, changes },
     reasons: async () => (await changes()).flatMap(({ type, reason }) => (type === 'deregistered' ? reason : [])),
     check: async () => (await read(`health/checks/${name}`))[0],
     problem: async () => {
@@ -93,12 +100,16 @@ describe('the reason for the end of a container', () => {
     expect(await reasons()).toEqual(['exit code 4']);
   });
 
-  test('is found by the next list if its event is lost', async () => {
+  test.each([
+    ['Docker', {}, 'exit code 137'],
+    ['Podman', { containerExitCode: '0' }, 'stopped by SIGKILL'],
+  ])('is found by the next list if an event of %s is lost', async (_, details, reason) => {
     const { host, engine, name, reasons } = await running();
+    engine.emit('other', 'create', details);
     engine.losesEvents = true;
-    engine.die(name, 5);
+    engine.die(name, 137);
     await host.pass(10);
-    expect(await reasons()).toEqual(['exit code 5']);
+    expect(await reasons()).toEqual([reason]);
   });
 });
 
@@ -173,18 +184,24 @@ describe('a restart of the agent', () => {
 test.each([
   ['fails', () => Promise.reject(new Error('refused'))],
   ['hangs', () => new Promise(() => {})],
-])('an engine that %s is reported, and its containers stay with a warning', async (_, failure) => {
-  const { host, engine, check, problem } = await running();
-  engine.beforeResponse = failure;
-  await host.pass(15);
-  expect([(await check()).Status, await problem()]).toEqual([
-    'warning',
-    expect.stringContaining('engine does not respond'),
-  ]);
-  engine.beforeResponse = async () => {};
-  await host.pass(10);
-  expect([(await check()).Status, await problem()]).toEqual(['passing', undefined]);
-});
+])(
+  'an engine that %s is reported, and its containers stay with a warning while their port is open',
+  async (_, failure) => {
+    const { host, engine, port, check, problem } = await running();
+    engine.beforeResponse = failure;
+    await host.pass(15);
+    expect([(await check()).Status, await problem()]).toEqual([
+      'warning',
+      expect.stringContaining('engine does not respond'),
+    ]);
+    port.isOpen = false;
+    await host.pass(4);
+    expect(await check()).toMatchObject({ Status: 'critical' });
+    engine.beforeResponse = async () => {};
+    await host.pass(10);
+    expect([(await check()).Status, await problem()]).toEqual(['passing', undefined]);
+  },
+);
 
 test('a wrong label and a failed inspection are reported, and stop no other container', async () => {
   const { host, engine, name, problem } = await running({ 'manifest.port': 'eighty\u001b' });
@@ -201,6 +218,7 @@ test('a wrong label and a failed inspection are reported, and stop no other cont
 
 test("a request can change only the maintenance of a container's service, and a file can replace it", async () => {
   const { host, name, check, problem } = await running();
+  await host.services.reload({ ...host.config, tokens: { default: adminToken } });
   expect(await host.put('service/register', { Name: name })).toBe(400);
   for (const path of ['service/deregister/', 'check/deregister/container:', 'check/fail/container:'])
     expect(await host.put(path + name)).toBe(400);

@@ -3,6 +3,7 @@ import { onTestFinished } from 'vitest';
 import type { Body } from '../../../src/agent/config/agent-config.ts';
 import type { ContainerOptions } from '../../../src/agent/containers/follower.ts';
 import { type MemberLink, type MemberRequest, NoMemberError } from '../../../src/agent/member-link.ts';
+import type { Probe } from '../../../src/agent/services/check-runner.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
 import { DiskStore } from '../../../src/agent/services/store.ts';
@@ -34,6 +35,7 @@ export class TestHost {
   /** The address of the machine, if it is not that of the configuration. `null` stands for none. */
   address: string | null | undefined;
   containers: ContainerOptions | undefined;
+  probe: Probe | undefined;
   services!: HostServices;
 
   constructor(member: Secured | null, config: Partial<HostConfig> = {}) {
@@ -61,6 +63,7 @@ export class TestHost {
       ...{ link: this.#link, environment: this.time, log, dataDirectory: this.directory.path, config: this.config },
       onReload: () => this.services.reload(this.config),
       onLeave() {},
+      ...(this.probe && { probe: this.probe }),
       containers: this.containers,
       findAddress: async () => (this.address === undefined ? this.config.address : this.address),
       store: {
