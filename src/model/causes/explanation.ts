@@ -12,7 +12,7 @@ export interface WhyQuery {
 /**
  * The recorded cause of an outage:
  *
- * - `crash`: the process ended with an exit code other than 0, by a signal, or by an uncaught exception.
+ * - `crash`: the process ended with an exit code other than 0, by a signal, by an uncaught exception, or for lack of memory.
  * - `release`: the instances failed soon after a new version had registered.
  * - `check`: a health check failed.
  * - `dependency`: a service on which this service depends failed first.
