@@ -27,16 +27,25 @@ const pollMs = 5_000;
 const silenceMs = 5_000;
 const probeMs = 4_000;
 
-/** The list hides some changes, such as Podman's health status, so every so many lists all containers are inspected. */
-const listsPerInspection = 3;
+/**
+ * The list hides some changes, such as Podman's health status. So each list also repeats this many of the oldest
+ * inspections, which keeps the work at rest small on a host with many containers.
+ */
+const repeatedInspections = 16;
 
 const parallelInspections = 4;
 
 const hasEnded = ({ State = '' }: ListedContainer): boolean =>
   ['created', 'exited', 'stopped', 'dead', 'removing', 'restarting'].includes(State);
 
+/** A growing uptime is no change. An uptime of seconds stays in the text, because it shows a restart. */
+function summaryOf({ State, Status = '', Names }: ListedContainer): string {
+  return `${State} ${Status.replace(/\d+ (minutes|hours|days)/, '')} ${Names}`;
+}
+
 export class Follower {
   readonly #engine: Engine;
+  readonly #host: ContainerHost;
   readonly #readsVariables: boolean;
   readonly #environment: Environment;
   readonly #probe: Probe;
@@ -46,7 +55,6 @@ export class Follower {
   readonly #requests = new Set<AbortController>();
   /** How each container was listed before its latest inspection. */
   readonly #inspectedAs = new Map<string, string>();
-  #lists = 0;
   #isPodman = false;
   #failure: string | undefined;
   /** It is aborted when the expected list arrives. */
@@ -59,6 +67,7 @@ export class Follower {
     const { environment, log, probe } = parts;
     this.#probe = probe;
     this.#engine = options.engine;
+    this.#host = host;
     this.#readsVariables = options.readsVariables ?? false;
     this.#environment = environment;
     this.#stopped = host.stopped;
@@ -142,9 +151,11 @@ export class Follower {
       },
     );
     const running = new Map(
-      listed.filter((each) => !hasEnded(each)).map((each) => [each.Id, `${each.State} ${each.Status} ${each.Names}`]),
+      listed
+        .filter((each) => !hasEnded(each))
+        .map((each) => [each.Id, `${summaryOf(each)} ${this.#host.node.address}`]),
     );
-    if (++this.#lists % listsPerInspection === 0) this.#inspectedAs.clear();
+    for (const id of [...this.#inspectedAs.keys()].slice(0, repeatedInspections)) this.#inspectedAs.delete(id);
     const changed = [...running.keys()].filter((id) => this.#inspectedAs.get(id) !== running.get(id));
     // Those that have ended come first, because they still get traffic.
     const ended = this.#services.containerIds.filter((id) => !running.has(id));
