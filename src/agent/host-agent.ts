@@ -191,6 +191,7 @@ export class HostAgent {
     return this.#inTurn(async () => {
       if (this.#isStopped) throw new Error('The agent is stopping.');
       const [old, read] = [this.#config, await readConfig()];
+      if (old.httpsPort !== null && read.httpsError) throw read.httpsError;
       const fixed = Object.keys(fixedSettings) as (keyof typeof fixedSettings)[];
       const config: AgentConfig = { ...read, ...Object.fromEntries(fixed.map((name) => [name, old[name]])) };
       await this.#services.reload(config);

@@ -86,8 +86,20 @@ test.each([
   [{ verify_incoming: true }, 'Set ca_file or ca_path'],
   [{ tls: { https: { verify_incomming: true } } }, 'Did you mean "tls.https.verify_incoming"'],
   [{ key_file: '/no/such/key' }, 'key_file must name PEM data'],
-])('HTTPS is refused with %j', async (settings, text) => {
-  await expect(configOf({ 'a.json': { ports: { https: 8501 }, ...identity().files, ...settings } })).rejects.toThrow(
-    text,
-  );
+])('an agent with only HTTPS is refused with %j', async (settings, text) => {
+  await expect(
+    configOf({ 'a.json': { ports: { http: -1, https: 8501 }, ...identity().files, ...settings } }),
+  ).rejects.toThrow(text);
+});
+
+test('while HTTP is on, an unusable certificate turns only HTTPS off', async () => {
+  const config = await configOf({ 'a.json': { ports: { https: 8501 }, cert_file: '/no/cert', key_file: '/no/key' } });
+  const notSupported = [{ text: expect.stringMatching(/^ports.https stays closed.*cert_file must name PEM data/) }];
+  expect(config).toMatchObject({ httpPort: 8500, httpsPort: null, tls: null, notSupported });
+});
+
+test('a reload that an open HTTPS port cannot follow fails, also while HTTP is on', async () => {
+  const [http, https] = await freePorts(2);
+  const { reloadWith } = await startAgent({ ports: { http, https }, ...identity().files });
+  await expect(reloadWith({ verify_incoming: true })).rejects.toThrow('Set ca_file or ca_path');
 });

@@ -12,8 +12,8 @@ export function domainOf(settings: Settings, name: 'domain' | 'alt_domain'): str
   throw settings.error(name, `${name} must have a DNS name such as "consul".`);
 }
 
-/** Reads the block `dns_config`, and adds to `notSupported` the values that the agent cannot honour. */
-export function dnsConfigOf(settings: Settings, notSupported: Remark[]): DnsConfig {
+/** Reads the block `dns_config`, and adds to `warnings` the values that the agent cannot honour. */
+export function dnsConfigOf(settings: Settings, warnings: Remark[]): DnsConfig {
   const [stale, ofNodes, ofServices] = [
     'dns_config.allow_stale',
     'dns_config.node_ttl',
@@ -21,7 +21,7 @@ export function dnsConfigOf(settings: Settings, notSupported: Remark[]): DnsConf
   ] as const;
   if (!settings.flag(stale, true)) {
     const text = `${stale} = false has no effect. A member answers DNS queries from its own copy of the registry.`;
-    notSupported.push({ ...settings.placeOf(stale), text });
+    warnings.push({ ...settings.placeOf(stale), text });
   }
   const nodeTtl = settings.text(ofNodes);
   const serviceTtls = settings

@@ -6,17 +6,33 @@ import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { errorText } from '../../base/text/error-text.ts';
 import { listenAddresses } from './addresses.ts';
-import type { AgentConfig, AgentTls, Remark } from './agent-config.ts';
+import { type AgentConfig, type AgentTls, ConfigError, type Remark } from './agent-config.ts';
 import type { Machine } from './machine.ts';
 import { httpsSettings, type ReadSetting, type TlsKey } from './setting-table.ts';
 import type { Settings } from './settings.ts';
 
-type Https = Pick<AgentConfig, 'httpsAddresses' | 'httpsPort' | 'tls'>;
+type Https = Pick<AgentConfig, 'httpsAddresses' | 'httpsPort' | 'httpsError' | 'tls'>;
 
 export const noHttps: Https = { httpsAddresses: [], httpsPort: null, tls: null };
 
-/** @throws ConfigError */
-export function httpsOf(settings: Settings, machine: Machine, notSupported: Remark[], warnings: Remark[]): Https {
+/** While HTTP is on, an HTTPS port that cannot work is only reported. @throws ConfigError */
+export function httpsOf(
+  settings: Settings,
+  machine: Machine,
+  hasHttp: boolean,
+  notSupported: Remark[],
+  warnings: Remark[],
+): Https {
+  try {
+    return readHttps(settings, machine, notSupported, warnings);
+  } catch (error) {
+    if (!(error instanceof ConfigError && hasHttp && settings.has('ports.https'))) throw error;
+    notSupported.push({ ...settings.placeOf('ports.https'), text: `ports.https stays closed. ${error.message}` });
+    return { ...noHttps, httpsError: error };
+  }
+}
+
+function readHttps(settings: Settings, machine: Machine, notSupported: Remark[], warnings: Remark[]): Https {
   const remark = (name: ReadSetting, text: string) => ({ ...settings.placeOf(name), text: `${name} ${text}` });
   const httpsPort = settings.port('ports.https', -1);
   const verifying = verifyingSetting(settings);

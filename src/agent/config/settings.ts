@@ -22,6 +22,7 @@ interface Setting {
 export class Settings {
   readonly notNeeded: string[] = [];
   readonly notSupported: Remark[] = [];
+  readonly warnings: Remark[] = [];
   /** Has all values of a name, in the order of the files. */
   readonly #values = new Map<string, Setting[]>();
 
@@ -115,7 +116,9 @@ export class Settings {
     const meant = reason ? null : nearestName(name, [...readSettings, ...settingBlocks], name.length > 5 ? 2 : 1);
     const isKnown = notNeededSettings.includes(name);
     if (meant && !isKnown) throw errorAt(place, `Consul has no setting "${name}". Did you mean "${meant}"?`);
-    if (reason && !isOff(value)) this.notSupported.push({ ...place, text: `${name} has no effect. ${reason}` });
+    // DNS works without the settings that tune it, so they must not fail a dry run.
+    const remarks = name.startsWith('dns_config.') ? this.warnings : this.notSupported;
+    if (reason && !isOff(value)) remarks.push({ ...place, text: `${name} has no effect. ${reason}` });
     else if (
       reason ||
       isKnown ||
@@ -123,7 +126,7 @@ export class Settings {
     ) {
       this.notNeeded.push(name);
     } else {
-      this.notSupported.push({
+      remarks.push({
         ...place,
         text: `"${name}" is no known setting of Consul, and has no effect. It is probably a typo.`,
       });

@@ -3,7 +3,7 @@ import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import dnsPacket from 'dns-packet';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { dryRunText } from '../../../src/agent/config/dry-run.ts';
+import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
 import { decode, queryOf, startMember } from '../../api/dns/dns-member.ts';
 import { startWithRegions } from '../../api/dns/region-member.ts';
 import { call } from '../../process/rest.ts';
@@ -138,13 +138,14 @@ test('the agent warns once of a member that ignores only_passing', async () => {
   }
 });
 
-test('the dry run names each setting of dns_config that has no effect', async () => {
+test('the dry run names each setting of dns_config that has no effect, and succeeds', async () => {
   const config = await configOf({
     'a.hcl': `dns_config { only_passing = true, node_ttl = "1s", allow_stale = false, soa { min_ttl = 60 }
-      recursor_timeout = "5s", use_cache = true, colour = "red" }`,
+      recursor_timeout = "5s", udp_answer_limit = 3, use_cache = true, colour = "red" }`,
   });
-  const named = dryRunText(config).match(/(?<=Not supported: .*dns_config\.)\w+/g);
-  expect(named?.sort()).toEqual(['allow_stale', 'colour', 'recursor_timeout', 'soa']);
+  const named = dryRunText(config).match(/(?<=Warning: .*dns_config\.)\w+/g);
+  expect(named?.sort()).toEqual(['allow_stale', 'colour', 'recursor_timeout', 'soa', 'udp_answer_limit']);
+  expect(worksCompletely(config)).toBe(true);
   expect(config.notNeeded).toEqual(['dns_config.use_cache']);
 });
 
