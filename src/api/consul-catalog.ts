@@ -20,10 +20,12 @@ import { agentService, standsForNodes } from '../model/nodes/nodes.ts';
 import { isHosted, refuseHosted } from '../model/owners.ts';
 import type { Registration } from '../model/records.ts';
 import type { ServedOptions } from '../model/service.ts';
+import { hasSecret } from '../model/validation/secret-in-address.ts';
 import { mayChange } from './access/grants.ts';
 import { ConsulAgent, hasCode, maxAttempts } from './consul-agent.ts';
 import { findNode } from './nodes/node-names.ts';
 import type { Permissions, Services } from './operation-context.ts';
+import { secretInTarget } from './registration-warnings.ts';
 
 /** These keys only ask consul-esm to run the checks of a node. Members do that anyway, so a request can do without them. */
 const optionalMeta: readonly string[] = ['external-node', 'external-probe'];
@@ -50,6 +52,7 @@ export class ConsulCatalog {
   readonly #node: string;
   readonly #options: ServedOptions;
   readonly #caller: Permissions;
+  readonly #logger: Services['logger'];
 
   /** @throws RegistryError as the constructor of `ConsulAgent` */
   constructor(services: Services, compat: CompatService, node: string, options: ServedOptions, caller: Permissions) {
@@ -58,6 +61,7 @@ export class ConsulCatalog {
     this.#node = node;
     this.#options = options;
     this.#caller = caller;
+    this.#logger = services.logger;
   }
 
   async register(request: CatalogRegistration): Promise<void> {
@@ -79,11 +83,22 @@ export class ConsulCatalog {
     }
     // A conflict between the checks of the node and of a service must show before the first write.
     if (writesNode) for (const each of definitionsOf(outdated).concat(request.service ?? [])) atNode(each, wanted);
+    if (writesNode && !isSameNode(before, wanted)) {
+      const { body, compat } = toNodeRegistration(wanted);
+      await this.#compat.validate(body, compat, this.#caller.optionsFor(agentService, this.#options));
+    }
     // The service comes first, so that a refused service leaves no node behind. It gets new checks of the node afterwards.
     const node = writesNode ? { ...wanted, checks: before?.checks ?? [] } : before;
     await this.#registerService(isSupported ? request : withoutDefinitions(request), wanted, node);
     if (writesNode) await this.#changeNode((current) => nodeAfter(request, current ?? wanted));
     if (node) await this.#updateCopies();
+    this.#warnOfSecrets(request);
+  }
+
+  /** The warning goes to the log, because Consul's response has no place for one. */
+  #warnOfSecrets({ node, service, check: added }: CatalogRegistration): void {
+    for (const { check } of [node.checks, service?.checks ?? [], added?.definition ?? []].flat())
+      if (hasSecret(check.target ?? '')) this.#logger.warn({ node: this.#node, check: check.id }, secretInTarget);
   }
 
   /** Removes a service or else a check, or the node with all its services if both ids are empty. */
@@ -91,10 +106,9 @@ export class ConsulCatalog {
     if (serviceId !== '') return this.#agent.deregisterFromNode(serviceId, checkId);
     const [listed, services] = await Promise.all([this.#findOwn(), this.#findServices()]);
     if (checkId !== '') return this.#removeCheck(checkId, listed, services);
-    const removesNode = listed && this.#mayChange(listed.registration);
-    if (listed && !removesNode && services.length === 0) throw this.#refusal();
     await this.#agent.deregisterFromNode('', '');
-    if (removesNode) await this.#agent.remove(listed);
+    // The right to write the services suffices to remove them. Their node then stays.
+    if (listed && this.#mayChange(listed.registration)) await this.#agent.remove(listed);
   }
 
   async #removeCheck(id: string, listed: Instance | undefined, services: readonly Instance[]): Promise<void> {
@@ -129,7 +143,7 @@ export class ConsulCatalog {
       ...service,
       address: service.address || address,
       others: { ...service.others, Node: { name, address } },
-      ...(hasNodeAddress && { external: { meta: node.meta, hasNodeAddress } }),
+      ...(node && { external: { meta: node.meta, hasNodeAddress } }),
     };
     await this.#agent.register(complete, true, placed);
   }

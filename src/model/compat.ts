@@ -165,6 +165,8 @@ export interface CompatService {
    */
   find(key: string, options: ServedOptions): Promise<Instance | undefined>;
   register(body: RegistrationBody, compat: Compat, options: ServedOptions): Promise<void>;
+  /** Refuses an invalid registration or a forbidden target of a check as `register` does, but writes nothing. */
+  validate(body: RegistrationBody, compat: Compat, options: ServedOptions): Promise<void>;
   registerHosted(registration: HostedRegistration, options: ServedOptions): Promise<void>;
   /** Whether this member's own state has the node of a host agent with this name. */
   hasNode(name: string): boolean;

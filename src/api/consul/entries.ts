@@ -209,6 +209,12 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
   return [shown(`_service_maintenance:${service.id}`, 'maintenance', traffic[drain].consul, '', own), ...all];
 }
 
+/** Returns the checks of a service without a maintenance that only repeats the `_node_maintenance` of `node`. */
+export function toChecksBesideNode(entry: Entry, node: Entry): HealthCheck[] {
+  const reason = node.isNode && node.instance.maintenance?.reason;
+  return toServiceChecks(entry).filter(({ Type, Notes }) => Type !== 'maintenance' || Notes !== reason);
+}
+
 export function toHealthEntry(entry: Entry) {
   return { Node: toNode(entry), Service: toService(entry), Checks: allChecksOf(entry) };
 }

@@ -24,7 +24,7 @@ import { addressOf, autopilotHealthOf, raftConfigurationOf } from './operator.ts
 import { ownNodeOf } from './own-node.ts';
 import { executeQuery } from './prepared-query.ts';
 import { askedDatacenter, datacentersOf, readListing } from './regions.ts';
-import { agentOf, flagOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
+import { agentOf, flagOf, hostedNodeOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
 import { type Form, forms, type Selection, viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
@@ -154,7 +154,8 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     const isNearest = asked === nearestDatacenter || undefined;
     const [named] = valuesOf(request, 'near');
     const near = named === '_agent' ? request.call.source.address : named?.toLowerCase();
-    const view = viewOf(form, { datacenter, isNearest, near, filter, nodeMeta, ...own });
+    const isForHostAgent = (scope.of === 'agent' && hostedNodeOf(request) !== undefined) || undefined;
+    const view = viewOf(form, { datacenter, isNearest, isForHostAgent, near, filter, nodeMeta, ...own });
     const inRegions = asked === undefined || 'key' in scope ? scope : { ...scope, datacenter: asked };
     return andThen(readListing(request, reply, options, inRegions, view), ({ body }) => body);
   };

@@ -24,6 +24,7 @@ import {
   nodeMetaOf,
   nodeObjectOf,
   toCatalogEntry,
+  toChecksBesideNode,
   toHealthEntry,
   toNode,
   toNodeChecks,
@@ -39,6 +40,8 @@ export interface Selection {
   readonly datacenter: string;
   /** Whether each service shows only the nearest region in which a usable instance matches the rest of the selection. */
   readonly isNearest?: boolean | undefined;
+  /** A host agent gets no external services, because it removes each service of its node that it does not know. */
+  readonly isForHostAgent?: boolean | undefined;
   /** The service's name in Consul's API, not its native name. Letter case is ignored. */
   readonly name?: string | undefined;
   /** The name of a node. Letter case is ignored. */
@@ -66,8 +69,8 @@ export interface Form<T = unknown> {
   readonly listsNodes?: true;
   /** See `ServiceScope.hidesStatus`. */
   readonly hidesStatus?: true;
-  /** @param isNewNode is true for the first instance of its node, so that a response lists each node once */
-  elementsOf(entry: Entry, selection: Selection, isNewNode: boolean): readonly T[];
+  /** @param first is the first entry of the same node. Only that entry lists the node, so that a response has it once. */
+  elementsOf(entry: Entry, selection: Selection, first: Entry): readonly T[];
   /** If this is present, the response is an object with these keys, and not an array. */
   keyOf?(element: T): string;
   /** If this is present, the response is the summary's result, and not the elements themselves. `see` gets each selected instance, even if the filter drops its elements. */
@@ -109,10 +112,11 @@ export const forms = {
     name: 'state',
     listsNodes: true,
     shape: check,
-    elementsOf: (entry, { state }, isNewNode) =>
-      [...(isNewNode ? toNodeChecks(entry) : []), ...(entry.isNode ? [] : toServiceChecks(entry))].filter(
-        ({ Status }) => state === 'any' || Status === state,
-      ),
+    elementsOf: (entry, { state }, first) =>
+      [
+        ...(entry === first ? toNodeChecks(entry) : []),
+        ...(entry.isNode ? [] : toChecksBesideNode(entry, first)),
+      ].filter(({ Status }) => state === 'any' || Status === state),
     ofEmptyNode: (own, _, filter) => [checkOfNode(own)].filter(filter),
   }),
   catalog: form({
@@ -125,7 +129,7 @@ export const forms = {
     name: 'nodes',
     listsNodes: true,
     shape: node,
-    elementsOf: (entry, _, isNewNode) => (isNewNode ? [toNode(entry)] : []),
+    elementsOf: (entry, _, first) => (entry === first ? [toNode(entry)] : []),
   }),
   names: form({
     name: 'names',
@@ -235,19 +239,19 @@ function* encoding<T>(
 ): Sliced<Built<Buffer>> {
   const filter = selection.filter ? parseFilter(selection.filter, form.shape) : () => true;
   const summary = form.summarize?.();
-  const nodes = new Set<string>();
+  const nodes = new Map<string, Entry>();
   const parts: Buffer[] = [];
   const regions = new Set<string>();
   const elections = electionsAmong(instances);
   const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, defaultEnvironment });
   const entryIfMatching = (instance: Instance) =>
-    matches(instance)
+    matches(instance) && !(selection.isForHostAgent && instance.registration.compat?.consul.external)
       ? (entryOf(instance, selection.datacenter, origin, form.isOfAgent ? null : elections) ??
         (form.listsNodes ? nodeEntryOf(instance, selection.datacenter, origin) : null))
       : null;
   const fits = (instance: Instance) => {
     const entry = entryIfMatching(instance);
-    return entry && hasNames(entry, selection) && form.elementsOf(entry, selection, true).some(filter) ? entry : null;
+    return entry && hasNames(entry, selection) && form.elementsOf(entry, selection, entry).some(filter) ? entry : null;
   };
   const chosen = selection.isNearest ? yield* findingNearest(instances, fits) : instances;
   const { near } = selection;
@@ -259,9 +263,11 @@ function* encoding<T>(
     if (slice.isOver(longStep)) yield;
     const entry = atOwnNode(entryIfMatching(instance), selection.ownNode);
     if (!entry || !hasNames(entry, selection)) continue;
-    const isNewNode = nodes.size < nodes.add(nodeKeyOf(entry)).size;
+    const nodeKey = nodeKeyOf(entry);
+    const first = nodes.get(nodeKey) ?? entry;
+    nodes.set(nodeKey, first);
     summary?.see?.(entry);
-    for (const element of form.elementsOf(entry, selection, isNewNode).filter(filter)) {
+    for (const element of form.elementsOf(entry, selection, first).filter(filter)) {
       if (instance.registration.datacenter) regions.add(instance.registration.datacenter);
       const key = form.keyOf ? `${JSON.stringify(form.keyOf(element))}:` : '';
       if (summary) summary.add(element);

@@ -65,6 +65,7 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
   const request = { ...ofNode, node, keepsNode: fields.flag('SkipNodeUpdate') || onlyAddsChecks };
   if (node.address === '' && !request.keepsNode) throw invalid('Must provide address. Set Address or SkipNodeUpdate.');
   if (!fields.has('Service')) {
+    refuseAnyAddress(node.address, 'node');
     if (checks.length > 1)
       throw invalid('A request without Service can have only one check of a service. Send each on its own.');
     return { ...request, check: checks[0] };

@@ -125,9 +125,9 @@ export function withChecks<T extends Pick<ServiceDefinition, 'checks'>>(owner: T
   return { ...owner, checks: [...byId.values()] };
 }
 
-export function refuseAnyAddress(address: string): void {
+export function refuseAnyAddress(address: string, owner: 'service' | 'node' = 'service'): void {
   if (['0.0.0.0', '::', '[::]'].includes(address))
-    throw invalid('Invalid service address. Use the address at which clients reach the machine.');
+    throw invalid(`Invalid ${owner} address. Use the address at which clients reach the machine.`);
 }
 
 function fieldsOfBody(body: unknown, names: readonly string[]): Fields {

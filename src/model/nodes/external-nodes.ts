@@ -56,13 +56,20 @@ export function atNode(service: ServiceDefinition, node: ExternalNode): ServiceD
   if (own.length + node.checks.length > maxChecks)
     throw invalid(`Invalid check: ${owners} can have at most ${maxChecks} checks together. Remove some.`);
   const { others, external, checks } = copyOf(node);
+  const hasNodeAddress = followsNode(service);
   return {
     ...service,
-    address: service.external?.hasNodeAddress ? node.address : service.address,
+    address: hasNodeAddress ? node.address : service.address,
     others: { ...service.others, ...others },
-    external: { ...service.external, ...external },
+    external: { ...external, ...(hasNodeAddress && { hasNodeAddress }) },
     checks: [...own, ...checks],
   };
+}
+
+/** A service that was stored before its node does not say whether it has named an address, so equal addresses decide. */
+function followsNode(service: ServiceDefinition): boolean {
+  if (service.external) return service.external.hasNodeAddress === true;
+  return service.others.Node !== undefined && service.address === nodeOf(service).address;
 }
 
 type NodeCopy = Pick<ServiceDefinition, 'others' | 'checks'> & { readonly external: Pick<ExternalNode, 'meta'> };

@@ -80,7 +80,7 @@ export class Drains {
     if (this.#position.featureLevel < guardLevel) return { type: 'done' };
     const { draining, holder, reason, note, restart, run } = command;
     const limits = new Map(command.services.map(({ name, environments }) => [name, environments]));
-    const instances = instancesOfNode(this.#catalog, command.node);
+    const instances = instancesOfNode(this.#catalog, command.node, holder === 'maintenance');
     if (instances.length === 0) return notListed;
     // A service has come to the node since the member checked the caller's rights. The member checks again, and retries.
     if (instances.some(({ name }) => !limits.has(name))) return { type: 'done' };
@@ -121,11 +121,14 @@ export function instancesOfService(catalog: ReadonlyCatalog, name: string): Inst
   return Array.from(catalog.service(name)?.entries() ?? [], ({ instance }) => instance);
 }
 
-/** Returns the services of a node and the node's own instance, sorted by name and id. */
-export function instancesOfNode(catalog: ReadonlyCatalog, node: string): Registration[] {
+/**
+ * Returns the services of a node and the node's own instance, sorted by name and id.
+ * @param isOfAgent omits the external services, because a host agent would never end their maintenance
+ */
+export function instancesOfNode(catalog: ReadonlyCatalog, node: string, isOfAgent = false): Registration[] {
   return [...catalog.checked.withConsulKey(keyOfNode(node))]
     .flatMap((leaseId) => catalog.entryOfLease(leaseId)?.instance.registration ?? [])
-    .filter(isPartOfNode)
+    .filter((each) => isPartOfNode(each) && !(isOfAgent && each.compat?.consul.external))
     .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
 }
 

@@ -41,7 +41,7 @@ test("the agent's token keeps a service whose token is deleted, and that token l
   expect(await host.put('check/fail/service:web', undefined, token)).toBe(403);
   await host.restart();
   await host.put('maintenance?enable=true');
-  expect(await host.statuses()).toHaveProperty(['_service_maintenance:web']);
+  expect(await host.atMember('health/checks/web')).toContainEqual(expect.objectContaining({ Type: 'maintenance' }));
   expect(await host.put('leave')).toBe(200);
   expect(await host.listed()).toEqual([]);
 });

@@ -100,7 +100,7 @@ test('after a refused edit, results and maintenance reach the accepted instance'
   await host.put('check/pass/service:web');
   expect(await host.statuses()).toMatchObject({ 'service:web': 'passing' });
   await host.put('maintenance?enable=true');
-  expect(await host.statuses()).toHaveProperty(['_service_maintenance:web']);
+  expect(await host.atMember('health/checks/web')).toContainEqual(expect.objectContaining({ Type: 'maintenance' }));
   host.config = { ...host.config, services: [inFile(web)] };
   expect(await host.put('reload')).toBe(200);
 });

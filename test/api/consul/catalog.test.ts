@@ -44,7 +44,16 @@ describe('catalog/register', () => {
     expect(await put('catalog/register', external('owned'), ofDb)).toEqual(done);
     expect(await read('catalog/service/db?filter=Node==owned')).toMatchObject([{ ...node, ServiceAddress: 'db.test' }]);
     expect(await put('catalog/deregister', { Node: 'owned' }, ofDb)).toEqual(done);
-    expect(await put('catalog/deregister', { Node: 'owned' }, ofDb)).toEqual(refused);
+    expect(await put('catalog/deregister', { Node: 'owned' }, ofDb)).toEqual(done);
+    expect(await read('catalog/node-services/owned')).toMatchObject({ Node: { Node: 'owned' }, Services: [] });
+  });
+
+  test('a service without an address follows a node that is stored later, and one with an address stays', async () => {
+    await put('catalog/register', external('moved'), ofDb);
+    await put('catalog/register', { ...external('moved'), Service: { Service: 'mail', Address: 'db.test' } });
+    await put('catalog/register', { Node: 'moved', Address: 'new.test' });
+    const { Services } = await read('catalog/node/moved');
+    expect(Services).toMatchObject({ db: { Address: 'new.test' }, mail: { Address: 'db.test' } });
   });
 
   test('takes weights of 0 as not set, unlike the endpoint of an agent', async () => {
@@ -79,6 +88,7 @@ describe('catalog/register', () => {
     [{ Check: { ...check, ServiceID: 'other' } }, 400, 'ServiceID must be "db"'],
     [{ Check: { ...check, Definition: {} } }, 400, 'Set Definition'],
     [{ Datacenter: 'other' }, 500, 'No path to datacenter'],
+    [{ Service: null, Address: '0.0.0.0' }, 400, 'Invalid node address'],
   ])('refuses %j', async (fields, status, text) => {
     const response = await put('catalog/register', { ...external('refused'), ...fields });
     expect(response).toEqual({ status, body: expect.stringContaining(text) });

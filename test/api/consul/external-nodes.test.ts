@@ -1,7 +1,7 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryFiles } from '../../../src/storage/memory-files.ts';
 import { call } from '../../process/rest.ts';
-import { serveDns, startMember } from '../dns/dns-member.ts';
+import { apisOf, serveDns, startMember } from '../dns/dns-member.ts';
 
 const node = { Node: 'Rds', Address: '127.0.0.50', NodeMeta: { team: 'data' } };
 const service = (Service: string, more: object = {}) => ({
@@ -10,6 +10,7 @@ const service = (Service: string, more: object = {}) => ({
   Service: { Service, Port: 5432, ...more },
 });
 const ping = { CheckID: 'ping', Status: 'passing', Definition: { TCP: '127.0.0.50:22', Interval: '1s' } };
+const host = { node: { name: 'rds', address: '127.0.0.60', meta: {}, version: '1.0.0' }, service: null, checks: [] };
 
 async function start(files = new MemoryFiles(), settings: { featureLevel?: number } = {}) {
   const machine = { isUp: true };
@@ -104,12 +105,14 @@ test('a service from feature level 10 joins its node, which stays up through a r
 
   const upgraded = await start(files);
   while (!upgraded.member.registry.compat.storesExternalNodes()) await upgraded.clock.advance(500);
-  await upgraded.write(node);
+  await upgraded.write({ ...node, Address: '127.0.0.51' });
   await upgraded.stop();
 
   const { read, clock } = await start(files);
   await clock.advance(60_000);
-  expect(await read('catalog/service/db')).toMatchObject([node]);
+  expect(await read('catalog/service/db')).toMatchObject([
+    { ...node, Address: '127.0.0.51', ServiceAddress: '127.0.0.51' },
+  ]);
   expect(await read('services/manifest-agent')).toMatchObject({ status: 'up' });
   expect(await read('overview')).not.toHaveProperty('node_problems');
 });
@@ -117,11 +120,51 @@ test('a service from feature level 10 joins its node, which stays up through a r
 test('a host agent takes over the name of an external node, and the catalog cannot take it back', async () => {
   const { write, put, send, read } = await start();
   await write(node);
-  const own = { name: 'rds', address: '127.0.0.60', meta: {}, version: '1.0.0' };
-  await put('agent/hosted', { node: own, service: null, checks: [] });
+  await put('agent/hosted', host);
   expect(await send('PUT', 'catalog/register', node)).toMatchObject({ status: 400 });
   await write(service('db'));
-  expect(await read('catalog/nodes')).toMatchObject([{ Address: own.address }]);
+  expect(await read('catalog/nodes')).toMatchObject([{ Address: host.node.address }]);
+});
+
+test('a host agent is not told of the external services of its node, which it would remove as strays', async () => {
+  const { write, put, read } = await start();
+  await write(node, service('legacy'));
+  await put('agent/hosted', host, { ...host, service: { Name: 'web' } });
+  expect(Object.keys(await read('agent/services?hosted=rds'))).toEqual(['web']);
+});
+
+test("an external service does not stay drained after the maintenance of its node's agent", async () => {
+  const { write, put, read } = await start();
+  await write(node, service('legacy'));
+  await put('agent/hosted', host, { ...host, maintenance: 'kernel' }, { ...host, maintenance: null });
+  expect(await read('health/service/legacy?passing')).toHaveLength(1);
+});
+
+test("a read that lists a node's maintenance does not repeat it for each service", async () => {
+  const { put, read } = await start();
+  const [web, db] = ['web', 'db'].map((Name) => ({ ...host, service: { Name } }));
+  await put('agent/hosted', host, { ...web }, { ...db, maintenance: 'repair' }, { ...host, maintenance: 'kernel' });
+  const idsIn = async (path: string) => (await read(path)).map(({ CheckID }: { CheckID: string }) => CheckID);
+  expect(await idsIn('health/state/critical')).toEqual(['_node_maintenance', '_service_maintenance:db']);
+  expect(await idsIn('health/node/rds')).toEqual(['_node_maintenance', 'serfHealth', '_service_maintenance:db']);
+  expect(await idsIn('health/checks/web')).toEqual(['_service_maintenance:web']);
+});
+
+test('a forbidden target in a check of the node leaves no service behind', async () => {
+  const { send, read, probes } = await start();
+  vi.spyOn(probes, 'vet').mockResolvedValue({ refusal: 'It is outside check-only.' });
+  const response = await send('PUT', 'catalog/register', { ...service('db'), ...node, Check: ping });
+  expect(response).toMatchObject({ status: 400, body: expect.stringContaining('check-only') });
+  expect(await read('catalog/nodes')).toEqual([]);
+});
+
+test('the member warns of a secret in the URL of a check, and does not log the secret', async () => {
+  const { write, member } = await start();
+  const warn = vi.spyOn(apisOf(member).logger, 'warn');
+  onTestFinished(() => warn.mockRestore());
+  const Definition = { HTTP: 'http://127.0.0.50/up?token=abc', Interval: '1s' };
+  await write({ ...node, Checks: [ping, { CheckID: 'up', Definition }] });
+  expect(warn.mock.calls).toEqual([[{ node: 'rds', check: 'up' }, expect.stringContaining('every reader')]]);
 });
 
 test("near puts a node first, and _agent means the caller's node", async () => {

@@ -35,6 +35,7 @@ export async function startMember(
   settings: { readonly featureLevel?: number } = {},
 ) {
   const clock = new MovableClock();
+  const probes: Probes = { vet: async () => 'allowed', probe, avoid() {}, close() {} };
   const member = await Member.start(
     {
       ...settingsOf(readOptions({ flags: { ...baseFlags, ...flags }, environment: {} })),
@@ -47,7 +48,7 @@ export async function startMember(
       random: systemRandom,
       storage: memoryStorage(files),
       transport: new MemoryNetwork((delayMs, deliver) => clock.after(delayMs, deliver)).transport(options.nodeId),
-      probes: { vet: async () => 'allowed', probe, avoid() {}, close() {} },
+      probes,
       logger,
       metrics: silentMetrics,
     },
@@ -59,6 +60,7 @@ export async function startMember(
   return {
     member,
     clock,
+    probes,
     url,
     register: (name: string, id: string, address: string, more: object = {}) =>
       member.registry.register({

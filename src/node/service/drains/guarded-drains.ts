@@ -151,7 +151,7 @@ export class GuardedDrains {
   /** @throws RegistryError unless the caller may change every instance of the node */
   #servicesOf(node: string, options: NodeMaintenanceOptions): SetNodeMaintenanceCommand['services'] {
     const services = new Map<string, readonly string[] | undefined>();
-    for (const registration of instancesOfNode(this.#context.state.catalog, node)) {
+    for (const registration of instancesOfNode(this.#context.state.catalog, node, options.isOfAgent)) {
       const environments = options.limitsFor?.(registration) ?? options.environments;
       const crossing = environments && crossingOf(environments, registration);
       if (crossing) throw outsideEnvironments(registration, crossing, environments);

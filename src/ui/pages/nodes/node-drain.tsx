@@ -71,7 +71,7 @@ function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
       effects={[
         ...(all && all.total === all.instances.length ? effectsOfNodeDrain(name, all.instances) : []),
         {
-          text: "This drains the instances that the node's agent has registered, until you undrain the node. It stops no program.",
+          text: 'This drains the services that are listed on this page, until you undrain the node. It stops no program.',
         },
       ]}
       label={force ? 'Force the drain' : 'Drain'}

@@ -30,7 +30,7 @@ export function NodeServices({ node, instances }: NodeProps) {
     <section>
       <div class="heading">
         <h2>Services</h2>
-        {instances.length === 0 && <span class="soft">The agent has registered no service.</span>}
+        {instances.length === 0 && <span class="soft">The node has no service.</span>}
       </div>
       {instances.length > 0 && (
         <table aria-label="Services">

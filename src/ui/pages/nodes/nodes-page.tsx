@@ -18,7 +18,7 @@ const maxShown = 200;
 
 const ranks: Readonly<Record<ShownNode['colour'], number>> = { bad: 0, warn: 1, soft: 2, '': 3 };
 
-/** Lists the machines that run a host agent, the worst first. */
+/** Lists the nodes, the worst first. */
 const NodesPage: Page = () => {
   const agents = { ...allNodes, limit: maxShown };
   const { value: overview } = useView('overview', []);
@@ -36,7 +36,7 @@ const NodesPage: Page = () => {
   if (nodes.length === 0) {
     return (
       <PageTitle headline="No node is registered.">
-        A node is a machine that runs <code>chora-manifest agent</code>.
+        A node is a machine that runs <code>chora-manifest agent</code>, or an external node from Consul's catalog API.
       </PageTitle>
     );
   }
