@@ -175,6 +175,11 @@ export const onRequest: readonly OnRequest[] = [
   },
   ...withPrograms,
   ...kubernetes,
+  ...['engines', 'example'].map((name) => ({
+    file: `process/containers/${name}`,
+    coveredBy: ['agent/containers/replay'],
+    knownBug: null,
+  })),
   {
     file: 'process/drain/rollout',
     coveredBy: ['cli/drain/restart', 'cli/drain/command-line', 'process/dns-clients'],
