@@ -1,7 +1,8 @@
 /**
  * This world runs a fleet of hosts and services, and judges the registry by what really runs there. It checks the five
  * promises of docs/promises.md, each with one file in `fleet/promises/`. The members, the host agents, the clients, the
- * steps of `drain`, the reports and the alert rules are production code. Processes, probes, disks and networks are simulated.
+ * steps of `drain`, the reports and the alert rules are production code. Processes, container engines, probes, disks and
+ * networks are simulated.
  */
 
 import { parseDay } from './fleet/day.ts';

@@ -12,7 +12,7 @@ export interface MachineClock {
 }
 
 /** What the world's wall clocks show at its beginning. */
-const epochMs = Date.UTC(2026, 0, 1);
+export const epochMs = Date.UTC(2026, 0, 1);
 
 /**
  * One life of a member's process: everything that reaches the member comes through `run`, and everything that it does

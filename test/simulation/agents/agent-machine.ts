@@ -1,3 +1,4 @@
+import type { Engine } from '../../../src/agent/containers/engine.ts';
 import { DnsResolver } from '../../../src/agent/forward/dns-resolver.ts';
 import { Failover } from '../../../src/agent/forward/failover.ts';
 import {
@@ -50,6 +51,8 @@ export class AgentMachine {
   isCut = false;
   probe: Probe = async () => ({ status: 'passing', output: 'Connected' });
   findAddress: () => string = () => this.#config.address;
+  /** If this is set, the agent registers the containers of the engine. */
+  connectToEngine: ((agent: SimulatedProcess) => Engine) | null = null;
   /** A member takes this long for each request other than a heartbeat or a probe, as it does under load. */
   slownessMs = 0;
   /** While this is set, every member refuses the agent's connections. */
@@ -121,6 +124,7 @@ export class AgentMachine {
       ...{ link: ownLink(failover, token), environment, log: silent, config: this.#config },
       ...{ store, dataDirectory: '', async onReload() {}, onLeave() {} },
       probe: this.probe,
+      ...(this.connectToEngine && { containers: { engine: this.connectToEngine(process) } }),
       findAddress: async () => this.findAddress(),
     });
     this.#world.trace('the agent starts');

@@ -56,7 +56,7 @@ function resultOf(member: Member, method: string, target: string, body: unknown)
   }
   if (pathname.startsWith('/v1/agent/service/deregister/'))
     return agentOf(searchParams.get(hostedParameter) ?? '').deregister(id);
-  if (method === 'DELETE') return registry.deregister({ name, id });
+  if (method === 'DELETE') return registry.deregister({ name, id, reason: searchParams.get('reason') ?? undefined });
   throw new RegistryError('not_found', 'The simulated member has no such path.');
 }
 

@@ -1,7 +1,7 @@
 /** The settings of the fleet, and what the registry must know when the bounds that follow from them have passed. */
 
 import type { Service } from './day.ts';
-import { deaths, type Place, type SpellKind, silences, type Truth } from './truth.ts';
+import { deaths, type Place, refusals, type SpellKind, silences, type Truth } from './truth.ts';
 
 export const ttl = { heartbeat_interval: 4, unhealthy_after: 12, remove_after: 30 } as const;
 export const checkPace = { interval: 4, timeout: 1 } as const;
@@ -23,8 +23,8 @@ const probeMs = (checkPace.interval + checkPace.timeout) * 1_000;
 const returnMs = 2 * probeMs + reportMs;
 
 /** Returns how long a working registry may take to notice any failure of the service. */
-export function noticeMsOf({ health }: Service): number {
-  return (health === 'agent' ? agentSilenceMs : ttl.unhealthy_after * 1_000) + reportMs;
+export function noticeMsOf({ isHosted }: Service): number {
+  return (isHosted ? agentSilenceMs : ttl.unhealthy_after * 1_000) + reportMs;
 }
 
 /** Returns the time before which the registry must have noticed every failure. An outage begins the bound anew. */
@@ -39,12 +39,24 @@ export function isKnown(truth: Truth, place: Place, kinds: readonly SpellKind[])
 }
 
 /** Returns whether the registry must know of a failure that began at this time. */
-export function isNoticed(truth: Truth, place: Place, sinceMs: number): boolean {
+export function isNoticed(truth: Truth, place: Place, beganMs: number): boolean {
+  const sinceMs = visibleSinceMs(place, beganMs);
   // If an agent falls silent before its next probe has ended, only that silence can tell the registry.
-  const [silence] = place.service.health === 'agent' ? place.since(sinceMs, silences) : [];
+  const [silence] = place.service.isHosted ? place.since(sinceMs, silences) : [];
   const isUnreported = silence && silence.fromMs <= sinceMs + probeMs;
   const fromMs = Math.max(sinceMs, isUnreported ? silence.fromMs : 0);
   return fromMs <= noticedUntilMs(truth, place.service, graceMsOf(truth, place, fromMs));
+}
+
+/** While an engine is silent, an agent can see that the port of a container is closed, but no other failure. */
+function visibleSinceMs(place: Place, beganMs: number): number {
+  if (place.answers) return beganMs;
+  const closedMs = place.unbrokenSinceMs([...refusals, ...silences]);
+  let sinceMs = beganMs;
+  for (const { fromMs, untilMs } of place.since(beganMs, ['engine'])) {
+    if (fromMs <= sinceMs + agentSilenceMs) sinceMs = Math.max(sinceMs, Math.min(untilMs, closedMs));
+  }
+  return sinceMs;
 }
 
 /** Returns whether the place's file says `status: passing`, and its agent may not have reported a first result yet. */
@@ -64,7 +76,9 @@ export function tracesAt({ outages }: Truth, place: Place, atMs: number): SpellK
   // A process that has died can still become unhealthy after its successor has begun to serve.
   let fromMs = atMs - Math.max(returnMs, noticeMsOf(place.service));
   // What has happened during a gap reaches the registry only when the host has connected again.
-  const gaps = [...outages, ...place.since(0, silences)].sort((one, other) => other.untilMs - one.untilMs);
+  const gaps = [...outages, ...place.since(0, [...silences, 'engine'])].sort(
+    (one, other) => other.untilMs - one.untilMs,
+  );
   for (const gap of gaps) {
     if (gap.untilMs + reconnectMs >= fromMs + returnMs) fromMs = Math.min(fromMs, gap.fromMs - returnMs);
   }
@@ -77,7 +91,7 @@ export type Standing = 'serves' | 'out' | 'changing';
 export function standingOf(truth: Truth, place: Place): Standing {
   if (isKnown(truth, place, [...deaths, ...silences])) return 'out';
   const isOnly = (atMs: number, ...kinds: readonly SpellKind[]) =>
-    tracesAt(truth, place, atMs).every((kind) => kind === 'warning' || kinds.includes(kind));
+    tracesAt(truth, place, atMs).every((kind) => kind === 'warning' || kind === 'engine' || kinds.includes(kind));
   // Whether a drain outlasts a failure is a matter of the first promise.
   if (isKnown(truth, place, ['drained']) && isOnly(place.unbrokenSinceMs(['drained']), 'drain', 'drained'))
     return 'out';

@@ -5,7 +5,7 @@ import type { Service } from './day.ts';
 import { deaths, type Place, type SpellKind, silences, type Truth } from './truth.ts';
 
 /** Nobody intends these. */
-const failures: readonly SpellKind[] = ['crashed', 'killed', 'hung', 'dependency', 'power', ...silences];
+const failures: readonly SpellKind[] = ['crashed', 'killed', 'memory', 'hung', 'dependency', 'power', ...silences];
 
 const absences: readonly SpellKind[] = [...deaths, ...silences];
 

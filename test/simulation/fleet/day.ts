@@ -12,11 +12,12 @@
 /**
  * How the registry learns whether a process works:
  * - `agent`: the service is in the files of the host agent, which probes it.
+ * - `container`: the process runs in a labelled container. The engine probes it, and the host agent follows the engine.
  * - `heartbeats`: the process keeps itself registered from the moment at which it is ready.
  * - `probes`: the process registers once when it begins, and the members probe it.
  * - `both`: the process keeps itself registered from its beginning, and the members also probe it.
  */
-export type Health = 'agent' | 'heartbeats' | 'probes' | 'both';
+export type Health = 'agent' | 'container' | 'heartbeats' | 'probes' | 'both';
 
 /** A service in one environment. */
 export interface Service {
@@ -26,6 +27,8 @@ export interface Service {
   readonly environment: 'production' | 'staging' | undefined;
   readonly port: number;
   readonly health: Health;
+  /** Whether the host agent registers it. */
+  readonly isHosted: boolean;
   /** The hosts on which it runs when the day begins. */
   readonly hosts: readonly string[];
   /** It is 0 for a service without a minimum. */
@@ -95,6 +98,7 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     port,
     environment: environment as Service['environment'],
     health: options.health as Health,
+    isHosted: options.health === 'agent' || options.health === 'container',
     hosts: options.on?.split(',') ?? [],
     minUp: Number(options.min_up ?? 0),
     hasNewIds: options.ids === 'new',

@@ -1,7 +1,7 @@
 /**
  * The events of a day. An event of a process names a service and hosts, and an event of a host names only hosts. With
  * `for=`, the event is undone after that time. A new program is ready after `start=`, and crashes after `lives=`.
- * A `reboot` that names a service installs a new program for it.
+ * A `reboot` that names a service installs a new program for it. After `power-off` with `restart=no`, containers stay down.
  */
 
 import { checkPace } from './bounds.ts';
@@ -9,7 +9,7 @@ import type { DayEvent } from './day.ts';
 import { type Fleet, firstProgram } from './fleet.ts';
 import type { Machine } from './machine.ts';
 import type { Operators } from './operators.ts';
-import { isBad, type Program, type SpellKind } from './truth.ts';
+import { type Ending, isBad, type Program, type SpellKind } from './truth.ts';
 import type { Unit } from './unit.ts';
 
 export function perform(fleet: Fleet, operators: Operators, event: DayEvent): void {
@@ -31,7 +31,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     firstStatus: options.status,
   };
   const later = (undo: () => void) => world.after(forMs, undo);
-  const die = (unit: Unit, how: 'crashed' | 'killed') => {
+  const die = (unit: Unit, how: Ending) => {
     unit.die(how);
     later(() => unit.start());
   };
@@ -52,6 +52,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
   const ofUnit: Record<string, (unit: Unit, position: number) => unknown> = {
     crash: (unit) => die(unit, 'crashed'),
     kill: (unit) => die(unit, 'killed'),
+    'out-of-memory': (unit) => die(unit, 'memory'),
     hang: (unit) => unit.hang(forMs),
     'crash-loop': (unit) => {
       unit.program = { ...unit.program, livesMs: release.livesMs };
@@ -70,7 +71,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     add: (machine) => service && fleet.add(service, machine, { ...release, version: firstProgram.version }),
     'power-off': (machine) => {
       machine.powerOff();
-      later(() => machine.powerOn());
+      later(() => machine.powerOn(options.restart !== 'no'));
     },
     'kill-agent': (machine) => {
       machine.killAgent();
@@ -84,6 +85,9 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
       });
     },
     cut: (machine) => machine.cut(forMs),
+    'lose-events': (machine) => machine.disturbEngine('lose-events', forMs),
+    'break-events': (machine) => machine.disturbEngine('break-events', forMs),
+    'kill-engine': (machine) => machine.disturbEngine('kill-engine', forMs),
     reboot: (machine) => operators.reboot(machine, habits, new Map(units.map((unit) => [unit, release]))),
   };
 

@@ -25,7 +25,7 @@ export class Fleet {
   constructor(day: Day) {
     this.day = day;
     this.members = new Members(this.world, this.random.fork('members'), this.truth, day);
-    const hasAgents = day.services.some(({ health }) => health === 'agent');
+    const hasAgents = day.services.some(({ isHosted }) => isHosted);
     this.machines = day.hosts.map((name) => new Machine(this, name, hasAgents));
     this.desk = new Machine(this, 'desk', false);
   }

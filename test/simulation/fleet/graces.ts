@@ -30,5 +30,5 @@ export function noteGraces(fleet: Fleet): void {
 
 function hasLostSender({ isOn, units }: Machine): boolean {
   const served = units.map(({ place }) => place).filter(({ firstAnswerMs }) => firstAnswerMs < Infinity);
-  return !isOn || served.some((place) => place.has(...silences, ...(place.service.health === 'agent' ? [] : deaths)));
+  return !isOn || served.some((place) => place.has(...silences, ...(place.service.isHosted ? [] : deaths)));
 }

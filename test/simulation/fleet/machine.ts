@@ -4,9 +4,10 @@ import { AgentMachine } from '../agents/agent-machine.ts';
 import { SimulatedProcess } from '../process.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { LinkTransport } from '../regions/link-transport.ts';
+import { ContainerEngine, type EngineFault } from './container-engine.ts';
 import type { Fleet } from './fleet.ts';
 import { HostLink } from './host-link.ts';
-import { probeOnHost } from './probes.ts';
+import { connectOnHost, probeOnHost } from './probes.ts';
 import { serviceFileOf } from './registrations.ts';
 import type { Period } from './truth.ts';
 import type { Unit } from './unit.ts';
@@ -26,6 +27,7 @@ export class Machine {
   readonly units: Unit[] = [];
   readonly cuts: Period[] = [];
   readonly agent: AgentMachine;
+  readonly engine: ContainerEngine;
   address = '';
   isOn = false;
   agentRuns = false;
@@ -44,10 +46,13 @@ export class Machine {
     this.#link = new HostLink(fleet.world, this.#random);
     this.#takeAddress();
     this.agent = new AgentMachine(fleet.world, this.#random, fleet.members.hosts, this.#config());
+    this.engine = new ContainerEngine(fleet, this.#random.fork('engine'));
+    if (fleet.day.services.some(({ health }) => health === 'container'))
+      this.agent.connectToEngine = (process) => this.engine.connect(process);
     this.agent.findAddress = () => this.address;
-    this.agent.probe = async ({ serviceId }) => {
+    this.agent.probe = async ({ serviceId, kind }) => {
       const unit = this.units.find(({ place }) => place.service.label === serviceId);
-      const { afterMs, result } = probeOnHost(unit?.place);
+      const { afterMs, result } = (kind === 'tcp' ? connectOnHost : probeOnHost)(unit?.place);
       await fleet.sleep(afterMs);
       return result;
     };
@@ -70,10 +75,11 @@ export class Machine {
     return { process, client: new ManifestClient(transport, members.ids, { environment }) };
   }
 
-  powerOn(): void {
+  /** A container without a restart policy stays down after a boot. */
+  powerOn(startsContainers = true): void {
     if (this.isOn) return;
     this.isOn = true;
-    for (const unit of this.units) unit.start();
+    for (const unit of this.units) if (startsContainers || !unit.isContainer) unit.start();
     this.startAgent();
   }
 
@@ -104,7 +110,7 @@ export class Machine {
   /** Gives the host a new address. The processes that register themselves restart, and the agent keeps running. */
   move(): void {
     this.#takeAddress();
-    for (const unit of this.units) if (unit.place.service.health !== 'agent' && unit.runs) void unit.restart();
+    for (const unit of this.units) if (!unit.place.service.isHosted && unit.runs) void unit.restart();
     this.tellTruth();
     const { address } = this;
     this.#fleet.world.after(followsWithinMs, () => {
@@ -127,6 +133,12 @@ export class Machine {
     world.after(forMs, update);
   }
 
+  disturbEngine(fault: EngineFault, forMs: number): void {
+    this.engine.disturb(fault, forMs);
+    this.tellTruth();
+    this.#fleet.world.after(forMs, () => this.tellTruth());
+  }
+
   writeFiles(): void {
     this.agent.configure(this.#config());
   }
@@ -135,8 +147,9 @@ export class Machine {
   tellTruth(): void {
     for (const { place } of this.units) {
       place.set('cut', this.agent.isCut);
-      if (place.service.health !== 'agent') continue;
+      if (!place.service.isHosted) continue;
       place.set('agent', !this.agentRuns);
+      place.set('engine', place.service.health === 'container' && this.engine.has('kill-engine'));
       place.set('moved', this.#addressOfAgent !== this.address);
     }
   }

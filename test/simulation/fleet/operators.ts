@@ -92,10 +92,10 @@ export class Operators {
     place.end('drained');
   }
 
-  /** Runs `consul maint` on the host. A service that is not in an agent's file gets a plain drain. */
+  /** Runs `consul maint` on the host. A service that no agent registers gets a plain drain. */
   async maintain(unit: Unit, forMs: number): Promise<void> {
     const { place, machine } = unit;
-    if (place.service.health !== 'agent') return this.drain(unit, forMs);
+    if (!place.service.isHosted) return this.drain(unit, forMs);
     const enable = async (isOn: boolean) =>
       (await machine.agent.put(`service/maintenance/${place.service.label}?enable=${isOn}`)) === 200;
     const asked = place.begin('drain');
@@ -187,7 +187,7 @@ export class Operators {
       refuses: async (endpoint: Endpoint) =>
         this.#fleet.truth
           .at(endpointText(endpoint))
-          .place?.has('starting', 'broken', 'crashed', 'killed', 'stopped') === true,
+          .place?.has('starting', 'broken', 'crashed', 'killed', 'memory', 'stopped') === true,
       undoLine: () => 'drain --undo',
     };
     const target = 'node' in subject ? new NodeTarget(subject.node, shared) : new InstanceTarget(subject, shared);

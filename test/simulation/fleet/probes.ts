@@ -1,7 +1,7 @@
 /** Turns the truth into the results of probes. */
 
 import { checkPace } from './bounds.ts';
-import type { Place, Truth } from './truth.ts';
+import { type Place, refusals, type Truth } from './truth.ts';
 
 export interface Probed {
   readonly afterMs: number;
@@ -20,10 +20,15 @@ const atOnce = (status: Probed['result']['status'], output: string): Probed => (
 });
 
 export function probeOnHost(place: Place | undefined): Probed {
-  if (!place || place.has('crashed', 'killed', 'stopped', 'starting')) return atOnce('critical', 'connection refused');
+  if (!place || place.has(...refusals)) return atOnce('critical', 'connection refused');
   if (place.has('hung', 'probe')) return timeout;
   if (!place.answers) return atOnce('critical', 'HTTP 503');
   return place.has('warning') ? atOnce('warning', 'HTTP 429') : atOnce('passing', 'HTTP 200');
+}
+
+/** The kernel accepts a connection even for a process that hangs. */
+export function connectOnHost(place: Place | undefined): Probed {
+  return !place || place.has(...refusals) ? probeOnHost(place) : atOnce('passing', 'Connected');
 }
 
 export function probeFromMember(truth: Truth, address: string): Probed {

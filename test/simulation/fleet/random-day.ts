@@ -2,6 +2,7 @@
 
 import type { SimulatedRandom } from '../random.ts';
 import { type Day, type Health, hostNames, parseDay } from './day.ts';
+import { withContainers } from './random-containers.ts';
 import { randomRestarts } from './random-restarts.ts';
 
 /** Returns the text of a day. */
@@ -15,7 +16,8 @@ export function randomDay(random: SimulatedRandom): string {
   }
   // Some days last until every alert has had the time to fire.
   lines.push(`${second + random.pick([60, 60, 90, 200])}s end`);
-  return random.integer(5) === 2 ? randomRestarts(random) : withMassSilence(random, lines, fleet).join('\n');
+  const day = random.integer(5) === 2 ? randomRestarts(random) : withMassSilence(random, lines, fleet).join('\n');
+  return random.fork('docker').integer(5) === 0 ? withContainers(random, day) : day;
 }
 
 /** Half of the fleets that are large enough get a grace, and half of them a cut of all hosts beside another event. */

@@ -1,10 +1,11 @@
-/** What the owners of the fleet's services write into their programs and into the files of the agents. */
+/** What the owners of the fleet's services write into their programs, their labels and the files of the agents. */
 
+import type { Labels } from '../../../src/agent/containers/engine.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import type { RegistrationBody } from '../../../src/model/records.ts';
 import { checkPace, ttl } from './bounds.ts';
-import type { Service } from './day.ts';
+import type { Day, Service } from './day.ts';
 import type { Place, Program } from './truth.ts';
 
 const dependencyOf = ({ needs }: Service): string | undefined => needs?.split('.')[0];
@@ -28,6 +29,23 @@ export function serviceFileOf(service: Service, { version, firstStatus }: Progra
     },
   ];
   return { file: `${label}.json`, line: 1, id: label, name, body: { Name: name, ID: label, Port: port, Meta, Checks } };
+}
+
+/** Compose knows a dependency only if it is a container on the same host. Any other dependency needs a label. */
+export function labelsOf({ service, host }: Place, { services }: Day): Labels {
+  const { label, name, environment, minUp, needs } = service;
+  const needed = services.find((each) => each.label === needs);
+  const isBeside = needed?.health === 'container' && needed.hosts.includes(host);
+  return {
+    'com.docker.compose.project': 'fleet',
+    'com.docker.compose.service': label,
+    'com.docker.compose.depends_on': isBeside ? `${needs}:service_started:false` : '',
+    'manifest.service': name,
+    'manifest.port.gRPC': '8080',
+    ...(environment && { 'manifest.environment': environment }),
+    ...(minUp > 0 && { 'manifest.min_up': String(minUp) }),
+    ...(needed && !isBeside && { 'manifest.dependencies': needed.name }),
+  };
 }
 
 export function registrationOf(service: Service, id: string, ip: string, { version }: Program): RegistrationBody {
@@ -55,8 +73,8 @@ export function registrationOf(service: Service, id: string, ip: string, { versi
 
 /** Returns the id under which the next process of a place appears in the registry. */
 export function nextIdOf({ service, host, ids }: Place): string {
-  const { label, name, health, hasNewIds } = service;
-  if (health !== 'agent') return `${label.replace('.', '-')}-${host}${hasNewIds ? `-${ids.length + 1}` : ''}`;
+  const { label, name, isHosted, hasNewIds } = service;
+  if (!isHosted) return `${label.replace('.', '-')}-${host}${hasNewIds ? `-${ids.length + 1}` : ''}`;
   const node = { name: host, address: '10.0.0.1', meta: {}, version: '1.0.0' };
   return toHostedRegistration({ node, service: { ID: label, Name: name }, checks: [] }).body.id;
 }

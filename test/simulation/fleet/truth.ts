@@ -3,7 +3,20 @@
 import type { Service } from './day.ts';
 
 /** While one of these lasts, no process answers at a place. A release that can never become ready is `broken`. */
-export const deaths = ['starting', 'broken', 'crashed', 'killed', 'hung', 'dependency', 'stopped', 'power'] as const;
+export const deaths = [
+  'starting',
+  'broken',
+  'crashed',
+  'killed',
+  'memory',
+  'hung',
+  'dependency',
+  'stopped',
+  'power',
+] as const;
+
+/** During these deaths, nothing listens on the port of the place. */
+export const refusals = ['starting', 'crashed', 'killed', 'memory', 'stopped', 'power'] as const;
 
 /** The process answers, but the registry cannot learn that. */
 export const silences = ['cut', 'agent'] as const;
@@ -14,10 +27,14 @@ export const silences = ['cut', 'agent'] as const;
  * - `probe`: one probe fails, although the process answers.
  * - `moved`: the host has another address than the one that its agent knows.
  * - `warning`: the process answers, and its probes give a warning.
+ * - `engine`: the engine of the container does not respond, and so makes no checks.
  */
-type Other = 'drain' | 'drained' | 'probe' | 'moved' | 'warning';
+type Other = 'drain' | 'drained' | 'probe' | 'moved' | 'warning' | 'engine';
 
 export type SpellKind = (typeof deaths)[number] | (typeof silences)[number] | Other;
+
+/** How a process ends. One that runs out of `memory` is killed by the kernel. */
+export type Ending = 'crashed' | 'killed' | 'memory' | 'stopped' | 'power';
 
 export interface Period {
   readonly fromMs: number;

@@ -4,7 +4,7 @@ import { expectRefusal } from '../hosts.ts';
 import type { Fleet } from './fleet.ts';
 import type { ClientProcess, Machine } from './machine.ts';
 import { nextIdOf, registrationOf } from './registrations.ts';
-import type { Place, Program } from './truth.ts';
+import type { Ending, Place, Program } from './truth.ts';
 
 /** The supervisor waits this long before it starts a program again that has crashed by itself. */
 const restartPauseMs = 4_000;
@@ -12,7 +12,7 @@ const restartPauseMs = 4_000;
 /** A process that ends has this long to deregister. */
 const farewellMs = 500;
 
-const phases = ['starting', 'broken', 'crashed', 'killed', 'hung', 'stopped', 'power'] as const;
+const phases = ['starting', 'broken', 'crashed', 'killed', 'memory', 'hung', 'stopped', 'power'] as const;
 
 interface Life extends ClientProcess {
   readonly id: string;
@@ -34,6 +34,10 @@ export class Unit {
     this.machine = machine;
     this.place = place;
     this.program = program;
+  }
+
+  get isContainer(): boolean {
+    return this.place.service.health === 'container';
   }
 
   get runs(): boolean {
@@ -60,6 +64,7 @@ export class Unit {
       life.process.clock.after(delayMs, () => this.#life === life && work());
     this.#life = life;
     this.#enter(startMs === Infinity ? 'broken' : 'starting');
+    if (this.isContainer) this.machine.engine.up(this.place, this.program);
     if (!registersWhenReady) void this.#register(life);
     after(startMs, () => {
       this.place.end('starting');
@@ -72,12 +77,13 @@ export class Unit {
   }
 
   /** A process that has `crashed` or was `stopped` deregisters, unless it hangs. In the other cases, it just vanishes. */
-  die(how: 'crashed' | 'stopped' | 'killed' | 'power'): void {
+  die(how: Ending): void {
     const life = this.#life;
     if (!life) return;
     this.#life = null;
     const { process, client, kept } = life;
-    this.#enter(process.isPaused ? 'killed' : how);
+    this.#enter(process.isPaused && !this.isContainer ? 'killed' : how);
+    this.machine.engine.end(this.place, how);
     this.place.end('drained', 'warning');
     if (!this.place.has('crashed', 'stopped')) {
       process.kill();
@@ -111,6 +117,7 @@ export class Unit {
     this.isEnabled = false;
     this.die('stopped');
     this.place.set('stopped', true);
+    this.machine.engine.remove(this.place);
     this.machine.writeFiles();
   }
 
@@ -123,7 +130,7 @@ export class Unit {
     const { service, ids } = this.place;
     const { client, id } = life;
     ids.push(id);
-    if (service.health === 'agent') return;
+    if (service.isHosted) return;
     const body = registrationOf(service, id, this.machine.address, this.program);
     if (service.health === 'probes') {
       while (!(await client.registerQuietly(body).catch(expectRefusal))) await sleep(client.calls.environment, 1_000);

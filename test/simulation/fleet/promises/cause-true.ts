@@ -9,15 +9,15 @@ import { msOfTimestamp, type Reports } from '../reports.ts';
 import { deaths, isBad, type Place, type SpellKind, silences } from '../truth.ts';
 
 /** A process that is new can be the reason for these. */
-const ofProcess: readonly SpellKind[] = ['starting', 'broken', 'crashed', 'killed', 'hung'];
+const ofProcess: readonly SpellKind[] = ['starting', 'broken', 'crashed', 'killed', 'memory', 'hung'];
 
 /** Returns the events that make a cause true. A failed check or a silence is true of whatever has led to it. */
-function eventsBehind(cause: Cause, { health }: Service): readonly SpellKind[] {
-  const isHosted = health === 'agent';
+function eventsBehind(cause: Cause, { health, isHosted }: Service): readonly SpellKind[] {
   const events: Partial<Record<Cause, readonly SpellKind[]>> = {
-    crash: ['crashed'],
+    // Only an engine sees the end of a process that is killed.
+    crash: health === 'container' ? ['crashed', 'killed', 'memory'] : ['crashed'],
     check: [...deaths, 'probe', 'warning', ...(isHosted ? [] : silences)],
-    heartbeats: isHosted ? silences : ['crashed', 'killed', 'hung', 'stopped', 'power', 'cut'],
+    heartbeats: isHosted ? silences : ['crashed', 'killed', 'memory', 'hung', 'stopped', 'power', 'cut'],
     node: ['power', 'moved', ...silences],
     dependency: ['dependency'],
     drain: ['drain'],
@@ -40,8 +40,8 @@ export class CauseTrue {
     const { story, truth } = this.#fleet;
     const { label } = this.#service;
     const { cause, began_at, ended_at, summary, facts, leaders = [] } = why;
+    const fromMs = began_at ? msOfTimestamp(began_at) : 0;
     if (cause) {
-      const fromMs = began_at ? msOfTimestamp(began_at) : 0;
       const isTrue =
         this.#isTrue(cause, fromMs) || (/likely|cannot show/.test(summary) && this.#isFairGuess(cause, fromMs));
       story.expect(`5-false-${cause}`, isTrue, `why gives "${cause}" as the cause for ${label}, which it was not`);
@@ -50,6 +50,7 @@ export class CauseTrue {
       const isExplained = (cause !== undefined && !ended_at) || capacity.changing.length > 0;
       story.expect('5-no-cause', isExplained, `${label} reads "${verdict.state}", and why gives no present cause`);
     }
+    this.#judgeMemory(capacity, summary, fromMs);
     const text = [summary, ...facts.map((fact) => fact.text)].join(' ');
     const isNamed = ({ host, ids }: Place) => [host, ...ids].some((name) => text.includes(name));
     const omitted = this.#missed(capacity).filter((place) => !isNamed(place));
@@ -60,6 +61,20 @@ export class CauseTrue {
       const place = capacity.places.find(({ ids }) => ids.includes(instance));
       if (place) story.expect('5-dead-leader', !isKnown(truth, place, deaths), `why says that ${instance} leads`);
     }
+  }
+
+  /** `why` names a lack of memory only if there was one, and it must do so if nothing else has happened to the service. */
+  #judgeMemory({ places, failed }: Capacity, summary: string, fromMs: number): void {
+    const { story, truth } = this.#fleet;
+    const { label, needs, health } = this.#service;
+    const isStated = summary.includes('out of memory');
+    if (isStated) {
+      const isTrue = this.#befell([...places, ...truth.placesOf(needs)], ['memory'], fromMs);
+      story.expect('5-false-memory', isTrue, `why explains ${label} with a lack of memory, which did not happen`);
+    }
+    const spells = places.flatMap((place) => place.since(place.firstAnswerMs + 1));
+    if (health === 'container' && failed.length > 0 && spells.every(({ kind }) => kind === 'memory'))
+      story.expect('5-memory-omitted', isStated, `why does not say that ${label} ran out of memory`);
   }
 
   /** Returns the places that do not serve, and that neither an operator has removed nor a newer place has replaced. */
@@ -91,9 +106,10 @@ export class CauseTrue {
    */
   #isFairGuess(cause: Cause, fromMs: number): boolean {
     const { truth } = this.#fleet;
-    const { label, needs, health } = this.#service;
-    const unexplained: readonly SpellKind[] =
-      health === 'agent' ? [...ofProcess, 'dependency', 'probe'] : [...deaths, 'cut', 'probe'];
+    const { label, needs, isHosted } = this.#service;
+    const unexplained: readonly SpellKind[] = isHosted
+      ? [...ofProcess, 'dependency', 'probe']
+      : [...deaths, 'cut', 'probe'];
     if (cause === 'release') return this.#befell(this.#released(), unexplained, fromMs);
     if (cause !== 'dependency' || !needs) return false;
     const seemedDown = truth.placesOf(needs).every((place) => tracesAt(truth, place, fromMs - reconnectMs).length > 0);

@@ -6,7 +6,10 @@ import type { Rollout } from '../operators.ts';
 import { isBad, type SpellKind, silences } from '../truth.ts';
 
 /** No release cures these. */
-const hindrances: readonly SpellKind[] = [...silences, 'power', 'moved', 'dependency', 'warning'];
+const hindrances: readonly SpellKind[] = [...silences, 'engine', 'power', 'moved', 'dependency', 'warning'];
+
+/** A rollout must finish in spite of these events. */
+const harmless: readonly string[] = ['fail-probe', 'lose-events', 'break-events'];
 
 /** Judges a rollout when its commands have ended, or when the time that the operator allows for it is over. */
 export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlone, ended }: Rollout): Promise<void> {
@@ -19,7 +22,7 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
   const check = places.some(({ answers }) => answers) ? '3-good-release-stalls' : '3-repair-needs-force';
   const haveSucceeded = await Promise.race([ended, fleet.sleep(habits.waitMs).then(() => false)]);
   const isDisturbed =
-    day.events.some(({ atMs, verb }) => atMs > startMs && atMs < truth.nowMs && verb !== 'fail-probe') ||
+    day.events.some(({ atMs, verb }) => atMs > startMs && atMs < truth.nowMs && !harmless.includes(verb)) ||
     truth.outages.some(({ untilMs }) => untilMs + reconnectMs > startMs) ||
     places.some((place) => tracesAt(truth, place, startMs).some((kind) => hindrances.includes(kind)));
   if (isDisturbed) return;

@@ -6,7 +6,7 @@ import type { Capacity } from '../capacity.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { lookEveryMs, type Reports } from '../reports.ts';
-import type { Place } from '../truth.ts';
+import { type Place, silences } from '../truth.ts';
 
 /** An alert must fire when its trouble has lasted this long. Before that, it must be pending. */
 const firingMs = 120_000;
@@ -96,11 +96,11 @@ export class TroubleReported {
     return places.some((place) => this.#keepsCrashing(place)) ? 'crashes' : undefined;
   }
 
-  /** Only a process that keeps itself registered reports its crash, and only while it reaches the registry. */
+  /** Only an engine or a process that keeps itself registered reports a crash, and only while the host reaches the registry. */
   #keepsCrashing(place: Place): boolean {
     const { nowMs, outages } = this.#fleet.truth;
     if (this.#service.health === 'agent' || this.#service.health === 'probes') return false;
-    const gaps = [...outages, ...place.since(0, ['cut', 'drain', 'stopped'])];
+    const gaps = [...outages, ...place.since(0, [...silences, 'engine', 'drain', 'stopped'])];
     const fromMs = Math.max(nowMs - 15 * 60_000, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
     const crashes = place.since(0, ['crashed']).filter((each) => each.fromMs > fromMs && each.fromMs < nowMs - 2_000);
     return crashes.length >= severalCrashes;
