@@ -10,7 +10,7 @@ import { call, registration } from '../../test/process/rest.ts';
 import { waitFor } from '../../test/process/wait-for.ts';
 import { writeKeysAndLocks, writeSources } from './level-9.ts';
 import { writeDrains } from './level-10.ts';
-import { writeAsNode, writeInvitations, writeRuns } from './level-11.ts';
+import { writeAsNode, writeExternalNode, writeInvitations, writeRuns } from './level-11.ts';
 
 const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '50', MANIFEST_KEEP_ENTRIES: '5' };
 // The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
@@ -43,6 +43,7 @@ async function write(name: string): Promise<void> {
   await writeDrains(cluster.url(0), client, name);
   await writeRuns(cluster.url(0), client, name);
   await writeAsNode(cluster.url(0), name);
+  await writeExternalNode(cluster.url(0), name);
   invitations[name] = await writeInvitations(cluster.url(0), name);
   const limited = `${name}-limited`;
   const rights = { write: [`${limited}*`], environments: ['staging'], read_keys: [''], write_keys: [`${name}/`] };

@@ -65,3 +65,16 @@ export async function writeAsNode(url: string, prefix: string): Promise<void> {
   await write('PATCH', `services/${name}/one/maintenance`, { draining: true, restart: true });
   await write('DELETE', `services/${name}/one`);
 }
+
+/** Leaves behind an external node with a check, and a service that has the node's address. */
+export async function writeExternalNode(url: string, prefix: string): Promise<void> {
+  const name = `external-${prefix}`;
+  await callAsAdmin(url, 'PUT', 'catalog/register', {
+    Node: name,
+    Address: '127.0.0.1',
+    NodeMeta: { team: 'data' },
+    Service: { Service: name, Port: 19_499 },
+    // No test listens on this port.
+    Check: { CheckID: 'ping', Definition: { TCP: '127.0.0.1:19499', Interval: '30s' } },
+  });
+}

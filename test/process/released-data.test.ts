@@ -12,7 +12,7 @@ import { Cluster, clusterSecret, freePorts, patientRequests } from './cluster.ts
 import { runPython } from './python.ts';
 import { contentOf, currentArchive, releasedData } from './released-data.ts';
 import { type LevelNineContent, levelNineContentOf } from './released-level-9.ts';
-import { expectInvitations } from './released-level-11.ts';
+import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
 import { buildRelease, firstCommitWithChecks, releasedCommits } from './released-programs.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -38,9 +38,9 @@ test.each(archives)('members continue with the data directories and the backup i
   // From feature level 8 on, two instances come from Consul's API. `level-9.json` lists the instances of sources.
   const registrations = expected.filter(({ source }: { source?: string }) => source === undefined);
   // From feature level 10 on, ten more instances belong to guarded services and to nodes. Level 11 adds two
-  // rebooted nodes and two instances whose successors have left.
+  // rebooted nodes, two instances whose successors have left, and two external nodes with a service each.
   const level = Number(/level-(\d+)/.exec(archive)?.[1]);
-  expect(registrations).toHaveLength(level >= 11 ? 22 : level >= 10 ? 18 : level >= 8 ? 8 : 6);
+  expect(registrations).toHaveLength(level >= 11 ? 26 : level >= 10 ? 18 : level >= 8 ? 8 : 6);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
     ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))
@@ -53,6 +53,7 @@ test.each(archives)('members continue with the data directories and the backup i
     expect(await contentOf(cluster.url(0))).toMatchObject(expected);
     expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'new'))).status).toBe(201);
     if (level >= 11) await expectInvitations(cluster.url(0), JSON.parse(readFileSync(at('invitations.json'), 'utf8')));
+    if (level >= 11) await expectExternalNodes(cluster.url(0));
     // No read shows the drain of an instance that has deregistered during its restart, until it registers again.
     for (const name of level >= 10 ? ['restarting-in-snapshot', 'restarting-in-log'] : []) {
       await call(cluster.url(0), 'POST', '/v1/services', registration(name, 'one'));

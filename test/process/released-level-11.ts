@@ -24,3 +24,13 @@ export async function expectInvitations(
     expect((await enrol('open', 1)).message).toMatch(/already has a token|expired at/);
   }
 }
+
+/** Checks what `writeExternalNode` in scripts/release/level-11.ts has left behind. */
+export async function expectExternalNodes(url: string): Promise<void> {
+  const ping = { CheckID: 'ping', ServiceID: '', Definition: { TCP: '127.0.0.1:19499', Interval: '30s' } };
+  for (const Node of ['external-in-snapshot', 'external-in-log']) {
+    expect(await callAsAdmin(url, 'GET', `health/service/${Node}`)).toMatchObject([
+      { Node: { Node, Meta: { team: 'data' } }, Checks: [ping, { CheckID: 'serfHealth' }] },
+    ]);
+  }
+}
