@@ -15,7 +15,6 @@ export const killedCode = 137;
 export const plainReasons = {
   gone: 'the container no longer runs',
   changed: 'the container no longer defines this service',
-  rebooted: 'the machine was restarted',
   disabled: 'the agent was started without --containers',
 } as const;
 

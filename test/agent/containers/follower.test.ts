@@ -169,14 +169,25 @@ describe('a restart of the agent', () => {
     expect(await reasons()).toEqual(['exit code 9']);
   });
 
-  test.each([
-    [{ isRebooted: true }, 'the machine was restarted'],
-    [{ containers: undefined }, 'the agent was started without --containers'],
-  ])('with %o restores no container from the disk', async (change, reason) => {
-    const { host, engine, reasons } = await running();
+  test('after a power loss gives a container no traffic, and then finds its end', async () => {
+    const { host, engine, name, reasons, check } = await running();
+    await host.services.stop();
+    engine.die(name, 255);
     engine.beforeResponse = () => Promise.reject(new Error('not started'));
-    await Object.assign(host, change).restart();
-    expect(await reasons()).toEqual([reason]);
+    host.isRebooted = true;
+    await host.start();
+    await host.pass(6);
+    expect(await check()).toMatchObject({ Status: 'critical' });
+    engine.beforeResponse = async () => {};
+    await host.pass(1);
+    expect(await reasons()).toEqual(['exit code 255']);
+  });
+
+  test('without the option removes the containers', async () => {
+    const { host, reasons } = await running();
+    host.containers = undefined;
+    await host.restart();
+    expect(await reasons()).toEqual(['the agent was started without --containers']);
     expect(await host.listed()).toEqual([]);
   });
 });
