@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Labels } from '../../../src/agent/containers/engine.ts';
 import type { PastChange } from '../../../src/model/history.ts';
 import type { NodeProblem } from '../../../src/model/nodes/node-problems.ts';
@@ -29,6 +29,8 @@ async function running(labels: Labels = {}) {
   });
   engine.start(name, labels);
   await host.start();
+  // The overview lists only the worst nodes, so silent hosts of earlier tests would hide this one.
+  onTestFinished(() => host.services.leave());
   const read = (path: string) => host.settle().then(() => host.atMember(path));
   const changes = async (): Promise<PastChange[]> => (await read(`history?service=${name}`)).changes;
   return {
