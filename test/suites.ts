@@ -178,7 +178,7 @@ export const onRequest: readonly OnRequest[] = [
   ...['engines', 'example'].map((name) => ({
     file: `process/containers/${name}`,
     coveredBy: ['agent/containers/replay'],
-    knownBug: null,
+    knownBug: 'A paused container keeps its traffic',
   })),
   {
     file: 'process/drain/rollout',

@@ -82,4 +82,12 @@ export const agentMutations: readonly Mutation[] = [
     replacement: '',
     caughtBy: [{ simulatorSeeds: 10, world: 'agents' }],
   },
+  {
+    problem: null,
+    title: 'A paused container keeps its traffic',
+    file: 'src/agent/containers/states.ts',
+    search: "if (Paused) return { status: 'critical'",
+    replacement: "if (Paused) return { status: 'passing'",
+    caughtBy: [{ test: 'test/agent/containers/replay.test.ts', named: 'DNS and why follow each step' }],
+  },
 ];
