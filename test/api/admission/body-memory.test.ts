@@ -20,11 +20,14 @@ const post = (url: string, instances: unknown[]) =>
     body: JSON.stringify({ instances }),
   });
 
-const batch = withPrefix(
-  messageOf<object>('manifest.v1.HeartbeatsRequest').serialize({
-    instances: Array.from({ length: 5_000 }, () => ({ name: 'a', id: 'a' })),
-  }),
-);
+const batchOf = (length: number) =>
+  withPrefix(
+    messageOf<object>('manifest.v1.HeartbeatsRequest').serialize({
+      instances: Array.from({ length }, () => ({ name: 'a', id: 'a' })),
+    }),
+  );
+
+const batch = batchOf(5_000);
 
 /** As a registry that knows none of the leases, it refuses heartbeats beyond the limits. */
 const renewWhen = (fake: FakeRegistry, ready: Promise<void>) =>
@@ -92,9 +95,11 @@ test('a stream of heartbeats counts the batch whose response is not read, and th
   await setImmediate();
   expect(budget.held.bytes).toBeGreaterThan(1_500_000);
   const heldBytes = budget.held.bytes;
-  stream.write(batch);
-  // It waits as it arrived. Decoded, it would take as much as the first one.
-  await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBe(heldBytes + batch.length);
+  // Both batches fit into the stream's first window, which the member need not widen before its response is read.
+  const next = batchOf(3_000);
+  stream.write(next);
+  // The next batch waits as it arrived. Decoded, it would take over a megabyte.
+  await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBe(heldBytes + next.length);
 });
 
 test('gRPC counts the message of a request that its client does not end, and does not decode it', async () => {
