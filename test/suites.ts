@@ -63,6 +63,7 @@ export const slow: readonly string[] = [
   'api/selector/interfaces',
   'api/test-registry',
   'api/xds/full-member',
+  'base/runtime/young-generation',
   'cli/commands/cluster/member',
   'cli/commands/instances/keep-alive',
   'client-cases/environment',
