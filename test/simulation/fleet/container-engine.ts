@@ -74,7 +74,7 @@ export class ContainerEngine {
 
   #create(place: Place, program: Program): Container {
     const ID = this.#random.hex(64);
-    const emit: Emit = (Action, Attributes) => {
+    const emit: Emit = (Action, Attributes = {}) => {
       if (this.has('lose-events') && this.#random.chance(2 / 3)) return;
       const wallMs = epochMs + this.#fleet.world.nowMs;
       const times = { time: Math.floor(wallMs / 1_000), timeNano: wallMs * 1e6 };

@@ -66,7 +66,7 @@ export class Container {
     const Status = this.#ending
       ? `Exited (${State.ExitCode}) ${seconds} seconds ago`
       : `Up ${seconds} seconds (${health})`;
-    return { Id, Names: [Name], Labels: this.#labels, State: State.Status, Status };
+    return { Id, Names: [Name], Labels: this.#labels, State: this.#ending ? 'exited' : 'running', Status };
   }
 
   inspected(): InspectedContainer {
