@@ -38,6 +38,7 @@ export function remainsOf(
   instance: Instance,
   cause: Tombstone['cause'],
   featureLevel: number,
+  reason?: string,
 ): Pick<Tombstone, 'drain' | 'kept'> {
   const { registration, maintenance } = instance;
   if (!maintenance) return {};
@@ -51,7 +52,8 @@ export function remainsOf(
   if (featureLevel < runsLevel || (registration.compat && !hosted)) return { ...drain };
 
   const isNode = isNodeInstance(registration);
-  const lasting = lastingHolders(cause, isNode);
+  // An agent gives a reason if a process has ended. As after an expiry, nobody has withdrawn the service, and it may return.
+  const lasting = lastingHolders(hosted && reason && !isNode ? 'expired' : cause, isNode);
   const holders = holdersOf(maintenance).filter(
     (each) => lasting.includes(each) && !holdersOf(settings).includes(each),
   );
