@@ -14,6 +14,9 @@ export interface ReportOptions {
   readonly hasToken?: boolean;
 }
 
+/** A failed dry run ends with this line if only containers have problems. `setup` then goes on. */
+export const startsAnywayLine = 'The agent can start despite these problems with containers.';
+
 /** Returns whether everything in the files works with the agent. This decides the exit code of a dry run. */
 export function worksCompletely(config: AgentConfig): boolean {
   return config.notSupported.length === 0 && nodeNameProblems(config).length === 0;

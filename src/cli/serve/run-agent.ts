@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { type AgentConfig, ConfigError } from '../../agent/config/agent-config.ts';
-import { dryRunText, problemLines, worksCompletely } from '../../agent/config/dry-run.ts';
+import { dryRunText, problemLines, startsAnywayLine, worksCompletely } from '../../agent/config/dry-run.ts';
 import { readConfiguration } from '../../agent/config/read-configuration.ts';
 import { containerReport } from '../../agent/containers/dry-run.ts';
 import { SocketEngine } from '../../agent/containers/socket-engine.ts';
@@ -60,6 +60,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     const found = containers && (await containerReport(containers.engine, { ...containers, nodeAddress: address }));
     if (found) io.write(found.text);
     if (worksCompletely(config) && (found?.works ?? true)) return;
+    if (worksCompletely(config)) io.write(`${startsAnywayLine}\n`);
     throw new CommandEnded(exitCodes.failure);
   }
   if (urls.length === 0 && !(flags.checkRestartOf && hasUrlArgument(flags.checkRestartOf)))

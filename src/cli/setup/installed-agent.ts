@@ -2,6 +2,7 @@ import { chmodSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
+import { startsAnywayLine } from '../../agent/config/dry-run.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 import { writeSecretFile } from '../../server/secret-file.ts';
@@ -92,14 +93,15 @@ export class InstalledAgent {
   /**
    * Lets the agent read the host's files as its own user, who may be unable to read what root can.
    * The result has the name that the host has now, and not the name of an earlier enrolment.
-   * @throws CommandError if the agent could not start, or would omit something
+   * @throws CommandError if the agent could not start, or would omit something from its files
    */
   dryRun(): { readonly node: string; readonly services: readonly string[]; readonly report: string } {
     const { MANIFEST_AGENT_NODE: _enrolledName, ...stored } = this.#stored;
     const variables = this.#variablesWith(stored);
     const { ok, output } = this.service.run([...thisProgram, ...this.#argumentsFor(variables), '--dry-run'], variables);
     const node = /^node (\S+) at /.exec(output)?.[1];
-    if (ok && node) return { node, services: servicesIn(output), report: output };
+    const canStart = ok || output.split('\n').includes(startsAnywayLine);
+    if (canStart && node) return { node, services: servicesIn(output), report: output };
     throw new CommandError(
       `the agent's dry run has failed, so nothing was started or stopped:\n${output.replace(/^/gm, '  ')}`,
       exitCodes.failure,

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { SocketEngine } from '../../../src/agent/containers/socket-engine.ts';
+import { InstalledAgent } from '../../../src/cli/setup/installed-agent.ts';
 import { queryOf } from '../../api/dns/dns-member.ts';
 import { run } from '../../cli/command-line.ts';
 import { freePorts } from '../../process/cluster.ts';
@@ -30,6 +31,7 @@ test('a dry run says what each container would register, and why one would not',
     'Container web-1 registers web at 10.0.0.4:8080 (port 80 is published there).',
     '  metadata: dependencies=pg',
     'Container odd cannot register. The label "manifest.port" is missing, and the container has 2 ports. Set it to one of them, such as 80 or 90.',
+    'The agent can start despite these problems with containers.',
   ]);
 });
 
@@ -39,6 +41,20 @@ test('a dry run succeeds only if it can read the engine', async () => {
     code: 1,
     out: expect.stringContaining('The socket does not exist'),
   });
+});
+
+test('setup shows problems with containers, and stops only for other problems', async () => {
+  vi.stubEnv('CHORA_MANIFEST_ROOT', temporaryDirectory());
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const reportOfSetup = async (...args: string[]) => {
+    const [agent, { code, out }] = [new InstalledAgent(), await dryRun('--containers', ...args)];
+    vi.spyOn(agent.service, 'run').mockReturnValue({ ok: code === 0, output: out });
+    return agent.dryRun().report;
+  };
+  const { address } = await serveEngine(containers);
+  expect(await reportOfSetup(address)).toContain('odd cannot register');
+  expect(await reportOfSetup(join(temporaryDirectory(), 'none'))).toContain('The socket does not exist');
+  await expect(reportOfSetup(address, '--node', 'localhost')).rejects.toThrow('dry run has failed');
 });
 
 test.each([['--container-variables'], ['--containers=ssh://']])('the agent refuses %s', async (flag) => {
