@@ -39,9 +39,10 @@ export function offeredPorts(container: Networked): number[] {
 export function placeOf(container: Networked, port: number, nodeAddress: string): Place {
   const own = ownPlaceOf(container, port, nodeAddress);
   const label = labelOf(container, 'address');
-  if (label) return { endpoint: { host: hostIn(label), port: own.endpoint?.port ?? port }, rule: `from ${label.key}` };
-  if (!own.endpoint || !isLoopback(own.endpoint.host)) return own;
-  return { endpoint: null, rule: `port ${port} is published only on loopback` };
+  const host = label && hostIn(label);
+  if (own.endpoint && isLoopback(own.endpoint.host) && !(host && isLoopback(host)))
+    return { endpoint: null, rule: `port ${port} is published only on loopback` };
+  return host ? { endpoint: { host, port: own.endpoint?.port ?? port }, rule: 'from manifest.address' } : own;
 }
 
 /**

@@ -10,6 +10,9 @@ import { flagIn, itemsIn } from './wishes.ts';
 /** Returns the registered names of a service of Compose. @param key has the form `PROJECT/SERVICE` */
 export type NamesOf = (key: string) => readonly string[] | undefined;
 
+/** The results of `NamesOf` for some keys. */
+export type SavedNames = Readonly<Record<string, readonly string[]>>;
+
 const maxRememberedServices = 10_000;
 
 /** Whether `compose run` has created the container. It has the labels of its service, but runs another command. */
@@ -17,14 +20,18 @@ export function isOneOff({ Config }: Networked): boolean {
   return Config?.Labels?.['com.docker.compose.oneoff']?.toLowerCase() === 'true';
 }
 
-export function composeDependencies(container: Networked, namesOf: NamesOf): string[] {
-  const names = itemsIn(container.Config?.Labels?.['com.docker.compose.depends_on']).flatMap((entry) => {
+function neededKeys(container: Networked): string[] {
+  const keys = itemsIn(container.Config?.Labels?.['com.docker.compose.depends_on']).flatMap((entry) => {
     const [service = '', condition] = entry.split(':');
     // Such a service is meant to end, so it would be missing for ever.
-    return condition === 'service_completed_successfully' ? [] : (namesOf(keyOf(container, service)) ?? []);
+    return condition === 'service_completed_successfully' ? [] : keyOf(container, service);
   });
   // Compose writes the entries in a random order.
-  return [...new Set(names)].sort();
+  return keys.sort();
+}
+
+export function composeDependencies(container: Networked, namesOf: NamesOf): string[] {
+  return [...new Set(neededKeys(container).flatMap((key) => namesOf(key) ?? []))].sort();
 }
 
 function keyOf({ Config }: Networked, service: string): string {
@@ -41,6 +48,15 @@ export class ComposeNames {
   }
 
   readonly namesOf: NamesOf = (key) => this.#names.get(key);
+
+  neededBy(container: Networked): SavedNames {
+    const entries = neededKeys(container).map((key) => [key, this.namesOf(key) ?? []] as const);
+    return Object.fromEntries(entries.filter(([, names]) => names.length > 0));
+  }
+
+  recall(saved: SavedNames): void {
+    for (const [key, names] of Object.entries(saved)) this.#names.set(key, names);
+  }
 
   learn(container: Networked & Partial<Pick<InspectedContainer, 'State'>>): void {
     const service = container.Config?.Labels?.['com.docker.compose.service'];

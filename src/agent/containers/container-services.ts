@@ -7,7 +7,7 @@ import { isEngineCheck, type OwnedService, readCheck, readService } from '../ser
 import type { Host } from '../services/host.ts';
 import type { Inventory } from '../services/inventory.ts';
 import type { Log } from '../services/problems.ts';
-import { ComposeNames } from './compose.ts';
+import { ComposeNames, type SavedNames } from './compose.ts';
 import type { InspectedContainer, ListedContainer } from './engine.ts';
 import { containerName, type PlannedService, planOf } from './plan.ts';
 import { plainReasons, resultOf } from './states.ts';
@@ -29,7 +29,7 @@ const unreachable: Result = {
   output: 'The engine is silent, and the port of the container is closed',
 };
 
-type Planned = PlannedService & { readonly usesTcp: boolean };
+type Planned = PlannedService & { readonly usesTcp: boolean; readonly needs: SavedNames };
 
 export type ContainerHost = Pick<
   Host,
@@ -57,6 +57,10 @@ export class ContainerServices {
   get containerIds(): readonly string[] {
     const registered = this.#host.inventory.record.services.flatMap(({ container }) => container ?? []);
     return [...new Set([...registered, ...this.#problems.keys()])].filter((id) => id !== engineKey);
+  }
+
+  recallNames(): void {
+    for (const { needs = {} } of this.#host.inventory.record.services) this.#names.recall(needs);
   }
 
   learn(container: Pick<InspectedContainer, 'Config'>): void {
@@ -89,11 +93,9 @@ export class ContainerServices {
    * Its check has no result, so it gets no traffic.
    */
   async recordCrash(container: InspectedContainer, reason: string): Promise<void> {
-    const { Id: id, Config } = container;
-    // A probe needs a port, which a stopped container has lost.
-    const labels = Object.entries(Config?.Labels ?? {}).filter(([key]) => !key.startsWith('manifest.check.'));
+    const { Id: id } = container;
     try {
-      const all = this.#planned({ ...container, Config: { ...Config, Labels: Object.fromEntries(labels) } });
+      const all = this.#planned(container, { hasEnded: true });
       const planned = all.filter((each) => !this.#host.inventory.service(each.id));
       const next = planned.reduce((inventory, each) => withPlanned(inventory, id, each), this.#host.inventory);
       await this.#host.adopt(
@@ -146,15 +148,20 @@ export class ContainerServices {
     for (const service of this.#servicesOf(id)) this.#doubt(service);
   }
 
-  #planned(container: InspectedContainer): readonly Planned[] {
+  #planned(container: InspectedContainer, { hasEnded = false } = {}): readonly Planned[] {
     const plan = planOf(container, {
       nodeAddress: this.#host.node.address,
       readsVariables: this.#readsVariables,
       namesOf: this.#names.namesOf,
+      hasEnded,
     });
     if (plan.kind === 'wrong') throw new Error(plan.problem);
     return plan.kind === 'services'
-      ? plan.services.map((each) => ({ ...each, usesTcp: hasTcpPort(container, each) }))
+      ? plan.services.map((each) => ({
+          ...each,
+          usesTcp: hasTcpPort(container, each),
+          needs: this.#names.neededBy(container),
+        }))
       : [];
   }
 
@@ -221,7 +228,7 @@ function hasTcpPort({ Config, NetworkSettings }: InspectedContainer, { body }: P
   );
 }
 
-function withPlanned(inventory: Inventory, container: string, { id, body, usesTcp }: Planned): Inventory {
+function withPlanned(inventory: Inventory, container: string, { id, body, usesTcp, needs }: Planned): Inventory {
   const holder = inventory.service(id);
   if (holder && !holder.container) {
     const origin = holder.isFromFile ? 'A file' : 'A program';
@@ -231,7 +238,7 @@ function withPlanned(inventory: Inventory, container: string, { id, body, usesTc
   const { service, checks } = readService(body, origin);
   const ofEngine = { ID: `container:${id}`, Name: 'Container', ServiceID: id, TTL: `${compareSeconds}s` };
   return inventory.withService(
-    { service: { ...service, usesTcp }, checks: [readCheck(ofEngine, origin), ...checks] },
+    { service: { ...service, usesTcp, needs }, checks: [readCheck(ofEngine, origin), ...checks] },
     false,
   );
 }

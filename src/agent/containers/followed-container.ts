@@ -4,12 +4,12 @@ import type { ContainerServices } from './container-services.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
 import { exitCodeIn, isAlive, killedCode, reasonOfEnd, signalName, stopSignalOf } from './states.ts';
 
-/** The time that both engines give a container between its stop signal and SIGKILL, unless it has its own. */
-const defaultStopSeconds = 10;
+/**
+ * No event says how long `docker stop --time` waits. So a stop can take this long, or the container's own time if that is
+ * longer. A container that still runs afterwards has ignored the signal, and is registered again.
+ */
+const longStopSeconds = 300;
 const killingMs = 2_000;
-
-/** `docker stop --time` can wait longer than the container's own time, so a request explains an end for this long. */
-const longestStopMs = 300_000;
 
 /** A container can survive the kill of one of its processes, so a lack of memory explains only an end within this time. */
 const memoryMs = 10_000;
@@ -50,7 +50,7 @@ export class FollowedContainer {
   readonly #parts: ContainerParts;
   #run: Run = {};
   #stopSignal = 'SIGTERM';
-  #stopSeconds = defaultStopSeconds;
+  #stopMs = longStopSeconds * 1_000 + killingMs;
   /** The reason of a crash that has ended an unseen run. */
   #unrecorded: string | undefined;
   #looking: Promise<void> | undefined;
@@ -120,7 +120,7 @@ export class FollowedContainer {
   #apply(container: InspectedContainer | null): void {
     if (container) {
       this.#stopSignal = stopSignalOf(container);
-      this.#stopSeconds = Math.max(container.Config?.StopTimeout ?? 0, defaultStopSeconds);
+      this.#stopMs = Math.max(container.Config?.StopTimeout ?? 0, longStopSeconds) * 1_000 + killingMs;
       this.#parts.services.learn(container);
     }
     if (!container || !isAlive(container.State)) {
@@ -144,7 +144,7 @@ export class FollowedContainer {
   #beginStop(nowMs: number): void {
     this.#run = { startedAt: this.#run.startedAt, askedToStopAtMs: nowMs, isStopping: true };
     this.#parts.services.end(this.#id, this.#reason());
-    this.#after(this.#stopSeconds * 1_000 + killingMs, () => {
+    this.#after(this.#stopMs, () => {
       this.#run.isStopping = false;
       this.look().catch(this.#parts.onFailure);
     });
@@ -160,7 +160,7 @@ export class FollowedContainer {
     const { exitCode, askedToStopAtMs, lackedMemoryAtMs } = this.#run;
     const isWithin = (atMs: number | undefined, durationMs: number) =>
       atMs !== undefined && this.#parts.environment.monotonicMs() - atMs < durationMs;
-    const wasAskedToStop = isWithin(askedToStopAtMs, longestStopMs);
+    const wasAskedToStop = isWithin(askedToStopAtMs, this.#stopMs);
     const lackedMemory = isWithin(lackedMemoryAtMs, memoryMs);
     const hidesStops = this.#parts.hidesStops();
     return reasonOfEnd({ exitCode, hidesStops, wasAskedToStop, lackedMemory }, state, this.#stopSignal);

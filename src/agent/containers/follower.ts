@@ -76,6 +76,7 @@ export class Follower {
 
   /** Runs until the host stops, and never rejects. */
   async run(): Promise<void> {
+    this.#services.recallNames();
     this.#stopped.addEventListener('abort', () => {
       for (const each of [this.#pause, this.#subscription, this.#expectation, ...this.#requests]) each?.abort();
       for (const container of this.#followed.values()) container.release();

@@ -17,6 +17,8 @@ export interface PlanContext {
   /** Whether registrator's known variables count as labels. */
   readonly readsVariables?: boolean | undefined;
   readonly namesOf?: NamesOf | undefined;
+  /** The plan only serves to record an end, so it needs no address and no probe, which a stopped container cannot have. */
+  readonly hasEnded?: boolean | undefined;
 }
 
 export interface PlannedService {
@@ -91,9 +93,11 @@ function ownWish(service: Label, container: InspectedContainer): Wish {
 }
 
 function serviceOf(wish: Wish, container: InspectedContainer, context: PlanContext): PlannedService {
-  const { nodeAddress, namesOf = () => undefined } = context;
+  const { nodeAddress, hasEnded, namesOf = () => undefined } = context;
   const [id, name, main] = [containerName(container) + wish.idSuffix, wish.name, wish.ports[0]];
-  const { endpoint, rule } = placeOf(container, main?.port ?? 0, nodeAddress);
+  const { endpoint, rule } = hasEnded
+    ? { endpoint: null, rule: 'it has ended' }
+    : placeOf(container, main?.port ?? 0, nodeAddress);
   // An instance has one address, so it cannot offer a port that is published elsewhere.
   const places = endpoint
     ? wish.ports.map((each) => ({ ...each, at: placeOf(container, each.port, nodeAddress).endpoint }))
@@ -108,7 +112,7 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
   const dependencies = hasOwnDependencies
     ? []
     : composeDependencies(container, namesOf).filter((each) => each !== name);
-  const checks = wish.checks.map((check) =>
+  const checks = (hasEnded ? [] : wish.checks).map((check) =>
     checkOf(check, main ? probeTargetOf(container, main.port, nodeAddress) : null),
   );
   const body = {

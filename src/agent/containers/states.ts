@@ -73,7 +73,9 @@ export function reasonOfEnd(witnessed: Witnessed, state: ContainerState | undefi
   const code = exitCode ?? state?.ExitCode;
   const stopped = writeReason({ kind: 'stopped', signal: stopSignal });
   if (state?.Status === 'stopping' || code === signalBase + (signals[stopSignal] ?? Number.NaN)) return stopped;
-  if (code !== 0 && (lackedMemory || state?.OOMKilled)) return writeReason({ kind: 'out-of-memory' });
+  // The flag stays set after the kill of a child that the container has survived.
+  if (lackedMemory ? code !== 0 : state?.OOMKilled && code === killedCode)
+    return writeReason({ kind: 'out-of-memory' });
   if (wasAskedToStop && (!code || code === killedCode || hidesStops)) return stopped;
   if (code === undefined) return plainReasons.gone;
   // A stop that runs into its timeout ends with SIGKILL, so with Podman this code proves no crash.

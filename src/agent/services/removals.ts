@@ -1,5 +1,6 @@
 /** The requests with which an agent removes one of its instances from the members. */
 
+import { type HostedCheck, type HostedInstance, hostedPath } from '../../model/nodes/hosted.ts';
 import { toHostedRegistration } from '../../model/nodes/hosted-registration.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { MemberRequest } from '../member-link.ts';
@@ -8,6 +9,17 @@ import type { Slot } from './slot.ts';
 import { agentParameter } from './strays.ts';
 
 type Sender = Pick<MemberRequest, 'token' | 'signal'>;
+
+/** An instance that is registered only to record its end must get no traffic. */
+const endedCheck: HostedCheck = {
+  id: 'ended',
+  name: 'Ended',
+  notes: '',
+  kind: 'ttl',
+  status: 'critical',
+  output: 'The process has ended',
+  of_node: false,
+};
 
 /** @throws Refusal or NoMemberError */
 export async function sendRemoval(members: MemberCalls, node: HostNode, slot: Slot, sender: Sender): Promise<void> {
@@ -22,20 +34,30 @@ export async function sendRemoval(members: MemberCalls, node: HostNode, slot: Sl
 }
 
 /**
- * Removes the instance of a service that has ended, with the reason. This needs Manifest's own API, because Consul's
+ * Removes the instance of a service once for each end, with the reason. This needs Manifest's own API, because Consul's
  * has no reasons.
  * @throws Refusal or NoMemberError
  */
-export async function sendEnding(members: MemberCalls, node: HostNode, slot: Slot, sender: Sender): Promise<void> {
-  const { ending } = slot;
-  if (!ending) return;
-  const { name, id } = toHostedRegistration({ node, service: ending.service, checks: [] }).body;
-  const path = `/v1/services/${name}/${id}?reason=${encodeURIComponent(ending.reason)}`;
-  await members.send({ method: 'DELETE', path, ...sender }).catch((error: unknown) => {
-    // A reason that the members will never accept must not block the writes that follow it.
-    if (!(error instanceof Refusal && error.isLasting)) throw error;
-  });
-  if (slot.ending === ending) slot.ending = undefined;
+export async function sendEndings(
+  members: MemberCalls,
+  { node, claim }: Pick<HostedInstance, 'node' | 'claim'>,
+  slot: Slot,
+  sender: Sender,
+): Promise<void> {
+  for (const ending of slot.endings) {
+    const body: HostedInstance = { node, claim, service: ending.service, checks: [endedCheck] };
+    const { name, id } = toHostedRegistration({ ...body, checks: [] }).body;
+    const path = `/v1/services/${name}/${id}?reason=${encodeURIComponent(ending.reason)}`;
+    if (ending.isUnlisted)
+      await members.send({ method: 'PUT', path: hostedPath, body, ...sender }).catch(unlessLasting);
+    await members.send({ method: 'DELETE', path, ...sender }).catch(unlessLasting);
+    slot.endings = slot.endings.filter((each) => each !== ending);
+  }
+}
+
+/** An end that the members will never accept must not block the writes that follow it. */
+function unlessLasting(error: unknown): void {
+  if (!(error instanceof Refusal && error.isLasting)) throw error;
 }
 
 function unlessMissing(error: unknown): void {

@@ -39,7 +39,7 @@ export function firstInstances(
   for (const { id: key, token } of inventory.record.services) instances.set(key, { ...instances.get(key), key, token });
   for (const { id: key, container, body: service } of saved?.inventory.services ?? []) {
     if (container && !inventory.service(key))
-      instances.set(key, { ...instances.get(key), key, ending: { service, reason } });
+      instances.set(key, { ...instances.get(key), key, endings: [{ service, reason }] });
   }
   return [...instances.values()];
 }

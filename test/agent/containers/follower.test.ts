@@ -6,6 +6,7 @@ import type { NodeProblem } from '../../../src/model/nodes/node-problems.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from '../services/test-host.ts';
 import { ScriptedEngine } from './scripted-engine.ts';
+import { composed } from './served-engine.ts';
 
 let member: Secured;
 let services = 0;
@@ -91,6 +92,48 @@ describe('the reason for the end of a container', () => {
     expect(await check()).toBeUndefined();
   });
 
+  test.each<Labels>([{ 'manifest.network': 'back' }, { SERVICE_CHECK_TCP: 'true' }])(
+    'is recorded after an immediate crash, although %j needs an address',
+    async (labels) => {
+      const { engine, name, reasons } = await running();
+      engine.beforeResponse = () => setImmediate();
+      engine.start('brief', { 'manifest.service': '', SERVICE_NAME: name, ...labels });
+      engine.die('brief', 2);
+      await expect.poll(reasons).toEqual(['exit code 2']);
+    },
+  );
+
+  test('is only the stop, if the container takes a minute for it', async () => {
+    const { host, engine, name, reasons } = await running();
+    engine.emit(name, 'kill', { signal: '15' });
+    await host.pass(60);
+    engine.die(name, 1);
+    expect(await reasons()).toEqual(['stopped by SIGTERM']);
+  });
+
+  test('is the exit code, if only a child has lacked memory earlier', async () => {
+    const { host, engine, name, reasons } = await running();
+    engine.losesEvents = true;
+    engine.die(name, 7, { OOMKilled: true });
+    await host.pass(10);
+    expect(await reasons()).toEqual(['exit code 7']);
+  });
+
+  test('is recorded for each end during an outage of the members', async () => {
+    const { host, engine, name, reasons, changes } = await running();
+    host.member = null;
+    engine.die(name, 137, { OOMKilled: true });
+    await host.pass(1);
+    engine.start(name);
+    await host.pass(1);
+    engine.die(name, 143);
+    await host.pass(1);
+    host.member = member;
+    await host.pass(10);
+    expect(await reasons()).toEqual(['stopped by SIGTERM', 'out of memory']);
+    expect((await changes()).slice(0, 2).map(({ record }) => record.status)).not.toContain('up');
+  });
+
   test('outlasts an outage of the members and a restart of the agent', async () => {
     const { host, engine, name, reasons } = await running();
     host.member = null;
@@ -118,7 +161,7 @@ describe('the reason for the end of a container', () => {
 test('a container leaves at its stop signal, and returns if it keeps running', async () => {
   const { host, engine, name } = await running();
   engine.emit(name, 'kill', { signal: '15' });
-  await host.pass(11);
+  await host.pass(301);
   expect(await host.listed()).toEqual([]);
   await host.pass(2);
   expect(await host.listed()).toEqual([name]);
@@ -161,6 +204,17 @@ describe('a restart of the agent', () => {
     await host.restart();
     await host.pass(40);
     expect(await changes()).toEqual(before);
+  });
+
+  test('keeps a dependency whose container was removed', async () => {
+    const { host, engine, name, read } = await running(composed('db'));
+    engine.start('shop', composed('shop', 'db:service_started'));
+    await host.settle();
+    engine.containers.delete(name);
+    await host.pass(10);
+    await host.restart();
+    await host.pass(1);
+    expect((await read('health/service/shop'))[0].Service.Meta.dependencies).toBe(name);
   });
 
   test('finds why a container has ended meanwhile', async () => {
@@ -239,6 +293,23 @@ test("a request can change only the maintenance of a container's service, and a 
   await host.services.reload({ ...host.config, services: [inFile({ Name: name })] });
   await host.pass(30);
   expect([await check(), await problem()]).toEqual([undefined, expect.stringContaining('A file has registered')]);
+});
+
+test.each(['maintenance', 'drain'])('a %s outlasts restarts of the container until it is ended', async (kind) => {
+  const { host, engine, name } = await running();
+  const instance = async () =>
+    (await member.member.registry.list({})).value.instances.find((each) => each.name === name);
+  const path = `/v1/services/${name}/${(await instance())?.id}/maintenance`;
+  for (const draining of [true, false]) {
+    if (kind === 'drain') await member.ask(adminToken, 'PATCH', path, { draining });
+    else await host.put(`service/maintenance/${name}?enable=${draining}`, undefined, adminToken);
+    engine.die(name, 1);
+    await host.settle();
+    await host.restart();
+    engine.start(name);
+    await host.pass(1);
+    expect({ draining: false, ...(await instance()) }).toMatchObject({ status: 'up', draining });
+  }
 });
 
 test('the drain of a restart outlasts the container, and keeps the minimum', async () => {

@@ -51,6 +51,14 @@ test.each<Published>([{}, { '80/tcp': null, '90/tcp': null }, { '80/tcp': ['127.
 );
 
 test.each([
+  [nodeAddress, { manifest_no_address: 'true' }],
+  ['127.0.0.1', {}],
+])('a port on loopback with the labelled address %s gives the metadata %j', (address, metadata) => {
+  const container = running('a', { ...web, 'manifest.address': address }, { '80/tcp': ['127.0.0.1 8080'] });
+  expect(registered(container)[0]?.metadata).toEqual(metadata);
+});
+
+test.each([
   ['host:5000/web:v2.1.0@sha256:ab', '2.1.0'],
   ['web:latest', '0.0.0'],
 ])('the image %s has the version %s', (Image, version) => {

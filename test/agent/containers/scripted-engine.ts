@@ -28,6 +28,7 @@ export class ScriptedEngine implements Engine {
 
   die(name: string, ExitCode: number, state: ContainerState = {}, details: Labels = {}): void {
     this.change(name, { Status: 'exited', Running: false, ExitCode, ...state });
+    this.containers.set(name, { ...(this.containers.get(name) as InspectedContainer), NetworkSettings: null });
     this.emit(name, 'die', { exitCode: String(ExitCode), ...details });
   }
 
