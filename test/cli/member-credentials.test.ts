@@ -41,7 +41,7 @@ writeFileSync(services, JSON.stringify(instanceOf('applied')));
 const tokensAtOther: unknown[] = [];
 const other = createServer((request, response) => {
   tokensAtOther.push(request.headers.authorization);
-  response.setHeader('content-type', 'application/json').end('{}');
+  response.setHeader('content-type', 'application/json').end(request.url?.startsWith('/v1/kv/') ? '[]' : '{}');
 }).listen(0, '127.0.0.1');
 await once(other, 'listening');
 const otherUrl = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
