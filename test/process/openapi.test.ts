@@ -47,6 +47,7 @@ test('real members answer as their description says: well, badly, and without a 
   const admin = { authorization: `Bearer ${adminTokenOf(clusterSecret)}` };
   const again: HttpRequest[] = [];
   let invitation = '';
+  let forHosts = { id: '', invitation: '' };
   // Only a lock with a holder can be revoked.
   await ask({ method: 'PUT', path: '/v1/locks/nightly-report/claims/the-first-holder', json: { ttl: 600 } });
   // Only a node that a host agent has registered can be drained.
@@ -64,13 +65,20 @@ test('real members answer as their description says: well, badly, and without a 
     if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
     const writeTo = request.path.endsWith('/drained/node-3') ? cluster.url(2) : url;
     // Only the id of a real invitation can be revoked.
-    const path = request.path.replace(/(?<=\/invitations\/).+/, () => invitation);
+    const path = request.path
+      .replace(/(?<=\/invitations\/).+/, () => invitation)
+      .replace(/(?<=\/node-invitations\/)[^/]+/, () => forHosts.id)
+      .replace(/\/nodes\/db-1$/, '/nodes/db-2');
+    // The node db-1 is alive, so db-2 is the host that enrols and is removed.
+    const secret = forHosts.invitation.split('.')[1];
+    const ofHost = path.endsWith('/enrolments') && { json: { ...Object(request.json), secret, node: 'db-2' } };
     const answer = await ask(
-      { ...request, ...ofSource, path, headers: admin },
+      { ...request, ...ofSource, ...ofHost, path, headers: admin },
       request.method === 'GET' ? other : writeTo,
     );
     const { status } = answer;
     if (request.method === 'POST' && path.endsWith('/invitations')) invitation = JSON.parse(answer.text).id;
+    if (request.method === 'POST' && path.endsWith('/node-invitations')) forHosts = JSON.parse(answer.text);
     expect([request.method, request.path, status < 300], answer.text).toEqual([request.method, request.path, true]);
     if (request.method === 'GET') again.push(request);
   }
