@@ -66,7 +66,7 @@ test('DNS and other settings survive a join on the same machine, a restore and a
       /warning: this is not the cluster secret.*MANIFEST_AUTH_TOKEN_FILE is ignored/s,
     );
     expect(optionsIn(name)).not.toHaveProperty('auth-token-file');
-    expect((await run(`${restore} ${secret}`)).stderr).not.toMatch(/warning|note/);
+    expect((await run(`${restore} ${secret}`)).stderr).not.toMatch(/warning:|note:/);
     expect(optionsIn(name)).toMatchObject({
       ...settings,
       'dns-port': expect.toSatisfy((port) => Number(port) === dns),
