@@ -5,7 +5,7 @@ import SlowestFiles from './test/durations/slowest-files.ts';
 import { fastImports } from './test/fast-imports.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches, slow } from './test/suites.ts';
-import { v8Flags } from './test/v8-flags.ts';
+import { v8Flags } from './test/harness/v8-flags.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
 Object.assign(process.env, noInstallation);
@@ -15,7 +15,7 @@ const withoutProcesses = ['*', '!(process|ui)/**/*'];
 
 /**
  * Tests wait for about half of their time. With more workers, they would miss real timeouts, and their idle members would
- * take CPU time for longer. `test/process/cluster.ts` has ports for 24 workers.
+ * take CPU time for longer. `test/harness/cluster.ts` has ports for 24 workers.
  */
 const workers = (more: number) => Math.min(2 * availableParallelism() + more, 20);
 

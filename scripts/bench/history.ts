@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../src/base/runtime/system-facilities.ts';
 import { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { History } from '../../src/history/history.ts';
 import type { HistoryQuery } from '../../src/model/history.ts';
-import { MachineDriver, registration } from '../../test/registry/machine-driver.ts';
+import { MachineDriver, registration } from '../../test/harness/machine-driver.ts';
 import { median } from './percentiles.ts';
 import { measureWhy } from './why.ts';
 

@@ -1,4 +1,4 @@
-import { waitFor } from '../../test/process/wait-for.ts';
+import { waitFor } from '../../test/harness/wait-for.ts';
 import type { LoadPlan } from './load/load.ts';
 import { probed } from './probe.ts';
 import type { Stage } from './scenario.ts';

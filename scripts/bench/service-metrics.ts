@@ -1,8 +1,8 @@
 /** Measures the latency of heartbeats at a member with 10,000 services, in alternating rounds with and without scrapes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { request } from 'undici';
-import { startCluster } from '../../test/process/cluster.ts';
-import { call, registration } from '../../test/process/rest.ts';
+import { startCluster } from '../../test/harness/cluster.ts';
+import { call, registration } from '../../test/harness/rest.ts';
 import { latencyOf, median } from './percentiles.ts';
 
 const services = 10_000;

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { inOneGo } from '../../src/base/slices.ts';
 import { TaskIndex } from '../../src/views/task-index.ts';
-import { MachineDriver } from '../../test/registry/machine-driver.ts';
+import { MachineDriver } from '../../test/harness/machine-driver.ts';
 import { median } from './percentiles.ts';
 
 interface Labelled {

@@ -8,7 +8,7 @@ import { Level } from 'level';
 import { pino } from 'pino';
 import { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { Incidents } from '../../test/views/why/incidents.ts';
+import { Incidents } from '../../test/harness/incidents.ts';
 import { median } from './percentiles.ts';
 
 const changes = 1_000_000;

@@ -5,7 +5,7 @@ const always = ['test/structure', 'test/mutations'];
 
 /** Folders outside `src/` and `test/`, with the folder of their tests. */
 const otherFolders: readonly (readonly [RegExp, string])[] = [
-  [/\.md$|^scripts\/(docs|chart)\//, 'test/docs'],
+  [/\.md$|^scripts\/(docs\/|chart\.ts)/, 'test/docs'],
   [/^proto\//, 'test/proto'],
   [/^scripts\/bench\//, 'test/bench'],
   [/^scripts\/check\/|^\.ci\//, 'test'],

@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises';
 import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxIdCharacters, maxNameCharacters } from '../../src/model/validation/registration-schemas.ts';
 import { maxDrainedTombstones } from '../../src/registry/memories.ts';
-import { call, registration } from '../../test/process/rest.ts';
+import { call, registration } from '../../test/harness/rest.ts';
 import { grpcRequest, jsonRequest, largeService, type Topic, times } from './requests.ts';
 
 /** JSON needs two characters for a quote, so this reason has the greatest estimate of memory. */

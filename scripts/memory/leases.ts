@@ -1,6 +1,6 @@
 /** This file fills a member with claims or sessions, until it refuses more. */
 import { claimTtl, maxClaimsPerLock, maxOwnerCharacters } from '../../src/model/locks/locks.ts';
-import { call, type RestAnswer } from '../../test/process/rest.ts';
+import { call, type RestAnswer } from '../../test/harness/rest.ts';
 import { claimId, largeService } from './requests.ts';
 
 /** `claims` has one lock for each claim, and `queued` has locks with full queues. */

@@ -20,7 +20,7 @@
 
 import { parseArgs } from 'node:util';
 import type { OpenApiDocument } from '../../src/api/rest/contract/openapi.ts';
-import { call } from '../../test/process/rest.ts';
+import { call } from '../../test/harness/rest.ts';
 import { Attack, type Way, ways } from './attacks.ts';
 import { grpcRequests, type Prepared, type Request, restRequests, sessionRequests, shapes } from './requests.ts';
 import { type Condition, conditions, Target } from './target.ts';

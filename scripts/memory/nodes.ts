@@ -3,7 +3,7 @@ import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxOutputBytes } from '../../src/model/checks/checks.ts';
 import { type HostedInstance, hostedPath, maxHostedChecks } from '../../src/model/nodes/hosted.ts';
 import type { HostNode } from '../../src/model/nodes/nodes.ts';
-import { call } from '../../test/process/rest.ts';
+import { call } from '../../test/harness/rest.ts';
 import { dnsRequest } from './dns.ts';
 import { grpcRequest, jsonRequest, largeService, type Topic, times } from './requests.ts';
 

@@ -1,8 +1,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
-import { type Cluster, startCluster } from '../../test/process/cluster.ts';
-import { call, registration } from '../../test/process/rest.ts';
+import { type Cluster, startCluster } from '../../test/harness/cluster.ts';
+import { call, registration } from '../../test/harness/rest.ts';
 import { fillWithDrains } from './drains.ts';
 import { fillWithKeys } from './keys.ts';
 import { fillWithLeases, leaseConditions } from './leases.ts';

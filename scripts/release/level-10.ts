@@ -1,6 +1,6 @@
 import type { ManifestClient } from '../../src/client/index.ts';
-import { callAsAdmin } from '../../test/process/released-level-9.ts';
-import { registration } from '../../test/process/rest.ts';
+import { callAsAdmin } from '../../test/harness/released-level-9.ts';
+import { registration } from '../../test/harness/rest.ts';
 
 /**
  * Causes a guarded drain, a refused drain and a forced drain. Leaves behind the drain of a restart whose instance has

@@ -2,8 +2,8 @@ import { setTimeout } from 'node:timers/promises';
 import { hashOf } from '../../src/api/access/secrets.ts';
 import type { ManifestClient } from '../../src/client/index.ts';
 import { maxInvitationSeconds } from '../../src/model/validation/node-invitation-request.ts';
-import { callAsAdmin } from '../../test/process/released-level-9.ts';
-import { call, registration } from '../../test/process/rest.ts';
+import { callAsAdmin } from '../../test/harness/released-level-9.ts';
+import { call, registration } from '../../test/harness/rest.ts';
 
 /**
  * Leaves behind a run whose drain has moved to a successor that has deregistered, a rebooted node that waits for its proof,

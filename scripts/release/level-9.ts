@@ -1,4 +1,4 @@
-import { callAsAdmin } from '../../test/process/released-level-9.ts';
+import { callAsAdmin } from '../../test/harness/released-level-9.ts';
 
 /**
  * Causes the commands for keys, sessions, claims and leaders. Each kind leaves something behind, with leases of an hour.

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
-import { clusterSecret } from '../../test/process/cluster.ts';
+import { clusterSecret } from '../../test/harness/cluster.ts';
 import { dnsOverTcp, dnsOverUdp, grpcWatches, longPolls, restWatches, xdsStreams } from './socket-loads.ts';
 import { anyOf, eventually, fresh, newInstance, pathOf, send, type World } from './world.ts';
 

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { type Cluster, fastProgram, freePorts, startCluster } from '../../test/process/cluster.ts';
-import { call } from '../../test/process/rest.ts';
-import { waitFor } from '../../test/process/wait-for.ts';
+import { type Cluster, fastProgram, freePorts, startCluster } from '../../test/harness/cluster.ts';
+import { call } from '../../test/harness/rest.ts';
+import { waitFor } from '../../test/harness/wait-for.ts';
 import { mebibyte, type Sample } from './verdict.ts';
 
 /** With V8's young generation, this gives 256 MiB, the smallest supported heap. Most caches are a share of the heap. */

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import { call, type RestAnswer } from '../../test/process/rest.ts';
-import { waitFor } from '../../test/process/wait-for.ts';
+import { call, type RestAnswer } from '../../test/harness/rest.ts';
+import { waitFor } from '../../test/harness/wait-for.ts';
 import type { Addresses } from './processes.ts';
 
 let names = 0;

@@ -85,7 +85,7 @@ export const tools: readonly Tool[] = [
   {
     name: 'docs:kubernetes',
     summary: 'Writes docs/kubernetes.yaml from the Helm chart.',
-    file: 'scripts/chart/main.ts',
+    file: 'scripts/chart.ts',
   },
   {
     name: 'screenshots',

@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../client/calls/environment.ts';
+import { type Environment, sleep } from '../client/calls/facilities.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { MemberLink } from './member-link.ts';
 import { ClusterFacts } from './services/cluster-facts.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Environment } from '../client/calls/environment.ts';
+import type { Environment } from '../client/calls/facilities.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import type { AgentLog } from './agent-log.ts';
 import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';

@@ -1,7 +1,7 @@
 import { access, constants, mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { errorText } from '../base/text/error-text.ts';
-import { type Environment, systemEnvironment } from '../client/calls/environment.ts';
+import { type Environment, systemEnvironment } from '../client/calls/facilities.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import { textHeaders } from '../model/consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
@@ -21,7 +21,7 @@ import { ownAddressFinder } from './own-address.ts';
 import { HostServices, type HostServicesOptions } from './services/host-services.ts';
 import { StartError } from './start-error.ts';
 import { TakeoverStore } from './takeover/takeover.ts';
-import { type RunningWatches, startWatches } from './watches/watches.ts';
+import { type RunningWatches, startWatches } from './watches.ts';
 
 export interface HostAgentOptions {
   /** The URLs of members, each without a slash at its end. */

@@ -1,6 +1,6 @@
 /** This file is the contract between an origin and the `SyncRunner`. `test/sync/contract.test.ts` checks each origin. */
 
-import type { Environment } from '../client/calls/environment.ts';
+import type { Environment } from '../client/calls/facilities.ts';
 import type { InstanceKey } from '../model/service.ts';
 import type { Omissions, SourceInstance } from '../model/sources/sources.ts';
 import type { SourceHolder, SourceHolderOptions } from './holder/source-holder.ts';

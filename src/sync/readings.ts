@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../client/calls/environment.ts';
+import { type Environment, sleep } from '../client/calls/facilities.ts';
 import { OriginError } from './origin-error.ts';
 import { type Log, type Problem, Problems } from './problems.ts';
 

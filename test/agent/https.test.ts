@@ -5,7 +5,7 @@ import { Agent, get, type RequestOptions } from 'node:https';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { freePorts } from '../process/cluster.ts';
+import { freePorts } from '../harness/cluster.ts';
 import { configOf } from './config/directories.ts';
 import { send, temporaryDirectory } from './forward/bench.ts';
 import { startAgent } from './whole-agent.ts';

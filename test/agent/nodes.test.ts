@@ -7,7 +7,7 @@ import { HostAgent } from '../../src/agent/host-agent.ts';
 import { nodeCriticalSeconds } from '../../src/model/nodes/node-times.ts';
 import { startMember } from '../api/dns/dns-member.ts';
 import { run } from '../cli/command-line.ts';
-import { freePorts } from '../process/cluster.ts';
+import { freePorts } from '../harness/cluster.ts';
 import { scriptedMember, send, startForwarder, temporaryDirectory } from './forward/bench.ts';
 
 async function startAgent(url: string, address: string) {

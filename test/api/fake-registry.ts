@@ -62,7 +62,7 @@ import {
 import { Catalog } from '../../src/registry/catalog/catalog.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { searching } from '../../src/views/search.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { graphOf, meetsConditions, summariesOf } from '../registry/graph-of.ts';
 
 const startMs = Date.parse('2026-01-01T00:00:00.000Z');

@@ -3,7 +3,7 @@ import { recordsJson } from '../../src/api/record-json.ts';
 import { toRecord } from '../../src/registry/catalog/views.ts';
 import { heapUsed } from '../garbage.ts';
 import { listed } from '../registry/instances.ts';
-import { registration } from '../registry/machine-driver.ts';
+import { registration } from '../harness/machine-driver.ts';
 
 test('long records that were read over REST take no further heap', () => {
   const metadata = { text: 'é€'.padEnd(9_000, 'x') };

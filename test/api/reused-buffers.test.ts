@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { borrowBuffer, returnBuffer } from '../../src/base/runtime/response-buffers.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { call, registration } from '../process/rest.ts';
+import { call, registration } from '../harness/rest.ts';
 
 test('a buffer is lent again once, however often it is returned', () => {
   const first = borrowBuffer(900_000);

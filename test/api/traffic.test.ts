@@ -14,8 +14,8 @@ import {
 } from '../../src/model/traffic.ts';
 import { MemoryFiles } from '../../src/storage/memory-files.ts';
 import { type Copy, copyOf } from '../../src/sync/regions/copies.ts';
-import { runPython } from '../process/python.ts';
-import { call } from '../process/rest.ts';
+import { runPython } from '../harness/python.ts';
+import { call } from '../harness/rest.ts';
 import { serveDns, startMember } from './dns/dns-member.ts';
 import { connectAgent } from './mcp/agent.ts';
 import { serveXds } from './xds/xds-client.ts';

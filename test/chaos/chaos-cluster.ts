@@ -1,6 +1,6 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster } from '../process/cluster.ts';
+import { Cluster } from '../harness/cluster.ts';
 import { ControlFile } from './member-controls.ts';
 import { Network } from './network.ts';
 import { SmallDisk } from './small-disk.ts';

@@ -1,7 +1,7 @@
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
-import { call, registration } from '../process/rest.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import type { SimulatedRandom } from '../simulation/random.ts';
 
 /** Short, so that every fault lasts for longer than a lease. */

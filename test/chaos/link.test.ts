@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { Link } from './link.ts';
+import { Link } from '../harness/link.ts';
 
 /** Answers every byte with the same byte, and remembers what it got. */
 class Echo {

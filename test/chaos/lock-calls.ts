@@ -1,5 +1,5 @@
 import type { InstanceRecord } from '../../src/model/records.ts';
-import { call, type RestAnswer } from '../process/rest.ts';
+import { call, type RestAnswer } from '../harness/rest.ts';
 import type { LockCalls, Reply } from '../simulation/locks/surroundings.ts';
 import type { SimulatedRandom } from '../simulation/random.ts';
 

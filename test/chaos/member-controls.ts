@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** What a test can do to a member from within its process; see `member-controls.mjs`. */
 export interface MemberControls {

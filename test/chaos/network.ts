@@ -1,4 +1,4 @@
-import { Link, type LinkCondition } from './link.ts';
+import { Link, type LinkCondition } from '../harness/link.ts';
 
 interface Ports {
   readonly rest: number;

@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import type { LockCounts } from '../simulation/locks/lock-clients.ts';
 import type { Fault } from './fault.ts';
 import { readAllAtTheEnd } from './final-reads.ts';

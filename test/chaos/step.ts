@@ -1,4 +1,4 @@
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import type { ActiveFault, Fault, Scene } from './fault.ts';
 import { randomOf, type Step } from './plan.ts';
 import type { Stage } from './stage.ts';

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { lastingClientFor } from '../../src/cli/options/connection-options.ts';
 import { startGrpc } from '../api/servers.ts';
 import { useIdleClock } from '../client/idle-clock.ts';
-import { freePorts } from '../process/cluster.ts';
+import { freePorts } from '../harness/cluster.ts';
 import { run } from './command-line.ts';
 import { type PreparedAnswer, recordOf, ScriptedMember } from './scripted-member.ts';
 

@@ -1,7 +1,7 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { MemoryCluster } from '../node/memory-cluster.ts';
+import { MemoryCluster } from '../member/memory-cluster.ts';
 import { smallDisk } from '../storage/small-disk.ts';
 import { run } from './command-line.ts';
 

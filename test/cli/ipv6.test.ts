@@ -4,8 +4,8 @@ import { createLogger } from '../../src/config/logger.ts';
 import { readOptions } from '../../src/config/options.ts';
 import { serveGateway } from '../../src/server/serve-gateway.ts';
 import { serveMember } from '../../src/server/serve-member.ts';
-import { freePorts } from '../process/cluster.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { freePorts } from '../harness/cluster.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const logger = createLogger('silent');
 

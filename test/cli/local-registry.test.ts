@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
 import { HostAgent } from '../../src/agent/host-agent.ts';
 import { scriptedMember, temporaryDirectory } from '../agent/forward/bench.ts';
-import { clusterSecret, freePorts } from '../process/cluster.ts';
+import { clusterSecret, freePorts } from '../harness/cluster.ts';
 import { adminToken, ca, type Secured, startSecured } from '../server/security/secured.ts';
 import { type Outcome, run } from './command-line.ts';
 

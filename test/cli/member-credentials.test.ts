@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createProgram } from '../../src/cli/program.ts';
-import { clusterSecret } from '../process/cluster.ts';
+import { clusterSecret } from '../harness/cluster.ts';
 import { adminToken, instanceOf, type Secured, startSecured, temporaryDirectory } from '../server/security/secured.ts';
 import { run } from './command-line.ts';
 

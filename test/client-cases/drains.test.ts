@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { shortfallOf } from '../../src/model/drains/guard.ts';
 import { tooFewInstances } from '../../src/model/drains/refusal.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
-import { outputOf, projectDirectory, startPython } from '../process/python.ts';
+import { outputOf, projectDirectory, startPython } from '../harness/python.ts';
 
 const up = { status: 'up' };
 const draining = { status: 'up', draining: true };

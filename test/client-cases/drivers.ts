@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /**
  * What a client is asked to do. Each program under `drivers/` understands these and prints one JSON value per line:

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { systemEnvironment } from '../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../src/client/calls/facilities.ts';
 import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';

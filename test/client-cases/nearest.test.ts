@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { systemEnvironment } from '../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../src/client/calls/facilities.ts';
 import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';

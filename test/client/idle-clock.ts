@@ -1,7 +1,7 @@
 // Not the global: timers of an earlier file can run while another one has replaced it with a fake.
 import { performance } from 'node:perf_hooks';
 import { afterEach, beforeEach, vi } from 'vitest';
-import { systemEnvironment } from '../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../src/client/calls/facilities.ts';
 
 const { after: afterRealTime } = systemEnvironment;
 

@@ -1,7 +1,7 @@
 import type { InstanceRecord, Status, WatchEvent } from '../../src/model/records.ts';
 import type { WatchOptions, WatchQuery } from '../../src/model/service.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** A registry whose watches say what the test says, to all that are open. */
 export class ScriptedWatch extends FakeRegistry {

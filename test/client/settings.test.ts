@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { withId } from '../../src/client/calls/arguments.ts';
-import { systemEnvironment } from '../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../src/client/calls/facilities.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 

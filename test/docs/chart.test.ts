@@ -12,7 +12,7 @@ import {
   plainManifests,
   plainManifestsFile,
   renderChart,
-} from '../../scripts/chart/helm.ts';
+} from '../harness/helm.ts';
 import { hostNamesOf } from '../../src/config/addresses.ts';
 import { readOptions } from '../../src/config/options.ts';
 import { belowRoot, commandsUnder, objectsIn, valueSets } from './chart-examples.ts';

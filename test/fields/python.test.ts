@@ -2,7 +2,7 @@
 
 import { beforeAll, describe, expect, test } from 'vitest';
 import { comparedFields, shownFields } from '../../src/model/stored/fields.ts';
-import { projectDirectory, runPython } from '../process/python.ts';
+import { projectDirectory, runPython } from '../harness/python.ts';
 import {
   checkSample,
   optionalSamples,

@@ -11,10 +11,10 @@ import { grpcTransport } from '../../src/client/grpc/grpc-member.ts';
 import { restTransport } from '../../src/client/rest/rest-member.ts';
 import type { AnyWatchEvent } from '../../src/model/records.ts';
 import type { InstanceKey, ListQuery, WatchQuery } from '../../src/model/service.ts';
-import type { Member } from '../../src/node/member.ts';
+import type { Member } from '../../src/member/member.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
-import { SteppingClock } from '../node/hand-clock.ts';
-import { MemoryCluster } from '../node/memory-cluster.ts';
+import { SteppingClock } from '../member/hand-clock.ts';
+import { MemoryCluster } from '../member/memory-cluster.ts';
 
 const clock = new SteppingClock();
 const cluster = new MemoryCluster({ datacenter: 'eu' }, clock);

@@ -17,14 +17,14 @@ import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import type { InstanceRecord, RegistrationBody } from '../../src/model/records.ts';
 import { written } from '../../src/model/stored/logged-registration.ts';
 import { parseRegistration } from '../../src/model/validation/validation.ts';
-import { restoreBackup, saveBackup } from '../../src/node/backup/backup-files.ts';
+import { restoreBackup, saveBackup } from '../../src/member/backup/backup-files.ts';
 import { toRecord } from '../../src/registry/catalog/views.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
 import { messageOf } from '../../src/wire/protocol.ts';
 import { send } from '../api/http.ts';
 import { run } from '../cli/command-line.ts';
-import { MemoryCluster } from '../node/memory-cluster.ts';
-import { MachineDriver, throughSnapshot } from '../registry/machine-driver.ts';
+import { MemoryCluster } from '../member/memory-cluster.ts';
+import { MachineDriver, throughSnapshot } from '../harness/machine-driver.ts';
 import { optionalSamples, plainSample, sample, samples, sentPartOf, shownOf, updateSample } from './samples.ts';
 
 const parsed = (body: RegistrationBody) => parseRegistration(body, defaultTtlPolicy, () => 'unused');

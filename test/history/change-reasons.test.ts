@@ -8,7 +8,7 @@ import type { Command, RegistryEvent, SetMaintenanceCommand } from '../../src/mo
 import type { Registration } from '../../src/model/records.ts';
 import { conditionOf } from '../../src/model/traffic.ts';
 import { causesLevel } from '../../src/registry/levels.ts';
-import { MachineDriver, registration, throughSnapshot, ttl } from '../registry/machine-driver.ts';
+import { MachineDriver, registration, throughSnapshot, ttl } from '../harness/machine-driver.ts';
 
 class World {
   readonly machine = new MachineDriver();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { EventHistory } from '../../src/history/event-history.ts';
 import type { RegistryEvent } from '../../src/model/machine.ts';
-import { registration } from '../registry/machine-driver.ts';
+import { registration } from '../harness/machine-driver.ts';
 
 const event = (revision: number, service = 'web') => {
   const instance = { registration: registration(service, 'a') };

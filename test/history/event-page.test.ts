@@ -6,7 +6,7 @@ import type { RegistryEvent } from '../../src/model/machine.ts';
 import { blocksLevel } from '../../src/registry/levels.ts';
 import { messageOf } from '../../src/wire/protocol.ts';
 import { toWatchResponse } from '../../src/wire/watch-messages.ts';
-import { MachineDriver, registration } from '../registry/machine-driver.ts';
+import { MachineDriver, registration } from '../harness/machine-driver.ts';
 
 /** Returns a registration, a restart of the cluster, a heartbeat, a drain, a new version and a removal of two instances. */
 function someEvents(): RegistryEvent[] {

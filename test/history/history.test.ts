@@ -2,10 +2,10 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, test } from 'vitest';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../src/base/runtime/system-facilities.ts';
 import { History } from '../../src/history/history.ts';
 import { listed } from '../registry/instances.ts';
-import { MachineDriver, registration } from '../registry/machine-driver.ts';
+import { MachineDriver, registration } from '../harness/machine-driver.ts';
 
 let machine: MachineDriver;
 let history: History;

@@ -5,7 +5,7 @@ import { PastChanges, type ReadPage } from '../../src/history/past-changes.ts';
 import type { HistoryQuery, PastChange } from '../../src/model/history.ts';
 import type { ApplyOutcome } from '../../src/model/machine.ts';
 import { slicesOfSlow } from '../base/pauses.ts';
-import { MachineDriver, registration } from '../registry/machine-driver.ts';
+import { MachineDriver, registration } from '../harness/machine-driver.ts';
 
 let machine: MachineDriver;
 let history: EventHistory;

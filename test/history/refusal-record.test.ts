@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { RefusalRecord } from '../../src/history/refusal-record.ts';
 import type { Instance } from '../../src/model/machine.ts';
-import { registration } from '../registry/machine-driver.ts';
+import { registration } from '../harness/machine-driver.ts';
 
 const instance = {
   registration: { ...registration('sms', 'a'), interfaces: { REST: 'http://10.0.0.1:80' } },

@@ -5,7 +5,7 @@ import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../src/base/runtime/system-facilities.ts';
 import { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { History, type HistoryLimits } from '../../src/history/history.ts';
 import { eventsPerSection, TopicIndex } from '../../src/history/topic-index.ts';
@@ -14,7 +14,7 @@ import type { Instance, RegistryEvent } from '../../src/model/machine.ts';
 import type { Metadata } from '../../src/model/records.ts';
 import type { InstanceFilter } from '../../src/model/service.ts';
 import { listed } from '../registry/instances.ts';
-import { registration } from '../registry/machine-driver.ts';
+import { registration } from '../harness/machine-driver.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 
 function eventOf(revision: number, name: string, metadata: Metadata = {}, previous?: Instance): RegistryEvent {

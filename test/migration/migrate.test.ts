@@ -7,12 +7,12 @@ import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { processScheduler } from '../../src/base/runtime/scheduler.ts';
 import { type MigratingMember, migrate } from '../../src/migration/migrate.ts';
-import { readSnapshot } from '../../src/node/log/snapshot-keeper.ts';
+import { readSnapshot } from '../../src/member/log/snapshot-keeper.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { ReadOnlyFiles } from '../../src/storage/read-only-files.ts';
-import { hashOf } from '../registry/machine-driver.ts';
+import { hashOf } from '../harness/machine-driver.ts';
 import { unpackOldData } from './old-data.ts';
 
 const logger = pino({ level: 'silent' });

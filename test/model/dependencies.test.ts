@@ -5,7 +5,7 @@ import { GraphMaker } from '../../src/model/dependency-graph.ts';
 import type { Status } from '../../src/model/records.ts';
 import { pauseEvery } from '../base/pauses.ts';
 import { graphOf as graphOfInstances, nodesOf } from '../registry/graph-of.ts';
-import { registration } from '../registry/machine-driver.ts';
+import { registration } from '../harness/machine-driver.ts';
 
 /** Written as `web>db,queue`, with `?` or `!` behind a name for unknown and unhealthy. */
 function instancesOf(...lines: readonly string[]) {

@@ -7,7 +7,7 @@ import type { RegistryEvent } from '../../src/model/machine.ts';
 import type { MaintenanceUpdate } from '../../src/model/records.ts';
 import { toRecord } from '../../src/registry/catalog/views.ts';
 import { instancesOf } from '../registry/instances.ts';
-import { hashOf, MachineDriver, throughSnapshot } from '../registry/machine-driver.ts';
+import { hashOf, MachineDriver, throughSnapshot } from '../harness/machine-driver.ts';
 
 let machine: MachineDriver;
 

@@ -5,7 +5,7 @@ import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Check } from '../../src/model/checks/checks.ts';
 import { Prober } from '../../src/probes/prober.ts';
-import { freePorts } from '../process/cluster.ts';
+import { freePorts } from '../harness/cluster.ts';
 
 type Listener = (request: IncomingMessage, response: ServerResponse, body: string) => unknown;
 

@@ -10,7 +10,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Check } from '../../src/model/checks/checks.ts';
 import { Prober } from '../../src/probes/prober.ts';
 import { issueClientPortCertificate } from '../../src/transport/tls/client-certificates.ts';
-import { freePorts } from '../process/cluster.ts';
+import { freePorts } from '../harness/cluster.ts';
 
 const local = { address: '127.0.0.1', isLocal: true };
 

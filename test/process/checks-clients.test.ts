@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { type CheckBody, type InstanceRecord, ManifestClient } from '../../src/client/index.ts';
 import { serveGateway } from '../../src/server/serve-gateway.ts';
-import { Cluster, freePorts, patientRequests } from './cluster.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 
 const host = '127.0.0.1';
 

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { run, type Surroundings } from '../cli/command-line.ts';
 import { recordOf, ScriptedMember } from '../cli/scripted-member.ts';
-import { Cluster, freePorts, patientRequests } from './cluster.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 
 let status = 200;
 const target = createServer((_, response) => response.writeHead(status).end());

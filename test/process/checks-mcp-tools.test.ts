@@ -4,7 +4,7 @@ import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { z } from 'zod';
 import { run } from '../cli/command-line.ts';
-import { Cluster, freePorts, patientRequests } from './cluster.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 
 let tools = [{ name: 'forecast', description: 'Predicts rain' }];
 let lists = 0;

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { serveGateway } from '../../src/server/serve-gateway.ts';
-import { Cluster, freePorts, patientRequests } from './cluster.ts';
-import { projectDirectory } from './python.ts';
-import { call, registration } from './rest.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { call, registration } from '../harness/rest.ts';
 
 let cluster: Cluster;
 let url: string;

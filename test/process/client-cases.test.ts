@@ -3,9 +3,9 @@ import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type ClientName, clientNames, Driver, type Task } from '../client-cases/drivers.ts';
-import { Cluster } from './cluster.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** The programs of `test/client-cases/` against real members. They run with `http_proxy` set. */
 

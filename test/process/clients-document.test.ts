@@ -9,10 +9,10 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
-import { freePorts } from './cluster.ts';
+import { freePorts } from '../harness/cluster.ts';
 import { linkPackages } from './linked-packages.ts';
-import { projectDirectory } from './python.ts';
-import { waitFor } from './wait-for.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const run = promisify(execFile);
 

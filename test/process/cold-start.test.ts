@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const env = {
   MANIFEST_HEARTBEAT_INTERVAL: '1',

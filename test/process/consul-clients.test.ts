@@ -8,10 +8,10 @@ import { promisify } from 'node:util';
 import Consul from 'consul';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
-import { Cluster, clusterSecret, freePorts, patientRequests } from './cluster.ts';
+import { Cluster, clusterSecret, freePorts, patientRequests } from '../harness/cluster.ts';
 import { consulProgram, end } from './real-consul.ts';
-import { call } from './rest.ts';
-import { toolPath } from './tools.ts';
+import { call } from '../harness/rest.ts';
+import { toolPath } from '../harness/tools.ts';
 
 const [traefik, prometheus] = [toolPath('traefik'), toolPath('prometheus')];
 

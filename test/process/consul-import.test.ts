@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { run } from '../cli/command-line.ts';
-import { Cluster, freePorts, patientRequests } from './cluster.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
-import { call } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { call } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const token = 'a-token-of-consul';
 

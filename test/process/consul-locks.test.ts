@@ -3,9 +3,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, patientRequests } from './cluster.ts';
+import { Cluster, patientRequests } from '../harness/cluster.ts';
 import { consulProgram } from './real-consul.ts';
-import { call } from './rest.ts';
+import { call } from '../harness/rest.ts';
 
 describe.skipIf(!consulProgram)('consul lock in a cluster of three members', () => {
   let cluster: Cluster;

@@ -6,8 +6,8 @@ import type { InstanceRecord } from '../../src/model/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { run } from '../cli/command-line.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
-import { call } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { call } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const master = 'a-token-of-consul';
 const soon = { timeout: 20_000, interval: 20 };

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { fastProgram, freePorts } from './cluster.ts';
+import { fastProgram, freePorts } from '../harness/cluster.ts';
 import { noInstallation } from './no-installation.ts';
-import { call } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { call } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 function isRunning(processId: number): boolean {
   try {

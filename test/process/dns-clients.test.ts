@@ -6,9 +6,9 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, freePorts, patientRequests } from './cluster.ts';
-import { call, registration } from './rest.ts';
-import { toolPath } from './tools.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { toolPath } from '../harness/tools.ts';
 
 const name = 'billing.service.manifest';
 const [a, b] = ['127.0.0.2', '127.0.0.3'] as const;

@@ -2,10 +2,10 @@ import { rmSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
-import { Link } from '../chaos/link.ts';
-import { Cluster } from './cluster.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { Link } from '../harness/link.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const undo: (() => unknown)[] = [];
 afterEach(async () => {

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { Agent, request } from 'undici';
 import { afterEach, expect, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
 import { HeartbeatingService } from './heartbeats.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 let cluster: Cluster | undefined;
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
-import { call, registration } from './rest.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
 
 let cluster: Cluster;
 

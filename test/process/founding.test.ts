@@ -1,8 +1,8 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 let cluster: Cluster;
 afterEach(() => cluster?.stop());

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'vite';
 import { typeScriptDriver } from '../client-cases/drivers.ts';
-import { hideExtraCertificates } from './npm-environment.ts';
-import { projectDirectory } from './python.ts';
+import { hideExtraCertificates } from '../harness/npm-environment.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 function preparePython(): void {
   // Version managers put a shell script in front of Python, which takes longer than its start.

@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { roleOf } from '../../src/model/member-role.ts';
-import { startCluster } from './cluster.ts';
-import { call } from './rest.ts';
+import { startCluster } from '../harness/cluster.ts';
+import { call } from '../harness/rest.ts';
 
 test('a standby replaces a voter, which returns with damaged data and serves as the standby', async () => {
   const env = { MANIFEST_REJOIN: 'true', MANIFEST_REPLACE_AFTER: '2' };

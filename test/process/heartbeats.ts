@@ -1,4 +1,4 @@
-import { call, registration } from './rest.ts';
+import { call, registration } from '../harness/rest.ts';
 
 /** A service that registers one instance and heartbeats through any member that answers, as a good client does. */
 export class HeartbeatingService {

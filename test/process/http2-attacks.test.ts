@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { validRegistration } from '../api/bad-input-cases.ts';
 import { RawClient } from '../api/grpc/grpc-calls.ts';
 import { attack, attacks } from '../api/grpc/protocol/known-attacks.ts';
-import { type Cluster, startCluster } from './cluster.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { Cluster } from './cluster.ts';
-import { npmEnvironment } from './npm-environment.ts';
-import { projectDirectory } from './python.ts';
-import { call, registration } from './rest.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { npmEnvironment } from '../harness/npm-environment.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { call, registration } from '../harness/rest.ts';
 
 let directory = '';
 const at = (path: string) => join(directory, path);

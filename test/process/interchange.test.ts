@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
-import { projectDirectory } from './python.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 /** Debian's packages are for Debian's Python, which need not be the first one of the path. */
 const python = ['python3', '/usr/bin/python3'].find((program) => succeeds(program, ['-c', 'import grpc']));

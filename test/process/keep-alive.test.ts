@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { afterEach, expect, test } from 'vitest';
-import { Cluster, fastProgram } from './cluster.ts';
-import { startPython } from './python.ts';
-import { call } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { Cluster, fastProgram } from '../harness/cluster.ts';
+import { startPython } from '../harness/python.ts';
+import { call } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** What a machine that does other things may be late. */
 const busyMs = 10_000;

@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { Cluster, fastProgram, freePorts } from './cluster.ts';
-import { projectDirectory } from './python.ts';
-import { call } from './rest.ts';
-import { toolPath } from './tools.ts';
-import { waitFor } from './wait-for.ts';
+import { Cluster, fastProgram, freePorts } from '../harness/cluster.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { call } from '../harness/rest.ts';
+import { toolPath } from '../harness/tools.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** Runs the commands and the example programs of docs/languages.md. */
 

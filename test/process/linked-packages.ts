@@ -1,6 +1,6 @@
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { projectDirectory } from './python.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 const from = (path: string) => join(projectDirectory, path);
 

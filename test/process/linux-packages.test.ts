@@ -11,10 +11,10 @@ import { packNpmPackages } from '../../scripts/release/artifacts.ts';
 import { buildLinuxPackages } from '../../scripts/release/linux/packages.ts';
 import { ownRuntime } from '../../scripts/release/linux/runtime.ts';
 import { writeInto } from '../../scripts/release/linux/tree.ts';
-import { DebianRoot, whyNoDebianRoot } from './debian-root.ts';
-import { projectDirectory } from './python.ts';
+import { DebianRoot, whyNoDebianRoot } from '../harness/debian-root.ts';
+import { projectDirectory } from '../harness/python.ts';
 import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
-import { waitFor } from './wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const obstacle = whyNoDebianRoot();
 if (obstacle && process.env.TEST_TOOLS_REQUIRED) throw new Error(obstacle);

@@ -5,9 +5,9 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { PausableProxy } from '../transport/tcp.ts';
-import { fastProgram } from './cluster.ts';
+import { fastProgram } from '../harness/cluster.ts';
 import { inOrder, LockedWriters, type LockProcess, startLock } from './locked-writers.ts';
-import { waitFor } from './wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 let registry: TestRegistry;
 let client: ManifestClient;

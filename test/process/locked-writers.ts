@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { fastProgram } from './cluster.ts';
-import { waitFor } from './wait-for.ts';
+import { fastProgram } from '../harness/cluster.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /**
  * The worst kind of command: its work is done by an orphan in another session, which ignores SIGTERM. The orphan appends the

@@ -5,9 +5,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Cluster, fastProgram } from './cluster.ts';
+import { Cluster, fastProgram } from '../harness/cluster.ts';
 import { linkPackages } from './linked-packages.ts';
-import { projectDirectory, runPython } from './python.ts';
+import { projectDirectory, runPython } from '../harness/python.ts';
 
 const page = readFileSync(join(projectDirectory, 'docs/locks.md'), 'utf8');
 

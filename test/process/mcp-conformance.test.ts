@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Cluster } from './cluster.ts';
-import { npmEnvironment } from './npm-environment.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { npmEnvironment } from '../harness/npm-environment.ts';
 
 /** It needs Node.js 22, so it is no dependency of the project. */
 const suite = [

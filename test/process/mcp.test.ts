@@ -6,8 +6,8 @@ import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { connectAgent } from '../api/mcp/agent.ts';
-import { Cluster, fastProgram, freePorts, patientRequests } from './cluster.ts';
-import { call, registration } from './rest.ts';
+import { Cluster, fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
 
 const authToken = 'a-token-of-agents-in-tests';
 const headers = { authorization: `Bearer ${authToken}` };

@@ -2,8 +2,8 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
-import { projectDirectory } from './python.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 const directory = join(projectDirectory, 'docs/monitoring');
 const isInstalled = spawnSync('promtool', ['--version'], { timeout: 30_000 }).status === 0;

@@ -2,7 +2,7 @@ import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { bundle } from '../../scripts/bundle.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { projectDirectory } from './python.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 export const nextVersion = '99.0.0';
 
@@ -28,7 +28,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ],
     ['} = opening;\n  return {', '$& note: opening.note,'],
   ],
-  'src/node/membership/level-keeper.ts': [
+  'src/member/membership/level-keeper.ts': [
     ['import { firstLevel,', '$& latestLevel,'],
     [
       'export class LevelKeeper {',
@@ -36,7 +36,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ],
     ['const { next } = this;', "$& if (this.hasNotes) this.#context.propose({ type: 'add-note', note: 'command' });"],
   ],
-  'src/node/log/proposals.ts': [
+  'src/member/log/proposals.ts': [
     ["{ type: 'open-term',", "$& note: this.#parts.levels.hasNotes ? 'field' : undefined,"],
   ],
   'src/registry/command-executor.ts': [
@@ -55,7 +55,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/registry/snapshot.ts': [
     ['} satisfies Record<string, { readonly read', 'notes: { read: JSON.parse, isOptional: true } $&'],
   ],
-  'src/node/status/local-cluster.ts': [['feature_level: state.position.featureLevel,', '$& notes: state.notes,']],
+  'src/member/status/local-cluster.ts': [['feature_level: state.position.featureLevel,', '$& notes: state.notes,']],
 };
 
 export const changedFiles = Object.keys(changes);

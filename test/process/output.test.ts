@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import { eventOf, recordOf, ScriptedMember, stream } from '../cli/scripted-member.ts';
-import { clusterSecret, fastProgram } from './cluster.ts';
+import { clusterSecret, fastProgram } from '../harness/cluster.ts';
 
 const program = fastProgram();
 

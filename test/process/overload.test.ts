@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { patientRequests, startCluster } from './cluster.ts';
-import { call } from './rest.ts';
+import { patientRequests, startCluster } from '../harness/cluster.ts';
+import { call } from '../harness/rest.ts';
 
 test('all members say since when a slow follower delays the lease clock, and stop when it is well again', async () => {
   const cluster = await startCluster({

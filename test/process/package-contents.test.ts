@@ -7,7 +7,7 @@ import { join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { expectWholePackage } from './package-files.ts';
-import { projectDirectory } from './python.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 const read = (path: string): string => readFileSync(join(projectDirectory, path), 'utf8');
 

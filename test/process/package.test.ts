@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packNpmPackages } from '../../scripts/release/artifacts.ts';
-import { v8Flags } from '../v8-flags.ts';
-import { freePorts } from './cluster.ts';
+import { v8Flags } from '../harness/v8-flags.ts';
+import { freePorts } from '../harness/cluster.ts';
 import { noInstallation } from './no-installation.ts';
-import { npmEnvironment } from './npm-environment.ts';
+import { npmEnvironment } from '../harness/npm-environment.ts';
 import { expectWholePackage, filesBelow } from './package-files.ts';
-import { projectDirectory } from './python.ts';
-import { call } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { call } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const run = promisify(execFile);
 const from = (path: string) => join(projectDirectory, path);
@@ -76,7 +76,7 @@ test('chora-manifest has all built sources, the documentation and nothing else',
 
 test('chora-manifest-client has the client without the server', () => {
   const files = filesBelow(installed('chora-manifest-client'));
-  const server = /^dist\/(api\/(grpc|rest)|cli|config|node|raft|storage|testing|transport)\//;
+  const server = /^dist\/(api\/(grpc|rest)|cli|config|member|raft|storage|testing|transport)\//;
   expect(files.filter((path) => server.test(path))).toEqual([]);
   expect(files).toContain('LICENSE');
   const text = readFileSync(join(installed('chora-manifest-client'), 'package.json'), 'utf8');

@@ -6,8 +6,8 @@ import { encodeBatch } from '../../src/transport/peer-codec.ts';
 import { clientOptions, peerTls } from '../../src/transport/tls/peer-tls.ts';
 import { ServerNames } from '../../src/transport/tls/server-names.ts';
 import { type PeerMessage, PROTOCOL_VERSION } from '../../src/transport/transport.ts';
-import { type Cluster, clusterSecret, startCluster } from './cluster.ts';
-import { call, registration } from './rest.ts';
+import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
 
 let cluster: Cluster;
 beforeEach(async () => {

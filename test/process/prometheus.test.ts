@@ -3,10 +3,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { type Cluster, freePorts, startCluster } from './cluster.ts';
-import { projectDirectory } from './python.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { type Cluster, freePorts, startCluster } from '../harness/cluster.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const isInstalled = spawnSync('prometheus', ['--version'], { timeout: 30_000 }).status === 0;
 

@@ -1,6 +1,6 @@
 import { afterEach, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
-import { runPython } from './python.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { runPython } from '../harness/python.ts';
 
 const liveTests = 'clients/python/live_tests';
 

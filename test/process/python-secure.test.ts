@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { clusterServiceName } from '../../src/wire/protocol.ts';
-import { type Cluster, clusterSecret, fastProgram, patientRequests, startCluster } from './cluster.ts';
-import { runPython } from './python.ts';
-import { waitFor } from './wait-for.ts';
+import { type Cluster, clusterSecret, fastProgram, patientRequests, startCluster } from '../harness/cluster.ts';
+import { runPython } from '../harness/python.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 let cluster: Cluster;
 let caFile: string;

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { send } from '../api/http.ts';
-import { projectDirectory, startPython } from './python.ts';
+import { projectDirectory, startPython } from '../harness/python.ts';
 
 const program = `
 import sys

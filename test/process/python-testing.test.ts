@@ -7,7 +7,7 @@ import { mistakenAddresses, usableAddresses } from '../api/address-cases.ts';
 import { validRegistration } from '../api/bad-input-cases.ts';
 import { send } from '../api/http.ts';
 import { type RestApi, restConformance } from '../api/rest/rest-conformance.ts';
-import { projectDirectory, startPython } from './python.ts';
+import { projectDirectory, startPython } from '../harness/python.ts';
 
 /**
  * Replaces the registry by a new one for each line, which is its token or empty, and prints the URL. A process for each

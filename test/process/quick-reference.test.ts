@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Cluster, startCluster } from './cluster.ts';
-import { projectDirectory, runPython, startPython } from './python.ts';
-import { call } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { projectDirectory, runPython, startPython } from '../harness/python.ts';
+import { call } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const file = 'test/process/quick-reference/run.py';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Cluster, fastProgram } from './cluster.ts';
+import { Cluster, fastProgram } from '../harness/cluster.ts';
 
 /** Runs the code of README.md and the first examples of the manual as printed, except for ports and for the length of commands that never end. */
 

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { freePorts } from './cluster.ts';
-import { call } from './rest.ts';
-import { toolPath } from './tools.ts';
-import { waitFor } from './wait-for.ts';
+import { freePorts } from '../harness/cluster.ts';
+import { call } from '../harness/rest.ts';
+import { toolPath } from '../harness/tools.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** Empty if it is not installed. */
 export const consulProgram = toolPath('consul');

@@ -3,12 +3,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { restoreBackup } from '../../src/node/backup/backup-files.ts';
+import { restoreBackup } from '../../src/member/backup/backup-files.ts';
 import { DataCopy, flipByte } from '../chaos/faults/data-copy.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
-import { type Cluster, startCluster } from './cluster.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { type Cluster, startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 let cluster: Cluster | undefined;
 const mounts: string[] = [];

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { bundle } from '../../scripts/bundle.ts';
-import { projectDirectory } from './python.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 const run = promisify(execFile);
 

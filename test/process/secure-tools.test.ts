@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { Cluster, clusterSecret, fastProgram, freePorts } from './cluster.ts';
+import { Cluster, clusterSecret, fastProgram, freePorts } from '../harness/cluster.ts';
 import { noInstallation } from './no-installation.ts';
-import { projectDirectory } from './python.ts';
-import { call } from './rest.ts';
-import { toolPath } from './tools.ts';
-import { waitFor } from './wait-for.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { call } from '../harness/rest.ts';
+import { toolPath } from '../harness/tools.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** Other people's programs with a `--secure` member, its CA and a token. */
 

@@ -5,10 +5,10 @@ import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { fastProgram, freePorts } from './cluster.ts';
+import { fastProgram, freePorts } from '../harness/cluster.ts';
 import { noInstallation } from './no-installation.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 let directory = '';
 const undo: (() => unknown)[] = [];

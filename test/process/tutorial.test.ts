@@ -4,9 +4,9 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { fastProgram } from './cluster.ts';
-import { projectDirectory } from './python.ts';
-import { waitFor } from './wait-for.ts';
+import { fastProgram } from '../harness/cluster.ts';
+import { projectDirectory } from '../harness/python.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 /** Follows docs/tutorial.md from top to bottom, and compares the output of each command with the output that the page shows. */
 

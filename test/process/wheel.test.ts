@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { buildWheel, pythonWithWheel } from '../../scripts/release/artifacts.ts';
-import { projectDirectory } from './python.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 const run = promisify(execFile);
 

@@ -5,9 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import type { Cause, Explanation } from '../../src/model/causes/explanation.ts';
-import { Cluster, clusterSecret, fastProgram, patientRequests } from './cluster.ts';
-import { call, registration } from './rest.ts';
-import { waitFor } from './wait-for.ts';
+import { Cluster, clusterSecret, fastProgram, patientRequests } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const longLease = { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 };
 

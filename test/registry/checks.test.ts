@@ -9,7 +9,7 @@ import { toRecord } from '../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { deadline } from '../../src/registry/leases.ts';
 import { checksLevel, extendedChecksLevel, levelOf, withChecksOfLevel } from '../../src/registry/levels.ts';
-import { bytesOf, captureOf, decodeCapture, hashOf, MachineDriver, stateOf } from './machine-driver.ts';
+import { bytesOf, captureOf, decodeCapture, hashOf, MachineDriver, stateOf } from '../harness/machine-driver.ts';
 
 const never = Number.POSITIVE_INFINITY;
 const origin = { address: '10.0.0.1' };

@@ -14,7 +14,7 @@ import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import type { Complete } from '../fields/samples.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 import { sessionRequest } from './locks/lock-commands.ts';
-import { captureOf, hashOf, MachineDriver, registration, stateOf } from './machine-driver.ts';
+import { captureOf, hashOf, MachineDriver, registration, stateOf } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
 

@@ -2,7 +2,7 @@ import { inOneGo } from '../../src/base/slices.ts';
 import type { Instance } from '../../src/model/machine.ts';
 import type { InstanceFilter } from '../../src/model/service.ts';
 import type { ReadonlyCatalog } from '../../src/registry/catalog/catalog.ts';
-import { registration } from './machine-driver.ts';
+import { registration } from '../harness/machine-driver.ts';
 
 export function listed(name: string, id: string, leaseId: number, more: Partial<Instance> = {}): Instance {
   return {

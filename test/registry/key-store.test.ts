@@ -5,7 +5,7 @@ import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.
 import { maxDeletions } from '../../src/registry/keys/deletions.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder } from '../../src/registry/snapshot.ts';
-import { bytesOf, captureOf, throughSnapshot } from './machine-driver.ts';
+import { bytesOf, captureOf, throughSnapshot } from '../harness/machine-driver.ts';
 
 const stamp = { wallMs: 1_800_000_000_000, leaseMs: 0 };
 const roomy: KeyAmount = { keys: defaultMaxKeys, bytes: 2 ** 30 };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { levelOf, nodeLimitsLevel } from '../../src/registry/levels.ts';
-import { entry, MachineDriver, registration, throughSnapshot } from './machine-driver.ts';
+import { entry, MachineDriver, registration, throughSnapshot } from '../harness/machine-driver.ts';
 
 const on = (node: string) => ({ onNode: { node, isOfToken: true } });
 

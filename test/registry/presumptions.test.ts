@@ -22,7 +22,7 @@ import {
   stateOf,
   throughSnapshot,
   ttl,
-} from './machine-driver.ts';
+} from '../harness/machine-driver.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
 
 let machine: MachineDriver;

@@ -1,7 +1,7 @@
 import { EventHistory } from '../../src/history/event-history.ts';
 import type { ApplyOutcome } from '../../src/model/machine.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
-import { MachineDriver } from './machine-driver.ts';
+import { MachineDriver } from '../harness/machine-driver.ts';
 
 /** Keeps the history of its events, as a member does. */
 export class RecordedMachine extends MachineDriver {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { CommandResult } from '../../src/model/machine.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { throughSnapshot } from './machine-driver.ts';
+import { throughSnapshot } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 /** Names the refusal that a caller gets for this result, or returns `null` if the write has succeeded. */

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { Command, RegistryEvent } from '../../src/model/machine.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { captureOf, entry, MachineDriver, registration, throughSnapshot, ttl } from './machine-driver.ts';
+import { captureOf, entry, MachineDriver, registration, throughSnapshot, ttl } from '../harness/machine-driver.ts';
 
 let machine: MachineDriver;
 

@@ -12,7 +12,7 @@ import {
   MachineDriver,
   registration,
   stateOf,
-} from './machine-driver.ts';
+} from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 function someState(): RegistryState {

@@ -9,7 +9,7 @@ import { commandTypes } from '../../src/registry/command-table.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { sectionNames } from '../../src/registry/snapshot.ts';
-import { bytesOf, captureOf, throughSnapshot } from './machine-driver.ts';
+import { bytesOf, captureOf, throughSnapshot } from '../harness/machine-driver.ts';
 import { contentsOf } from './private-state.ts';
 import { RandomLog } from './random-commands.ts';
 

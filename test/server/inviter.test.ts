@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { readOptions } from '../../src/config/options.ts';
-import type { Member } from '../../src/node/member.ts';
+import type { Member } from '../../src/member/member.ts';
 import { initialMembership, isMember } from '../../src/raft/membership.ts';
 import type { Membership } from '../../src/raft/types.ts';
 import { type Admission, Inviter } from '../../src/server/inviter.ts';

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { projectDirectory } from '../process/python.ts';
+import { projectDirectory } from '../harness/python.ts';
 
 test('client caches equal the registry through a quiet hour with failovers and a total loss', async () => {
   // As a program it needs a third less CPU time than with the module loader of Vitest.

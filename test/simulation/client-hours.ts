@@ -1,4 +1,4 @@
-import type { Environment } from '../../src/client/calls/environment.ts';
+import type { Environment } from '../../src/client/calls/facilities.ts';
 import type { ServiceView } from '../../src/client/discovery/service-view.ts';
 import { ManifestClient } from '../../src/client/manifest-client.ts';
 import type { KeptRegistration } from '../../src/client/registration/kept-registration.ts';

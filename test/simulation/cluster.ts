@@ -1,10 +1,10 @@
 import { type Logger, pino } from 'pino';
-import type { MemberSettings } from '../../src/node/context/settings.ts';
-import { Member } from '../../src/node/member.ts';
+import type { MemberSettings } from '../../src/member/context/settings.ts';
+import { Member } from '../../src/member/member.ts';
 import type { RaftStatus } from '../../src/raft/types.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { StorageDamagedError } from '../../src/storage/storage.ts';
-import { silentMetrics } from '../node/silent-metrics.ts';
+import { silentMetrics } from '../harness/silent-metrics.ts';
 import { ConsensusChecks } from './consensus-checks.ts';
 import { SimulatedDisk } from './disk.ts';
 import { Journal } from './journal.ts';

@@ -7,7 +7,7 @@
 import type { Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
 import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
 import type { ServedOptions } from '../../src/model/service.ts';
-import type { Member } from '../../src/node/member.ts';
+import type { Member } from '../../src/member/member.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { type Host, Hosts } from './hosts.ts';

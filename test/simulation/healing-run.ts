@@ -1,4 +1,4 @@
-import { directoriesOf } from '../../src/node/membership/known-members.ts';
+import { directoriesOf } from '../../src/member/membership/known-members.ts';
 import { generationOf, isJoint, isVoter, learnerRoleOf } from '../../src/raft/membership.ts';
 import type { Membership } from '../../src/raft/types.ts';
 import { memberPath } from '../../src/storage/member-file.ts';

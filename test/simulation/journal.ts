@@ -3,7 +3,7 @@ import type { Entry } from '../../src/raft/types.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
-import { captureOf, hashOf, stateOf } from '../registry/machine-driver.ts';
+import { captureOf, hashOf, stateOf } from '../harness/machine-driver.ts';
 
 /** A service's instances from `revision` on. */
 interface ServiceVersion {

@@ -1,5 +1,5 @@
-import { directoriesOf } from '../../src/node/membership/known-members.ts';
-import { memberRoleOf, uselessReplacement, votesSoon } from '../../src/node/membership/membership-keeper.ts';
+import { directoriesOf } from '../../src/member/membership/known-members.ts';
+import { memberRoleOf, uselessReplacement, votesSoon } from '../../src/member/membership/membership-keeper.ts';
 import { isJoint, isMember, memberIds } from '../../src/raft/membership.ts';
 import type { Membership, NodeId, RaftStatus } from '../../src/raft/types.ts';
 import { Disturbances } from './disturbances.ts';

@@ -1,4 +1,4 @@
-import type { MemberSettings, WatchLimits } from '../../src/node/context/settings.ts';
+import type { MemberSettings, WatchLimits } from '../../src/member/context/settings.ts';
 import type { NetworkSettings } from './network.ts';
 import { SimulatedRandom } from './random.ts';
 

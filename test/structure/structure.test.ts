@@ -84,10 +84,10 @@ test('tests destroy a session of node:http2 only with destroySession, which avoi
 
 describe('the check itself', () => {
   test('refuses an import from a later row, and one that the last column does not name', () => {
-    expect(isAllowed({ from: 'node/log/a.ts', to: 'raft/roles/b.ts' })).toBe(true);
-    expect(isAllowed({ from: 'node/log/a.ts', to: 'node/b.ts' })).toBe(false);
-    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'node/context/b.ts' })).toBe(true);
-    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'node/log/b.ts' })).toBe(false);
+    expect(isAllowed({ from: 'member/log/a.ts', to: 'raft/roles/b.ts' })).toBe(true);
+    expect(isAllowed({ from: 'member/log/a.ts', to: 'member/b.ts' })).toBe(false);
+    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'member/context/b.ts' })).toBe(true);
+    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'member/log/b.ts' })).toBe(false);
     expect(isAllowed({ from: 'client/a.ts', to: 'raft/b.ts' })).toBe(false);
   });
 

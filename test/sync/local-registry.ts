@@ -1,5 +1,5 @@
 import { vi } from 'vitest';
-import type { Environment } from '../../src/client/calls/environment.ts';
+import type { Environment } from '../../src/client/calls/facilities.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
 import type { SourceChange, SourceInstance, SourceRecord } from '../../src/model/sources/sources.ts';
 import type { HolderCalls } from '../../src/sync/holder/source-holder.ts';

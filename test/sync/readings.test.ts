@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { sleep } from '../../src/client/calls/environment.ts';
+import { sleep } from '../../src/client/calls/facilities.ts';
 import { OriginError } from '../../src/sync/origin-error.ts';
 import { Readings } from '../../src/sync/readings.ts';
 import { environment, pass } from './local-registry.ts';

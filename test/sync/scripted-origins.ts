@@ -1,6 +1,6 @@
 /** Each origin of the product, with a scripted system behind it. All instances belong to the service `web`. */
 
-import { sleep } from '../../src/client/calls/environment.ts';
+import { sleep } from '../../src/client/calls/facilities.ts';
 import type { RestRequest } from '../../src/client/rest/requests.ts';
 import { ConsulApi, type ConsulResponse, type SendOptions } from '../../src/sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../src/sync/consul/consul-follower.ts';

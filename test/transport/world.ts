@@ -1,6 +1,6 @@
 import type { TransportLimits } from '../../src/transport/limits.ts';
 import type { PeerIdentity, PeerMessage, Transport } from '../../src/transport/transport.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { numbered, Recorder } from './recorder.ts';
 
 export interface TransportVariant {

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, describe, expect } from 'vitest';
-import { chromiumPath, launchChromium, screens } from '../../scripts/ui/chromium.ts';
+import { chromiumPath, launchChromium, screens } from '../harness/chromium.ts';
 import { isLongRun } from '../long-run.ts';
 
 interface OpenOptions {

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import { startCluster } from '../process/cluster.ts';
+import { startCluster } from '../harness/cluster.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { longLease } from './registry.ts';
 

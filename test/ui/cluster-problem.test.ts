@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { startCluster } from '../process/cluster.ts';
+import { startCluster } from '../harness/cluster.ts';
 import { describeInBrowser, openUi } from './browser.ts';
 
 describeInBrowser('the cluster among the problems', () => {

@@ -4,7 +4,7 @@ import type { FigureHistory } from '../../src/model/figures.ts';
 import type { ClusterStatus } from '../../src/model/service.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { size } from '../../src/ui/pages/cluster/cluster-units.ts';
-import { startCluster } from '../process/cluster.ts';
+import { startCluster } from '../harness/cluster.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { startCluster } from '../process/cluster.ts';
-import { call, registration } from '../process/rest.ts';
+import { startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
 import { describeInBrowser, openUi } from './browser.ts';
 
 /** Records the events of an EventSource in `seen[name]`. */

@@ -2,7 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { Feed } from '../../src/ui/live/feed.ts';
 import type { Connection, Request, Update, View } from '../../src/ui/live/view.ts';
 import { refusal, type Script, ScriptedMembers } from '../client-cases/scripted-members.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 
 const overview: View = { method: 'overview', args: [] };
 const overviewOf = (instances: number) => ({ problems: [], instances });

@@ -2,9 +2,9 @@ import { execFile } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { type Cluster, clusterSecret, fastProgram, startCluster } from '../process/cluster.ts';
-import { call, registration } from '../process/rest.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { type Cluster, clusterSecret, fastProgram, startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
 
 function peersOf({ members }: Cluster, ...which: readonly number[]): string {

@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
-import { startCluster } from '../process/cluster.ts';
-import { call, registration } from '../process/rest.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { startCluster } from '../harness/cluster.ts';
+import { call, registration } from '../harness/rest.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { describeInBrowser, headline, openUi } from './browser.ts';
 
 /** Whether something is drawn in the last chart. */

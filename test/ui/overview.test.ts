@@ -4,8 +4,8 @@ import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { freePorts } from '../process/cluster.ts';
-import { projectDirectory } from '../process/python.ts';
+import { freePorts } from '../harness/cluster.ts';
+import { projectDirectory } from '../harness/python.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, instancesOf, startWith } from './registry.ts';
 

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
-import { projectDirectory } from '../process/python.ts';
+import { projectDirectory } from '../harness/python.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';
 

@@ -1,7 +1,7 @@
 import { ManifestClient } from '../../src/client/index.ts';
 import type { RegistrationBody } from '../../src/model/records.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { adminToken, startSecured } from '../server/security/secured.ts';
 
 const atOnce = 50;

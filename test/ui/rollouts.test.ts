@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { call } from '../process/rest.ts';
+import { call } from '../harness/rest.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { failingLease, instancesOf, startWith } from './registry.ts';
 

@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { related } from '../../src/model/dependencies.ts';
-import { outputOf, projectDirectory, runPython } from '../process/python.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { outputOf, projectDirectory, runPython } from '../harness/python.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
 import { failingLease, instancesOf, longLease, startWith } from './registry.ts';
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { waitFor } from '../process/wait-for.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 

@@ -1,7 +1,7 @@
 import { createServer, request } from 'node:http';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
-import { freePorts } from '../process/cluster.ts';
+import { freePorts } from '../harness/cluster.ts';
 import { clientSecret, listen, startMemberFor, startProvider } from '../server/sign-in/provider.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf } from './registry.ts';

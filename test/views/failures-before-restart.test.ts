@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
-import { Incidents } from './why/incidents.ts';
+import { Incidents } from '../harness/incidents.ts';
 
 test.each(['down', 'unhealthy'])('keeps the start of a problem of the kind %s across restarts', (kind) => {
   const stage = new Incidents();

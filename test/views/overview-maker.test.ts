@@ -6,7 +6,7 @@ import type { Overview } from '../../src/model/overview.ts';
 import type { Registration } from '../../src/model/records.ts';
 import { checksLevel, locksLevel } from '../../src/registry/levels.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
-import { registration } from '../registry/machine-driver.ts';
+import { registration } from '../harness/machine-driver.ts';
 import { RecordedMachine } from '../registry/recorded-machine.ts';
 
 let machine: RecordedMachine;

@@ -3,7 +3,7 @@ import { inOneGo } from '../../src/base/slices.ts';
 import type { SearchHit } from '../../src/model/overview.ts';
 import { searching } from '../../src/views/search.ts';
 import { slicesOfSlow } from '../base/pauses.ts';
-import { MachineDriver, registration } from '../registry/machine-driver.ts';
+import { MachineDriver, registration } from '../harness/machine-driver.ts';
 
 let machine: MachineDriver;
 beforeEach(() => {

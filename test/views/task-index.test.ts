@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import { TaskIndex } from '../../src/views/task-index.ts';
-import { MachineDriver, registration } from '../registry/machine-driver.ts';
+import { MachineDriver, registration } from '../harness/machine-driver.ts';
 import labelled from './tasks.json' with { type: 'json' };
 
 function start(maxBytes = Number.POSITIVE_INFINITY) {

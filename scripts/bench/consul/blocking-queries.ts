@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
-import { call } from '../../../test/process/rest.ts';
+import { call } from '../../../test/harness/rest.ts';
 import { cpuSecondsOf } from '../process-usage.ts';
 import { healthPath, host, registerInstance, type Servers } from './servers.ts';
 

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
-import { type Cluster, freePorts } from '../../../test/process/cluster.ts';
-import { call, registration } from '../../../test/process/rest.ts';
+import { type Cluster, freePorts } from '../../../test/harness/cluster.ts';
+import { call, registration } from '../../../test/harness/rest.ts';
 import { cpuSecondsOf, withChildren } from '../process-usage.ts';
 import { digits } from '../report/table.ts';
 import type { AtEnd } from './servers.ts';

@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import { call } from '../../../test/process/rest.ts';
+import { call } from '../../../test/harness/rest.ts';
 import type { RestRequest } from '../load/load.ts';
 import { fillText } from '../load/template.ts';
 import { runWrk } from '../load/wrk.ts';

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
-import { toolPath } from '../../../test/process/tools.ts';
+import { toolPath } from '../../../test/harness/tools.ts';
 import { otherNodeWarning } from '../../release/pinned-node.ts';
 import { isInstalled } from '../load/run-program.ts';
 import { busyWarning, describeMachine } from '../machine.ts';

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Cluster, freePorts } from '../../../test/process/cluster.ts';
-import { call } from '../../../test/process/rest.ts';
-import { waitFor } from '../../../test/process/wait-for.ts';
+import { Cluster, freePorts } from '../../../test/harness/cluster.ts';
+import { call } from '../../../test/harness/rest.ts';
+import { waitFor } from '../../../test/harness/wait-for.ts';
 
 export const host = '127.0.0.1';
 

@@ -13,7 +13,7 @@ import { MemberCalls } from '../../../src/agent/services/member-calls.ts';
 import { Problems } from '../../../src/agent/services/problems.ts';
 import { nodeSlot, Registrar, resendMs } from '../../../src/agent/services/registrar.ts';
 import { version } from '../../../src/base/runtime/version.ts';
-import { systemEnvironment as environment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment as environment } from '../../../src/client/calls/facilities.ts';
 import type { HostedInstance } from '../../../src/model/nodes/hosted.ts';
 import type { HostNode } from '../../../src/model/nodes/nodes.ts';
 import { addressOfMachine } from '../load/connections.ts';

@@ -2,8 +2,8 @@
 
 import { setTimeout } from 'node:timers/promises';
 import { hostedPath } from '../../../src/model/nodes/hosted.ts';
-import type { Cluster } from '../../../test/process/cluster.ts';
-import { waitFor } from '../../../test/process/wait-for.ts';
+import type { Cluster } from '../../../test/harness/cluster.ts';
+import { waitFor } from '../../../test/harness/wait-for.ts';
 import { latencyOf } from '../percentiles.ts';
 import { cpuMeter, residentBytesOf } from '../process-usage.ts';
 import { digits } from '../report/table.ts';

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ManifestClient } from '../../../src/client/index.ts';
 import type { SourceRecord } from '../../../src/model/sources/sources.ts';
-import { type Following, linkWithRoundTrip } from '../../../test/process/regions/following.ts';
-import { call } from '../../../test/process/rest.ts';
-import { waitFor } from '../../../test/process/wait-for.ts';
+import { type Following, linkWithRoundTrip } from '../../../test/harness/region-following.ts';
+import { call } from '../../../test/harness/rest.ts';
+import { waitFor } from '../../../test/harness/wait-for.ts';
 import { fillText } from '../load/template.ts';
 import { latencyOf } from '../percentiles.ts';
 import { cpuSecondsOf, residentBytesOf } from '../process-usage.ts';

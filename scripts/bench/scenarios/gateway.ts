@@ -1,4 +1,4 @@
-import { call } from '../../../test/process/rest.ts';
+import { call } from '../../../test/harness/rest.ts';
 import { type Case, compare, withFurtherRatios } from '../compare.ts';
 import { contendersOf } from '../contenders.ts';
 import { startFleets } from '../fleets.ts';

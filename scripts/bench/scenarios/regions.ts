@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { Following, restPortsOf } from '../../../test/process/regions/following.ts';
-import { call } from '../../../test/process/rest.ts';
+import { Following, restPortsOf } from '../../../test/harness/region-following.ts';
+import { call } from '../../../test/harness/rest.ts';
 import { compare } from '../compare.ts';
 import { contendersOf } from '../contenders.ts';
 import { longLeases } from '../fleets.ts';

@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { AssertionFailure, fastProgram } from '../../../test/process/cluster.ts';
-import { ApiServer } from '../../../test/process/kubernetes/api-server.ts';
-import { call } from '../../../test/process/rest.ts';
-import { toolPath } from '../../../test/process/tools.ts';
-import { waitFor } from '../../../test/process/wait-for.ts';
+import { AssertionFailure, fastProgram } from '../../../test/harness/cluster.ts';
+import { ApiServer } from '../../../test/harness/kubernetes-api-server.ts';
+import { call } from '../../../test/harness/rest.ts';
+import { toolPath } from '../../../test/harness/tools.ts';
+import { waitFor } from '../../../test/harness/wait-for.ts';
 import { latencyOf } from '../percentiles.ts';
 import type { Measured, Row, Scenario, Stage } from '../scenario.ts';
 import { samplesOf, sumOf } from '../systems/exposition.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { call } from '../../../test/process/rest.ts';
+import { call } from '../../../test/harness/rest.ts';
 import { latencyOf, median } from '../percentiles.ts';
 import type { Row, Scenario, Stage } from '../scenario.ts';
 import { samplesOf, sumOf } from '../systems/exposition.ts';

@@ -1,4 +1,4 @@
-import type { ApiServer } from '../../../test/process/kubernetes/api-server.ts';
+import type { ApiServer } from '../../../test/harness/kubernetes-api-server.ts';
 import { samplesOf, sumOf } from './exposition.ts';
 
 export const services = 100;

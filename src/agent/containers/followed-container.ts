@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';

@@ -4,7 +4,7 @@ import { reversedAddress } from '../../api/dns/reverse.ts';
 import { LogLimit } from '../../base/runtime/log-limit.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentConfig } from '../config/agent-config.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';

@@ -1,7 +1,7 @@
 import { outageHeader } from '../../api/access/agent-protocol.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import { NoMemberError } from '../member-link.ts';
 import { Lane } from './lane.ts';
 import { type LaneName, laneSizes } from './limits.ts';

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { lockReadsFailSeconds } from '../../model/nodes/node-times.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
 

@@ -1,6 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import type { CaSource, Transport } from '../../client/calls/member.ts';
 import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
 import { RegistryError } from '../../model/errors.ts';

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
 
 /**

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
 import { responseCodes } from '../../api/dns/packets.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { framed, isResponse, messagesIn, responseCodeOf } from './dns-messages.ts';
 
 export interface Recursor {

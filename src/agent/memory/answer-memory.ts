@@ -1,5 +1,5 @@
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import type { OwnCut } from '../../model/own-cut.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';

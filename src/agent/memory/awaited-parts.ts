@@ -3,7 +3,7 @@
  * say why it lacks an instance, so the agent reads that in the history.
  */
 
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/mapping.ts';
 import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';

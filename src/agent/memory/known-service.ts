@@ -8,7 +8,7 @@ import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import { parseName } from '../../api/dns/names.ts';
 import { readQuery } from '../../api/dns/packets.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/mapping.ts';
 import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
 import { isEmpty, type Question } from './questions.ts';

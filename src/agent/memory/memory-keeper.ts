@@ -1,5 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { Failover } from '../forward/failover.ts';
 import { bearer } from '../forward/member-connection.ts';

@@ -6,7 +6,7 @@
 import { environmentsOf, mayChange } from '../../api/access/grants.ts';
 import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { agentService } from '../../model/nodes/nodes.ts';

@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import { asOutput } from '../../model/checks/checks.ts';
 import { Streak } from '../../model/checks/thresholds.ts';
 import { hashOf } from '../../model/consul/mapping.ts';

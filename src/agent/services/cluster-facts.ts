@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import type { MemberCalls } from './member-calls.ts';
 
 interface MemberSelf {

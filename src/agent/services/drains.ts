@@ -1,5 +1,5 @@
 import { SharedWork } from '../../base/runtime/shared-work.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { MemberCalls } from './member-calls.ts';
 import { agentParameter } from './strays.ts';

@@ -1,6 +1,6 @@
 /** This file has the endpoints of `/v1/agent/…` that the agent serves itself. */
 
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import { agentHealthResponse, checkShape, defaultReason, serviceShape, unknown } from '../../model/consul/agent-api.ts';
 import { parseCheckUpdate } from '../../model/consul/definitions.ts';
 import { invalid } from '../../model/consul/fields.ts';

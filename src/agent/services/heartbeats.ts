@@ -1,5 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
 import type { HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
 import { type MemberCalls, Refusal } from './member-calls.ts';

@@ -1,5 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { textHeaders } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
 import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { type MemberLink, type MemberRequest, NoMemberError } from '../member-link.ts';
 
 /** A caller waits this long for a member. After that, the agent acts as if no member responded. */

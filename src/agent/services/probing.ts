@@ -1,5 +1,5 @@
 import { runInProcessGroup } from '../../base/runtime/process-group.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { Prober } from '../../probes/prober.ts';
 import type { Probe, Result } from './check-runner.ts';
 import type { OwnedCheck } from './definitions.ts';

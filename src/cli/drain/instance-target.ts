@@ -1,4 +1,4 @@
-import { sleep } from '../../client/calls/environment.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { sharesAddress } from '../../model/drains/addresses.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';

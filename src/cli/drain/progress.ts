@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import type { RegistryError } from '../../model/errors.ts';
 
 /** What the steps of a drain need from their process. Tests replace the clock. */

@@ -3,7 +3,7 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { sleep } from '../../client/calls/environment.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
 import { type Surroundings, WaitingCause } from './progress.ts';

@@ -1,6 +1,6 @@
 /** One run of `drain -- COMMAND` owns its drain. It renews the drain, so that another run can tell whether it still lives. */
 
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import { shortfallIn } from '../../model/drains/refusal.ts';
 import { maxRunSeconds, type RestartRun, runRenewalMs } from '../../model/drains/runs.ts';
 import { hasCode } from './target.ts';

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import { shortfallOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';

@@ -1,7 +1,7 @@
 /** Repeats a drain that the guard refuses, until the service can spare the instance. */
 
 import { Ending } from '../../client/calls/ending.ts';
-import { sleep } from '../../client/calls/environment.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import type { ServiceView } from '../../client/discovery/service-view.ts';
 import { shortfallIn, shortfallText } from '../../model/drains/refusal.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';

@@ -14,7 +14,7 @@ import { takeoverText } from '../../agent/takeover/takeover.ts';
 import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
-import { systemEnvironment } from '../../client/calls/environment.ts';
+import { systemEnvironment } from '../../client/calls/facilities.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { createLogger } from '../../config/logger.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';

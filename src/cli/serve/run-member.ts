@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { DestinationStream, Logger } from 'pino';
-import { systemClock } from '../../base/runtime/system-environment.ts';
+import { systemClock } from '../../base/runtime/system-facilities.ts';
 import { version } from '../../base/runtime/version.ts';
 import { describeOptions, warningsOf } from '../../config/describe-options.ts';
 import { gatherOptions } from '../../config/given-options.ts';

@@ -5,7 +5,7 @@ import { RegistryError } from '../../model/errors.ts';
 import { checkFilters, isTime } from '../../model/queries/query-parameters.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
-import type { Environment } from './environment.ts';
+import type { Environment } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 
 const examples = {

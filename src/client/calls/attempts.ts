@@ -11,7 +11,7 @@ import {
   verdict,
 } from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
-import { type Environment, sleep, systemEnvironment } from './environment.ts';
+import { type Environment, sleep, systemEnvironment } from './facilities.ts';
 import type { CaSource, Member, Transport } from './member.ts';
 import { type KnownMember, Members } from './members.ts';
 import { RequestLimit } from './request-limit.ts';

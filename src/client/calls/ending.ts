@@ -1,4 +1,4 @@
-import { type Environment, systemEnvironment } from './environment.ts';
+import { type Environment, systemEnvironment } from './facilities.ts';
 
 /**
  * A signal that is aborted when one of its sources is aborted, or when its time is up. `release` disconnects it from

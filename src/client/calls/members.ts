@@ -1,6 +1,6 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
-import type { Environment } from './environment.ts';
+import type { Environment } from './facilities.ts';
 import { type Introduction, introductionOf, statusOfFound } from './introduction.ts';
 import type { Member, Reachable, Transport } from './member.ts';
 import { warnFirst } from './warnings.ts';

@@ -51,7 +51,7 @@ import {
 } from './arguments.ts';
 import { Attempts, type CallSettings, leastAttemptMs, type Rules, read } from './attempts.ts';
 import { isMembersNotFound, isWorthAnother } from './call-errors.ts';
-import type { Environment } from './environment.ts';
+import type { Environment } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 import { LockCalls } from './lock-calls.ts';
 import type { Member, Transport } from './member.ts';

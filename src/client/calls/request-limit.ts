@@ -1,5 +1,5 @@
 import { Ending, onAbort } from './ending.ts';
-import type { Environment } from './environment.ts';
+import type { Environment } from './facilities.ts';
 
 /** Lets a number of requests run at the same time. The others wait, and start in order. */
 export class RequestLimit {

@@ -13,7 +13,7 @@ import {
   verdict,
 } from './call-errors.ts';
 import { onAbort } from './ending.ts';
-import { type Environment, sleep } from './environment.ts';
+import { type Environment, sleep } from './facilities.ts';
 import type { KnownMember, Members } from './members.ts';
 import { WatchPosition } from './watch-position.ts';
 

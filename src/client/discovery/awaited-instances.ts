@@ -1,7 +1,7 @@
 import { awaitedUntilMs, isSilentAfter, type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import type { Environment } from '../calls/environment.ts';
+import type { Environment } from '../calls/facilities.ts';
 
 type Named = Pick<InstanceRecord, 'name' | 'id'>;
 

@@ -5,7 +5,7 @@ import type { InstanceFilter, WatchQuery } from '../../model/service.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';
-import { sleep } from '../calls/environment.ts';
+import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
 import { AwaitedInstances } from './awaited-instances.ts';

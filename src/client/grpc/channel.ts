@@ -18,7 +18,7 @@ import { schema } from '../../wire/schema.ts';
 import { sourcesServiceName } from '../../wire/sources.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
-import { longestTimerMs, systemEnvironment } from '../calls/environment.ts';
+import { longestTimerMs, systemEnvironment } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';

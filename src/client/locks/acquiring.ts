@@ -3,7 +3,7 @@ import type { ClaimRecord, LockKey } from '../../model/locks/locks.ts';
 import { atLeast } from '../calls/arguments.ts';
 import { closedError } from '../calls/call-errors.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
-import { longestTimerMs, sleep } from '../calls/environment.ts';
+import { longestTimerMs, sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { HeldLock } from './held-lock.ts';

@@ -1,7 +1,7 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { ClaimRecord } from '../../model/locks/locks.ts';
-import type { Environment } from '../calls/environment.ts';
+import type { Environment } from '../calls/facilities.ts';
 import type { KeptClaim } from './kept-claim.ts';
 import { Tenure } from './tenure.ts';
 

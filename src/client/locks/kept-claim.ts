@@ -3,7 +3,7 @@ import type { ClaimKey, ClaimRecord, ClaimRequest } from '../../model/locks/lock
 import { newIdempotencyKey } from '../calls/arguments.ts';
 import { isMembersNotFound } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';
-import { type Environment, sleep } from '../calls/environment.ts';
+import { type Environment, sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { renewalShare, renewalTimeoutMs, retryMs } from './tenure.ts';
 

@@ -1,5 +1,5 @@
 import { allowManyListeners } from '../calls/ending.ts';
-import type { Environment } from '../calls/environment.ts';
+import type { Environment } from '../calls/facilities.ts';
 import { LockLostError } from './lock-errors.ts';
 
 /** A holder gives up after this share of the ttl. The rest is for stopping its work, and for clocks that differ in speed. */

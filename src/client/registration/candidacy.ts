@@ -1,7 +1,7 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { HeartbeatTarget, RegistrationBody, Resignation, WatchEvent } from '../../model/records.ts';
 import { isLost, isMismatch } from '../calls/call-errors.ts';
-import { sleep } from '../calls/environment.ts';
+import { sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { warn } from '../calls/warnings.ts';
 import { renewalShare, renewalTimeoutMs, retryMs, Tenure } from '../locks/tenure.ts';

@@ -3,7 +3,7 @@ import type { RegistrationBody } from '../../model/records.ts';
 import { newIdempotencyKey, withId } from '../calls/arguments.ts';
 import { isLost, isMismatch, isUnknown } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';
-import { sleep } from '../calls/environment.ts';
+import { sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
 import { warnOnce } from '../calls/warnings.ts';
 import { checkLead, confirmingHandover } from './candidacy.ts';

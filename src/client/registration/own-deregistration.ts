@@ -3,7 +3,7 @@ import type { DeregistrationResult, RegistrationBody } from '../../model/records
 import type { CallOptions } from '../../model/service.ts';
 import { leastAttemptMs } from '../calls/attempts.ts';
 import { isLost, isMismatch, isWorthAnother } from '../calls/call-errors.ts';
-import { sleep } from '../calls/environment.ts';
+import { sleep } from '../calls/facilities.ts';
 import { askedMs } from '../calls/members.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import type { KeepOptions } from './keep-options.ts';

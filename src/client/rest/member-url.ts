@@ -1,6 +1,6 @@
 import type { ClusterStatus } from '../../model/service.ts';
 import { Ending } from '../calls/ending.ts';
-import { systemEnvironment } from '../calls/environment.ts';
+import { systemEnvironment } from '../calls/facilities.ts';
 import { request } from './requests.ts';
 
 const searchMs = 2_000;

@@ -1,6 +1,6 @@
 /**
  * The keys of Consul's API are part of the replicated state, and each member serves them with
- * `src/node/service/local-keys.ts`. Every write is one `transact-keys` command. The state machine runs its steps in
+ * `src/member/service/local-keys.ts`. Every write is one `transact-keys` command. The state machine runs its steps in
  * order, and undoes them if a step fails or the quota is exceeded. The command carries the quota, so members with
  * different options reach the same result. A transaction that only reads needs no log entry.
  *

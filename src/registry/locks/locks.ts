@@ -18,7 +18,7 @@
  *
  * As with keys, each command for a claim or a session carries its quota. Under load, a write that frees a lock goes
  * before new claims, but never before an earlier write for its own claim or session. It also passes the limit on the
- * rate of writes while the lock is held, and all members learn of its commit at once. `src/node/log/command-rules.ts`
+ * rate of writes while the lock is held, and all members learn of its commit at once. `src/member/log/command-rules.ts`
  * has these rules for each command.
  */
 

@@ -1,7 +1,7 @@
 import { throwIfDenied } from '../../api/operations.ts';
 import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { systemClock } from '../../base/runtime/system-environment.ts';
+import { systemClock } from '../../base/runtime/system-facilities.ts';
 import type { CallSettings } from '../../client/calls/attempts.ts';
 import { isLost, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
@@ -36,7 +36,7 @@ import {
   parseResignation,
   parseUpdate,
 } from '../../model/validation/validation.ts';
-import { PauseDetector } from '../../node/leases/pause-detector.ts';
+import { PauseDetector } from '../../member/leases/pause-detector.ts';
 import type { ServiceLookupResult } from '../../wire/gateway-messages.ts';
 import { fromQueryResponse } from '../../wire/query-messages.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';

@@ -6,8 +6,8 @@
 import type { MemberOptions } from '../../config/member-options.ts';
 import { anonymousOf } from '../../config/security.ts';
 import { type AnonymousRight, anonymousRights } from '../../model/tokens.ts';
-import { forRestoreIn } from '../../node/backup/restore-file.ts';
-import { differingOptions } from '../../node/context/shared-options.ts';
+import { forRestoreIn } from '../../member/backup/restore-file.ts';
+import { differingOptions } from '../../member/context/shared-options.ts';
 import type { NodeId } from '../../raft/types.ts';
 import type { PeerMessage } from '../../transport/transport.ts';
 import { optionDigestsOf } from '../option-records.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { sleep } from '../../client/calls/environment.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import type { OriginContext } from '../origin.ts';
 import type { ConsulReads } from './consul-reads.ts';
 

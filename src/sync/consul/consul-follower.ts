@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { sleep } from '../../client/calls/environment.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import type { HealthEntry } from '../../model/consul/imported.ts';
 import { serversService } from '../../model/consul/members-alias.ts';
 import type { SourceInstance } from '../../model/sources/sources.ts';

@@ -1,7 +1,7 @@
 import { shortLine } from '../../base/text/printable.ts';
 import { newIdempotencyKey } from '../../client/calls/arguments.ts';
 import { asRegistryError, isMismatch, isUnknown } from '../../client/calls/call-errors.ts';
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceKey, RegistryService } from '../../model/service.ts';

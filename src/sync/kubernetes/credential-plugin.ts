@@ -5,7 +5,7 @@ import { createSecureContext } from 'node:tls';
 import { z } from 'zod';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { OriginError } from '../origin-error.ts';
 import type { Credentials, PluginSettings } from './kubeconfig.ts';
 

@@ -1,5 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
-import { sleep } from '../../client/calls/environment.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { Report, Reports } from '../origin.ts';

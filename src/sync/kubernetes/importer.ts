@@ -1,4 +1,4 @@
-import { sleep } from '../../client/calls/environment.ts';
+import { sleep } from '../../client/calls/facilities.ts';
 import type { ServiceView } from '../../client/discovery/service-view.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';

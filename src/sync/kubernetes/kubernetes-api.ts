@@ -2,7 +2,7 @@ import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { errorText } from '../../base/text/error-text.ts';
-import { type Environment, systemEnvironment } from '../../client/calls/environment.ts';
+import { type Environment, systemEnvironment } from '../../client/calls/facilities.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 import { CredentialPlugin } from './credential-plugin.ts';
 import type { ClusterAccess, Credentials } from './kubeconfig.ts';

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/environment.ts';
+import type { Environment } from '../../client/calls/facilities.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { RegistryService } from '../../model/service.ts';

@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import type { OriginContext } from '../origin.ts';
 import type { OriginError } from '../origin-error.ts';
 import type { Reading } from '../readings.ts';

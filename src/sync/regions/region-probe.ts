@@ -1,5 +1,5 @@
 import { onAbort } from '../../client/calls/ending.ts';
-import { type Environment, sleep } from '../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../client/calls/facilities.ts';
 import type { CallOptions } from '../../model/service.ts';
 
 export interface ProbeHost {

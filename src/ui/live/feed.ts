@@ -1,7 +1,7 @@
 import { addressFrom } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
-import { sleep, systemEnvironment } from '../../client/calls/environment.ts';
+import { sleep, systemEnvironment } from '../../client/calls/facilities.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { RegistryError } from '../../model/errors.ts';

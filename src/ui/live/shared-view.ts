@@ -1,6 +1,6 @@
 /** The state that the feed keeps for each view, and the messages with which it sends a view to the pages. */
 
-import { sleep, systemEnvironment } from '../../client/calls/environment.ts';
+import { sleep, systemEnvironment } from '../../client/calls/facilities.ts';
 import { Packer, type Portion } from './packing.ts';
 import type { Update, View, ViewUpdate } from './view.ts';
 

@@ -4,7 +4,7 @@ import { SocketEngine } from '../../../src/agent/containers/socket-engine.ts';
 import { InstalledAgent } from '../../../src/cli/setup/installed-agent.ts';
 import { queryOf } from '../../api/dns/dns-member.ts';
 import { run } from '../../cli/command-line.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 import { directoryWith } from '../config/directories.ts';
 import { askDns, send, temporaryDirectory } from '../forward/bench.ts';
 import { startAgent } from '../whole-agent.ts';

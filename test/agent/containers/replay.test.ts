@@ -9,7 +9,7 @@ import type { Engine, EngineEvent, InspectedContainer, ListedContainer } from '.
 import { HostAgent } from '../../../src/agent/host-agent.ts';
 import { serveDns, startMember } from '../../api/dns/dns-member.ts';
 import { steps } from '../../process/containers/steps.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import { directoryWith } from '../config/directories.ts';
 import { type Inspection, type RecordedLine, recordingOf } from './recording.ts';
 

@@ -12,9 +12,9 @@ import { HttpFront } from '../../../src/agent/forward/http-front.ts';
 import { type AgentLimits, agentLimits } from '../../../src/agent/forward/limits.ts';
 import type { Recursor } from '../../../src/agent/forward/recursors.ts';
 import { createForwarding, type ForwardingOptions } from '../../../src/agent/forwarding.ts';
-import type { Environment } from '../../../src/client/calls/environment.ts';
+import type { Environment } from '../../../src/client/calls/facilities.ts';
 import { decode } from '../../api/dns/dns-member.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 
 const host = '127.0.0.1';
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { dryRunText, worksCompletely } from '../../../src/agent/config/dry-run.ts';
 import { decode, queryOf, startMember } from '../../api/dns/dns-member.ts';
 import { startWithRegions } from '../../api/dns/region-member.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import { configOf } from '../config/directories.ts';
 import { askDns, scriptedMember, startForwarder } from './bench.ts';
 

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { MemberConnection } from '../../../src/agent/forward/member-connection.ts';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 
 test("the agent's heartbeats keep a connection that carries nothing else, until the agent closes it", async () => {
   const carried = new Map<Socket, unknown[]>();

@@ -9,7 +9,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { CheckRunner, type Probe, type Result } from '../../../src/agent/services/check-runner.ts';
 import { readCheck } from '../../../src/agent/services/definitions.ts';
 import { systemProbe } from '../../../src/agent/services/probing.ts';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import { directoryWith } from '../config/directories.ts';
 import { ManualTime } from './manual-time.ts';
 

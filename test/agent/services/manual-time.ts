@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { Environment } from '../../../src/client/calls/environment.ts';
+import type { Environment } from '../../../src/client/calls/facilities.ts';
 
 /** Time passes only when the test says so. */
 export class ManualTime implements Environment {

@@ -14,7 +14,7 @@ test("an HTTPS check trusts the CAs of the system's store, and no others", async
   vi.resetModules();
   const { systemProbe } = await import('../../../src/agent/services/probing.ts');
   const { readCheck } = await import('../../../src/agent/services/definitions.ts');
-  const { systemEnvironment } = await import('../../../src/client/calls/environment.ts');
+  const { systemEnvironment } = await import('../../../src/client/calls/facilities.ts');
   const statusWith = async (secret: string) => {
     const server = createServer(issueClientPortCertificate(secret, ['localhost']), (_, response) => response.end());
     await once(server.listen(0, '127.0.0.1'), 'listening');

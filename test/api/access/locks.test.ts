@@ -3,7 +3,7 @@ import { status as grpcStatus } from '@grpc/grpc-js';
 import { pino } from 'pino';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { createRestServer } from '../../../src/api/rest/server.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { bearer, type MemberApis, startMemberApis } from './member-apis.ts';
 
 let apis: MemberApis;

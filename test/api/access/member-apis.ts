@@ -5,7 +5,7 @@ import type { ApiOptions } from '../../../src/api/api-options.ts';
 import { createGrpcServer } from '../../../src/api/grpc/server.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { startSecured } from '../../server/security/secured.ts';
 import { RawClient } from '../grpc/grpc-calls.ts';
 

@@ -8,8 +8,8 @@ import {
   type SourceChange,
   type SourceRecord,
 } from '../../../src/model/sources/sources.ts';
-import { sourceFindings } from '../../../src/node/status/source-findings.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { sourceFindings } from '../../../src/member/status/source-findings.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { bearer, type MemberApis, startMemberApis } from './member-apis.ts';
 
 let apis: MemberApis;

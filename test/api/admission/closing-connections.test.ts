@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { Budget } from '../../../src/api/admission/budget.ts';
 import { Connections } from '../../../src/api/admission/connections.ts';
 import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { startInside } from '../servers.ts';
 import { slowTurns } from '../slow-turns.ts';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { frameFlag, frameType } from '../../../src/http2/frames.ts';
 import { isKept } from '../../garbage.ts';
 import { block, frame, opening } from '../../http2/frames.ts';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { call, registration } from '../../process/rest.ts';
+import { call, registration } from '../../harness/rest.ts';
 
 /** No check here is probed. */
 

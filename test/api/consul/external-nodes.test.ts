@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryFiles } from '../../../src/storage/memory-files.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import { apisOf, serveDns, startMember } from '../dns/dns-member.ts';
 
 const node = { Node: 'Rds', Address: '127.0.0.50', NodeMeta: { team: 'data' } };

@@ -1,7 +1,7 @@
 import { Resolver } from 'node:dns/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { freePorts } from '../../process/cluster.ts';
-import { call } from '../../process/rest.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
 import { startSecured } from '../../server/security/secured.ts';
 import { serveDns } from '../dns/dns-member.ts';
 import { startWithRegions } from '../dns/region-member.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { autopilotHealthOf } from '../../../src/api/consul/operator.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
-import { MemoryCluster } from '../../node/memory-cluster.ts';
+import { MemoryCluster } from '../../member/memory-cluster.ts';
 import { sendRaw } from './key-requests.ts';
 
 test('the reads of an operator show a single member as the healthy leader, and changes are refused', async () => {

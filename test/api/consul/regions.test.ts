@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { CompatOptions } from '../../../src/api/api-options.ts';
 import { datacentersOf } from '../../../src/api/consul/regions.ts';
-import { Watching } from '../../../src/node/service/watching.ts';
+import { Watching } from '../../../src/member/service/watching.ts';
 import { startWithRegions } from '../dns/region-member.ts';
 
 interface HealthEntry {

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest';
 import { type Copy, copyOf } from '../../../src/sync/regions/copies.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import { serveDns } from './dns-member.ts';
 import { startWithRegions } from './region-member.ts';
 

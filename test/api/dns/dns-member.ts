@@ -5,17 +5,17 @@ import dnsPacket, { type Answer, type DecodedPacket, type Packet, type RecordTyp
 import { pino } from 'pino';
 import { DnsServer } from '../../../src/api/dns/server.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
-import { systemRandom } from '../../../src/base/runtime/system-environment.ts';
+import { systemRandom } from '../../../src/base/runtime/system-facilities.ts';
 import { readOptions } from '../../../src/config/options.ts';
 import type { Probes } from '../../../src/model/checks/probes.ts';
-import { Member } from '../../../src/node/member.ts';
+import { Member } from '../../../src/member/member.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
 import { MemoryFiles, memoryStorage } from '../../../src/storage/memory-files.ts';
 import { MovableClock } from '../../../src/testing/movable-clock.ts';
 import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
-import { silentMetrics } from '../../node/silent-metrics.ts';
-import { freePorts } from '../../process/cluster.ts';
-import { call } from '../../process/rest.ts';
+import { silentMetrics } from '../../harness/silent-metrics.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
 
 const host = '127.0.0.1';
 const logger = pino({ level: 'silent' });

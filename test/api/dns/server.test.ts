@@ -2,9 +2,9 @@ import { Resolver } from 'node:dns/promises';
 import { setImmediate } from 'node:timers/promises';
 import dnsPacket from 'dns-packet';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { readOptions } from '../../../src/config/options.ts';
-import { MemoryCluster } from '../../node/memory-cluster.ts';
+import { MemoryCluster } from '../../member/memory-cluster.ts';
 import { decode, edns, framed, queryOf, responsesOn, serveDns, startMember } from './dns-member.ts';
 
 let registry: Awaited<ReturnType<typeof startMember>>;

@@ -9,7 +9,7 @@ import { Budget } from '../../../src/api/admission/budget.ts';
 import { MessageReader, withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import { processScheduler } from '../../../src/base/runtime/scheduler.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { PausableProxy } from '../../transport/tcp.ts';
 import { registrationWith } from '../bad-input-cases.ts';
 import { type GrpcTestServer, startGrpc, type TestServerSettings } from '../servers.ts';

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../../../src/api/http/arriving-requests.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { slowTurns } from '../slow-turns.ts';
 import { Conversation } from './conversation.ts';
 

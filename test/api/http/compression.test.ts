@@ -9,7 +9,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Call } from '../../../src/api/call.ts';
 import { Compression } from '../../../src/api/http/compression.ts';
 import { SharedLimit } from '../../../src/base/runtime/shared-limit.ts';
-import { openEvents } from '../../event-source.ts';
+import { openEvents } from '../../harness/event-source.ts';
 import { registrationWith } from '../bad-input-cases.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { operatorFor, startInside } from '../servers.ts';

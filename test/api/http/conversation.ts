@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 /** A connection on which a test says what it wants, when it wants, and sees what comes back. */
 export class Conversation {

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Budget } from '../../../src/api/admission/budget.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { type HttpAnswer, type HttpRequest, send } from '../http.ts';
 import { type RestTestServer, startInside, type TestServerSettings } from '../servers.ts';

@@ -5,11 +5,11 @@ import { encodedPage, recordBytes } from '../../../src/api/grpc/record-bytes.ts'
 import { jsonInSlices, ListInPieces } from '../../../src/api/http/sliced-json.ts';
 import { recordsJson } from '../../../src/api/record-json.ts';
 import { RegistrationMemory } from '../../../src/api/registration-memory.ts';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import type { InstanceRecord, Registration } from '../../../src/model/records.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { messageOf } from '../../../src/wire/protocol.ts';
-import { MachineDriver } from '../../registry/machine-driver.ts';
+import { MachineDriver } from '../../harness/machine-driver.ts';
 
 const driver = new MachineDriver();
 for (let i = 0; i < 1_234; i++) driver.register(`svc-${i % 7}`, `i-${i}`, { description: `ü "${i}"`, shard: i });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { startTestRegistry } from '../../../src/testing/index.ts';
-import { call, registration } from '../../process/rest.ts';
+import { call, registration } from '../../harness/rest.ts';
 import { connectAgent } from './agent.ts';
 
 test("get_service, why and list_changes show a service's leader, even among many instances", async () => {

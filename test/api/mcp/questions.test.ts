@@ -4,8 +4,8 @@ import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type RunningGateway, serveGateway } from '../../../src/server/serve-gateway.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { freePorts } from '../../process/cluster.ts';
-import { call, registration } from '../../process/rest.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { call, registration } from '../../harness/rest.ts';
 import { connectAgent } from './agent.ts';
 
 let registry: TestRegistry;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { call, registration } from '../../process/rest.ts';
+import { call, registration } from '../../harness/rest.ts';
 import { connectAgent, revisions } from './agent.ts';
 
 let registry: TestRegistry;

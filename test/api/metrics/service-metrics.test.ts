@@ -4,11 +4,11 @@ import { PrometheusMetrics } from '../../../src/api/metrics/metrics.ts';
 import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
 import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { inOneGo, type Sliced } from '../../../src/base/slices.ts';
 import { agentService, nodeKey } from '../../../src/model/nodes/nodes.ts';
 import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
-import { MemoryCluster } from '../../node/memory-cluster.ts';
+import { MemoryCluster } from '../../member/memory-cluster.ts';
 import { World } from '../../views/verdict/world.ts';
 import { startInFront } from '../servers.ts';
 

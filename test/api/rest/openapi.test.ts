@@ -13,7 +13,7 @@ import type { NodeInvitationService } from '../../../src/model/access/node-invit
 import { type ErrorCode, RegistryError } from '../../../src/model/errors.ts';
 import type { ChangeEvent, InstanceRecord } from '../../../src/model/records.ts';
 import type { TokenService } from '../../../src/model/tokens.ts';
-import { type OpenedEvents, openEvents } from '../../event-source.ts';
+import { type OpenedEvents, openEvents } from '../../harness/event-source.ts';
 import { badRegistrations, registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { Conversation } from '../http/conversation.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { WatchEvent } from '../../../src/model/records.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { Conversation } from '../http/conversation.ts';
 import { startInside } from '../servers.ts';
 

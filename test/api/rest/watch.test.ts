@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { retryText } from '../../../src/api/http/event-text.ts';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import { ManifestClient } from '../../../src/client/grpc/index.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { ChangeEvent, InstanceRecord, WatchEvent } from '../../../src/model/records.ts';
-import { openEvents, type SentEvent } from '../../event-source.ts';
+import { openEvents, type SentEvent } from '../../harness/event-source.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { type GrpcTestServer, type RestTestServer, startGrpc, startInFront, startInside } from '../servers.ts';
 

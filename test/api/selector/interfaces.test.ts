@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Environment } from '../../../src/model/records.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { type Asked, interfacesAt, numbersIn, openWays, type Way } from './ways.ts';
 

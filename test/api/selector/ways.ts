@@ -2,8 +2,8 @@
 
 import { onTestFinished } from 'vitest';
 import type { TrafficInterface } from '../../../src/model/traffic.ts';
-import type { Member } from '../../../src/node/member.ts';
-import { call } from '../../process/rest.ts';
+import type { Member } from '../../../src/member/member.ts';
+import { call } from '../../harness/rest.ts';
 import { serveDns } from '../dns/dns-member.ts';
 import { connectAgent } from '../mcp/agent.ts';
 import { serveXds } from '../xds/xds-client.ts';

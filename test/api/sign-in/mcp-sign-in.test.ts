@@ -7,7 +7,7 @@ import {
 import { pino } from 'pino';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 import { adminToken, instanceOf } from '../../server/security/secured.ts';
 import { agentCallback, logIn, startMemberFor, startProvider } from '../../server/sign-in/provider.ts';
 import { connectAgent } from '../mcp/agent.ts';

@@ -1,7 +1,7 @@
 import { status } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Member } from '../../../src/node/member.ts';
-import { ids, MemoryCluster } from '../../node/memory-cluster.ts';
+import type { Member } from '../../../src/member/member.ts';
+import { ids, MemoryCluster } from '../../member/memory-cluster.ts';
 import { startMember } from '../dns/dns-member.ts';
 import { grpcInstance, serveXds } from './xds-client.ts';
 

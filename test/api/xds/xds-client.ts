@@ -8,7 +8,7 @@ import type { XdsResourceType } from '../../../src/api/metrics/api-metrics.ts';
 import { PrometheusMetrics } from '../../../src/api/metrics/metrics.ts';
 import { resourceTypes } from '../../../src/api/xds/messages.ts';
 import { readOptions } from '../../../src/config/options.ts';
-import type { Member } from '../../../src/node/member.ts';
+import type { Member } from '../../../src/member/member.ts';
 import { compatOf } from '../../../src/server/serve-member.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 

@@ -1,4 +1,4 @@
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import type { ChaosCluster } from '../chaos-cluster.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';
 import type { SmallDisk } from '../small-disk.ts';

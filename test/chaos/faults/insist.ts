@@ -1,5 +1,5 @@
-import { call, type RestAnswer } from '../../process/rest.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { call, type RestAnswer } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 /** Repeats a request until it succeeds. */
 export function insist(...request: Parameters<typeof call>): Promise<RestAnswer> {

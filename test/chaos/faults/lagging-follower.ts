@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { adminTokenOf } from '../../../src/api/access/secrets.ts';
-import { clusterSecret } from '../../process/cluster.ts';
-import { call, registration } from '../../process/rest.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
+import { call, registration } from '../../harness/rest.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';
 import { insist } from './insist.ts';
 

@@ -1,5 +1,5 @@
-import { InvitedMember, memberCommand } from '../../process/invited-member.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { InvitedMember, memberCommand } from '../../harness/invited-member.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';
 
 /*

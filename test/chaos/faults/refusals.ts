@@ -1,4 +1,4 @@
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { nameOf, type Scene } from '../fault.ts';
 
 const patienceMs = 60_000;

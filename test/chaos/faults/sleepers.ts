@@ -1,6 +1,6 @@
 import type { InstanceRecord } from '../../../src/model/records.ts';
-import { call, registration } from '../../process/rest.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { call, registration } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { nameOf, type Scene } from '../fault.ts';
 
 const sleeperCount = 4;

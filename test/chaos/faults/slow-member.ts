@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { InstanceRecord } from '../../../src/model/records.ts';
-import { call, registration } from '../../process/rest.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { call, registration } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';
 import { insist } from './insist.ts';
 

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { fastProgram } from '../../process/cluster.ts';
-import { outputOf, startPython } from '../../process/python.ts';
+import { fastProgram } from '../../harness/cluster.ts';
+import { outputOf, startPython } from '../../harness/python.ts';
 
 /** A program of `clients/python/live_tests`. It prints `started`, and at the end of its input a report as JSON. */
 export class PythonObserver<Report> {

@@ -4,7 +4,7 @@ import { renderFirstSteps } from '../../../src/cli/commands/cluster/dev.ts';
 import { withDns } from '../../../src/cli/dev/dev-dns.ts';
 import { planCluster } from '../../../src/cli/dev/dev-plan.ts';
 import { memberOptionsFrom } from '../../../src/cli/options/member-flags.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 
 /** @param dnsPorts those that the members would get */
 async function planned(dnsPorts: readonly number[], environment = {}) {

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import { run, type Surroundings } from '../command-line.ts';
 
 const page = readFileSync(new URL('../../../docs/restart.md', import.meta.url), 'utf8');

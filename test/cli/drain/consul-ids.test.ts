@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 import { run } from '../command-line.ts';
 
 test("drain takes Consul's id of an instance on this machine, and never that of another machine", async () => {

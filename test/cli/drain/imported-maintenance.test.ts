@@ -3,7 +3,7 @@ import { copyInstance } from '../../../src/cli/consul/copy-instance.ts';
 import type { HealthEntry } from '../../../src/model/consul/imported.ts';
 import { ConsulApi } from '../../../src/sync/consul/consul-api.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
-import { call } from '../../process/rest.ts';
+import { call } from '../../harness/rest.ts';
 
 test('a repeated import copies a maintenance that the guard would refuse', async () => {
   await using registry = await startTestRegistry();

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { chooseDnsPort } from '../../../src/cli/serve/inherited-dns.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 
 const host = '127.0.0.1';
 

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { memberOptionsFrom } from '../../../src/cli/options/member-flags.ts';
 import { availableHost, checkPorts, portsOf } from '../../../src/cli/serve/ports.ts';
 import { CommandError } from '../../../src/cli/terminal/exit-codes.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 
 const servers: Server[] = [];
 const release = () => Promise.all(servers.splice(0).map((each) => new Promise((resolve) => each.close(resolve))));

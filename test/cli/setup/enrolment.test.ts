@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { enrol, newHostToken } from '../../../src/cli/setup/enrolment.ts';
 import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
-import { clusterSecret } from '../../process/cluster.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
 import { adminToken, ask, type Secured, startSecured, temporaryDirectory } from '../../server/security/secured.ts';
 import { run } from '../command-line.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Attempts } from '../../../src/client/calls/attempts.ts';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import type { Transport } from '../../../src/client/calls/member.ts';
 import { Members } from '../../../src/client/calls/members.ts';
 import { RegistryCalls } from '../../../src/client/calls/registry-calls.ts';

@@ -1,7 +1,7 @@
 /** `clients/python/tests/test_long_outage.py` has the same cases for the Python client. */
 
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError } from '../../../src/client/index.ts';
 import type { InstanceRecord, WatchEvent } from '../../../src/model/records.ts';
 import type { InstanceFilter } from '../../../src/model/service.ts';

@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { type Environment, systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { type Environment, systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError, type ServiceView } from '../../../src/client/index.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { InstanceFilter, WatchQuery } from '../../../src/model/service.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { clientOf, failureOf, member, protocols, speak, type TestMember } from '../members.ts';
 import {
   compacted,

@@ -8,7 +8,7 @@ import { grpcTransport } from '../../../src/client/grpc/grpc-member.ts';
 import { registryServiceName, serviceOf } from '../../../src/wire/protocol.ts';
 import { schema } from '../../../src/wire/schema.ts';
 import { startGrpc } from '../../api/servers.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 
 const body = { name: 'billing', id: 'one', version: '1.0.0', interfaces: { REST: 'http://10.0.0.1:80' } };
 

@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import { HeartbeatBatches } from '../../../src/client/registration/heartbeat-batches.ts';
 import type { HeartbeatsResult } from '../../../src/model/records.ts';
 

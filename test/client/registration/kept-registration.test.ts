@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import { type KeptRegistration, RegistryError } from '../../../src/client/index.ts';
 import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../../src/model/records.ts';
 import type { CallOptions } from '../../../src/model/service.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak } from '../members.ts';
 

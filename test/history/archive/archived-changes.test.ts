@@ -5,11 +5,11 @@ import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
-import { MachineDriver, registration } from '../../registry/machine-driver.ts';
+import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 let directory: string;
 let database: Level<string, Buffer>;

@@ -9,7 +9,7 @@ import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../../sr
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { listed } from '../../registry/instances.ts';
-import { registration } from '../../registry/machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 
 let directory: string;
 let database: Level<string, Buffer>;

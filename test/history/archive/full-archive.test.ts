@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
-import { HandClock } from '../../node/hand-clock.ts';
-import { ids, MemoryCluster } from '../../node/memory-cluster.ts';
+import { HandClock } from '../../member/hand-clock.ts';
+import { ids, MemoryCluster } from '../../member/memory-cluster.ts';
 
 test('no lease runs out while the leader waits for its history', async () => {
   const clock = new HandClock();

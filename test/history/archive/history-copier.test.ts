@@ -11,7 +11,7 @@ import { askNextMemberMs, HistoryCopier } from '../../../src/history/archive/his
 import { encodeEvents } from '../../../src/history/event-page.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import type { PeerMessage } from '../../../src/transport/transport.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { listed } from '../../registry/instances.ts';
 
 const minutes = 60_000;

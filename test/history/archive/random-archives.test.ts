@@ -5,14 +5,14 @@ import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import { isLongRun } from '../../long-run.ts';
 import { listed } from '../../registry/instances.ts';
-import { registration } from '../../registry/machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 
 const names = ['web', 'web', 'web', 'billing', 'billing', 'rare'] as const;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { cursorAfter, parseCursor } from '../../../src/model/queries/cursor.ts';
 import { parseListQuery } from '../../../src/model/queries/queries.ts';
-import { MachineDriver } from '../../registry/machine-driver.ts';
+import { MachineDriver } from '../../harness/machine-driver.ts';
 
 test('a cursor comes back as the instance that it was made of', () => {
   const key = { name: 'web-api', id: 'Web-1' };

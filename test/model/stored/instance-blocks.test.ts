@@ -13,7 +13,7 @@ import {
 } from '../../../src/model/stored/logged-registration.ts';
 import { blocksLevel } from '../../../src/registry/levels.ts';
 import { listed } from '../../registry/instances.ts';
-import { bytesOf, captureOf, decodeCapture, MachineDriver, registration } from '../../registry/machine-driver.ts';
+import { bytesOf, captureOf, decodeCapture, MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 function encoded(instances: readonly Instance[]): string {
   const encoder = new BlockEncoder();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { registrationFromJson, registrationToJson } from '../../../src/model/stored/logged-registration.ts';
 import { heapUsed } from '../../garbage.ts';
-import { captureOf, MachineDriver, registration } from '../../registry/machine-driver.ts';
+import { captureOf, MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 const billing = registration('billing', 'one', { tags: ['a'], note: 'ü, 語 and \ud800' });
 const json = registrationToJson(billing);

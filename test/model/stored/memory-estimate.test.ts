@@ -4,7 +4,7 @@ import { memoryOf, registrationFromJson } from '../../../src/model/stored/logged
 import { encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { heapUsed } from '../../garbage.ts';
-import { captureOf, MachineDriver, registration, stateOf } from '../../registry/machine-driver.ts';
+import { captureOf, MachineDriver, registration, stateOf } from '../../harness/machine-driver.ts';
 
 const numbered = (count: number, name: string) => Array.from({ length: count }, (_, i) => `${name}-${i}`);
 

@@ -7,7 +7,7 @@ import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
 import { lockMutations } from './locks.ts';
 import { membershipMutations } from './membership.ts';
-import { memberMutations } from './node.ts';
+import { memberMutations } from './member.ts';
 import { operationMutations } from './operation.ts';
 import { overloadMutations } from './overload.ts';
 import { ownCutMutations } from './own-cuts.ts';

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 
-const file = 'src/node/checks/check-keeper.ts';
-const runner = 'src/node/checks/probe-runner.ts';
+const file = 'src/member/checks/check-keeper.ts';
+const runner = 'src/member/checks/probe-runner.ts';
 const simulator = { simulatorSeeds: 20, world: 'checks' } as const;
 
 /** Probes of health checks. */
@@ -44,22 +44,22 @@ export const checkMutations: readonly Mutation[] = [
     file: 'src/registry/locks/session-table.ts',
     search: 'if (isExcused(state))',
     replacement: 'if (isExcused(state) && !check)',
-    caughtBy: [{ test: 'test/node/leases/mass-silence.test.ts' }],
+    caughtBy: [{ test: 'test/member/leases/mass-silence.test.ts' }],
   },
   {
     problem: null,
     title: 'A former primary keeps its traffic in a mass silence',
-    file: 'src/node/leases/silence-watch.ts',
+    file: 'src/member/leases/silence-watch.ts',
     search: 'if (this.#mayBeFormerPrimary(instance))',
     replacement: 'if (dueMs < 0)',
-    caughtBy: [{ test: 'test/node/leases/mass-silence.test.ts' }],
+    caughtBy: [{ test: 'test/member/leases/mass-silence.test.ts' }],
   },
   {
     problem: null,
     title: 'A mass silence removes the probed instances',
-    file: 'src/node/checks/check-keeper.ts',
+    file: 'src/member/checks/check-keeper.ts',
     search: '!this.#mayBeCutOff() && ',
     replacement: '',
-    caughtBy: [{ test: 'test/node/checks/check-keeper.test.ts' }],
+    caughtBy: [{ test: 'test/member/checks/check-keeper.test.ts' }],
   },
 ];

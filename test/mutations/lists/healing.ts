@@ -2,7 +2,7 @@ import type { Mutation } from '../mutation.ts';
 
 const simulator = { simulatorSeeds: 20, world: 'healing' } as const;
 const core = { test: 'test/raft/generations.test.ts' };
-const member = { test: 'test/node/membership/healing.test.ts' };
+const member = { test: 'test/member/membership/healing.test.ts' };
 
 /** Standbys, replicas, and members that rejoin. */
 export const healingMutations: readonly Mutation[] = [
@@ -17,7 +17,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: 9,
     title: 'A member that missed a rejoin counts the new directory for the lost one',
-    file: 'src/node/membership/founding-driver.ts',
+    file: 'src/member/membership/founding-driver.ts',
     search: 'return countedMessages.has(type) && this.isSuccessor(from, incarnation);',
     replacement: 'return false;',
     caughtBy: [member],
@@ -25,7 +25,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: 9,
     title: 'A new directory gets the name of a member that still votes',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: '    if (membership.voters.includes(id)) {',
     replacement: "    if (membership.voters.includes('')) {",
     caughtBy: [member],
@@ -41,7 +41,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A late request replaces a directory that has just rejoined',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: 'earlier === lostDirectory;',
     replacement: 'lostDirectory !== undefined;',
     caughtBy: [member],
@@ -49,7 +49,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A second process takes the name of a member that responds',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: '!this.#isSilent(id, lostAfterMs, status) || ',
     replacement: '',
     caughtBy: [member],
@@ -57,7 +57,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Members with damaged data found a new cluster',
-    file: 'src/node/membership/founding-driver.ts',
+    file: 'src/member/membership/founding-driver.ts',
     search: 'joins: settings.joins || opened.damage !== undefined,',
     replacement: 'joins: settings.joins,',
     caughtBy: [simulator],
@@ -81,7 +81,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A replica or a standby gets a vote when it has caught up',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: 'votesSoon(membership, id) && this.#mayVote',
     replacement: 'this.#mayVote',
     caughtBy: [member, simulator],
@@ -89,7 +89,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A lost voter is removed, and the standby does not take its place',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: '[...without(membership.voters, lost), standby];',
     replacement: 'without(membership.voters, lost);',
     caughtBy: [member],
@@ -97,7 +97,7 @@ export const healingMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A standby replaces a voter although the new majority would depend on it',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: 'if (this.#working(without(voters, standby), status).length * 2 <= voters.length) return;',
     replacement: '',
     caughtBy: [member],

@@ -8,7 +8,7 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The lease of a lock ends a second early',
-    file: 'src/node/leases/lease-keeper.ts',
+    file: 'src/member/leases/lease-keeper.ts',
     search: 'deadlineOfBare(lease, maxTickCreditMs)',
     replacement: 'deadlineOfBare(lease, -1_000)',
     caughtBy: [simulator],
@@ -90,17 +90,17 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A leader cannot confirm its handover while the rate of writes is limited',
-    file: 'src/node/log/command-rules.ts',
+    file: 'src/member/log/command-rules.ts',
     search: 'state.wouldResign(command)',
     replacement: 'false',
-    caughtBy: [{ test: 'test/node/log/command-rules.test.ts' }],
+    caughtBy: [{ test: 'test/member/log/command-rules.test.ts' }],
   },
   {
     problem: null,
     title: "Consul's release of a key waits behind new claims",
-    file: 'src/node/log/command-rules.ts',
+    file: 'src/member/log/command-rules.ts',
     search: 'isRelease(command) ? keyRelease : keyWrite',
     replacement: 'keyWrite',
-    caughtBy: [{ test: 'test/node/log/command-rules.test.ts' }],
+    caughtBy: [{ test: 'test/member/log/command-rules.test.ts' }],
   },
 ];

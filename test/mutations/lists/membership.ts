@@ -47,7 +47,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A replacement votes, and the old member keeps its vote',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: '{ learners, voters: [...others, id], joined }',
     replacement: '{ learners, voters: [...membership.voters, id], joined }',
     caughtBy,
@@ -55,7 +55,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A replaced member leaves before its replacement votes',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: '    if (isReplica || isNewLearner(membership, old)) return false;\n',
     replacement: '    if (old !== status.id) {\n      this.#remove(old, membership);\n      return true;\n    }\n',
     caughtBy,
@@ -63,16 +63,16 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A replacement gets a vote before it has reported whom it replaces',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: 'if (old === null) continue;\n      if (isMember(membership, old)) {',
     replacement: 'if (old !== null && isMember(membership, old)) {',
     // A learner reports as soon as it knows the leader, so the simulator rarely has one that is caught up before.
-    caughtBy: [{ test: 'test/node/membership/membership-keeper.test.ts', named: 'before it has reported' }],
+    caughtBy: [{ test: 'test/member/membership/membership-keeper.test.ts', named: 'before it has reported' }],
   },
   {
     problem: null,
     title: 'The replacement of a replica gets a vote',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: "    if (role !== 'voter') {\n      const joined",
     replacement: "    if (role === 'standby') {\n      const joined",
     caughtBy,
@@ -80,7 +80,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A leader that is to be replaced waits for ever',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: 'if (successor !== null) this.#context.raft.transferLeadership(successor);\n    else {',
     replacement: 'if (successor === null) {',
     caughtBy,
@@ -88,7 +88,7 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The second replacement of one member never votes',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: 'if (isMember(membership, old)) {\n        if (this.#replace(old, id, status)) return;',
     replacement: "if (old !== '') {\n        if (isMember(membership, old) && this.#replace(old, id, status)) return;",
     caughtBy,
@@ -96,10 +96,10 @@ export const membershipMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member is removed although the others are too few to continue',
-    file: 'src/node/membership/membership-keeper.ts',
+    file: 'src/member/membership/membership-keeper.ts',
     search: '} else if (this.#isSafeWithout(remove, status)) {',
     replacement: '} else {',
     // In the simulator, the entry that the others have to store before a removal hides this bug.
-    caughtBy: [{ test: 'test/node/membership/membership-keeper.test.ts', named: 'too few to continue' }],
+    caughtBy: [{ test: 'test/member/membership/membership-keeper.test.ts', named: 'too few to continue' }],
   },
 ];

@@ -2,7 +2,7 @@ import type { Mutation } from '../mutation.ts';
 
 const simulator = { simulatorSeeds: 20, world: 'overload' } as const;
 const slowDisks = { simulatorSeeds: 20, world: 'slow-disk' } as const;
-const slowFollower = { test: 'test/node/leases/slow-follower.test.ts' };
+const slowFollower = { test: 'test/member/leases/slow-follower.test.ts' };
 const backlog = { test: 'test/base/runtime/backlog.test.ts' };
 
 /** Heartbeats that wait before the log. */
@@ -18,7 +18,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The lease clock ignores an overloaded follower',
-    file: 'src/node/peer-inbox.ts',
+    file: 'src/member/peer-inbox.ts',
     search: 'if (message.served) parts',
     replacement: 'if (message.served && from === "") parts',
     caughtBy: [simulator],
@@ -26,7 +26,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An instance expires although its heartbeats were lost',
-    file: 'src/node/leases/lease-keeper.ts',
+    file: 'src/member/leases/lease-keeper.ts',
     search: 'if (next.isFinal || cleanMs >= next.leastMs)',
     replacement: 'if (cleanMs >= 0)',
     caughtBy: [backlog, simulator],
@@ -50,7 +50,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'One follower with a slow disk stops expiry',
-    file: 'src/node/log/raft-config.ts',
+    file: 'src/member/log/raft-config.ts',
     search: '? uncommitted : 0',
     replacement: '? 0 : 0',
     caughtBy: [slowDisks, slowFollower],
@@ -58,7 +58,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A leader with a slow disk keeps leading',
-    file: 'src/node/membership/slow-leader.ts',
+    file: 'src/member/membership/slow-leader.ts',
     search: 'this.#context.raft.transferLeadership(successor);',
     replacement: '',
     caughtBy: [slowDisks],
@@ -66,7 +66,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A leader hands over although every member has a slow disk',
-    file: 'src/node/membership/slow-leader.ts',
+    file: 'src/member/membership/slow-leader.ts',
     search: 'const slowerFactor = 4;',
     replacement: 'const slowerFactor = 0;',
     caughtBy: [slowDisks],
@@ -90,7 +90,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A crash that loses unsynced entries counts as a loss of data',
-    file: 'src/node/peer-inbox.ts',
+    file: 'src/member/peer-inbox.ts',
     search: 'storedIndexOf(message)',
     replacement: 'message.appliedIndex',
     caughtBy: [slowFollower],
@@ -98,7 +98,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A snapshot ends at an unsynced entry',
-    file: 'src/node/log/snapshot-keeper.ts',
+    file: 'src/member/log/snapshot-keeper.ts',
     search: 'raft.status().stableIndex < index',
     replacement: 'false',
     caughtBy: [slowFollower],

@@ -40,7 +40,7 @@ export const presumptionMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The first probe without a result ends the traffic of a presumed instance',
-    file: 'src/node/checks/check-keeper.ts',
+    file: 'src/member/checks/check-keeper.ts',
     search: 'isUnexplained && !isPresumed && ',
     replacement: 'isUnexplained && ',
     caughtBy: [{ test: 'test/api/traffic.test.ts' }],

@@ -617,10 +617,10 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member that lost data starts again with it',
-    file: 'src/node/member.ts',
+    file: 'src/member/member.ts',
     search: 'if (failure instanceof DataLossError) {',
     replacement: "if (failure.name === 'none') {",
-    caughtBy: [{ test: 'test/node/membership/restored-directory.test.ts' }],
+    caughtBy: [{ test: 'test/member/membership/restored-directory.test.ts' }],
   },
   {
     problem: null,
@@ -740,17 +740,17 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Members with different entries in the same terms do not notice it',
-    file: 'src/node/log/history-comparison.ts',
+    file: 'src/member/log/history-comparison.ts',
     search: 'if (appliedIndex <= own.lastIndex && fingerprint === ownFingerprint) return;',
     replacement: 'if (appliedIndex <= own.lastIndex) return;',
-    caughtBy: [{ test: 'test/node/log/different-history.test.ts' }],
+    caughtBy: [{ test: 'test/member/log/different-history.test.ts' }],
   },
   {
     problem: null,
     title: 'A member that has applied more than its leader has serves another history',
-    file: 'src/node/log/history-comparison.ts',
+    file: 'src/member/log/history-comparison.ts',
     search: 'if (appliedIndex <= own.lastIndex && fingerprint === ownFingerprint) return;',
     replacement: 'if (fingerprint === ownFingerprint) return;',
-    caughtBy: [{ test: 'test/node/log/different-history.test.ts' }],
+    caughtBy: [{ test: 'test/member/log/different-history.test.ts' }],
   },
 ];

@@ -8,7 +8,7 @@ export const registryMutations: readonly Mutation[] = [
     search: '(isDated || isFinal(command, result))',
     replacement: 'isFinal(command, result)',
     caughtBy: [
-      { test: 'test/node/service/guarded-drains.test.ts', named: 'one outcome' },
+      { test: 'test/member/service/guarded-drains.test.ts', named: 'one outcome' },
       { simulatorSeeds: 10, world: 'drains' },
     ],
   },
@@ -19,7 +19,7 @@ export const registryMutations: readonly Mutation[] = [
     search: 'draining: { serves: false, countsTowardsMinimum: false',
     replacement: 'draining: { serves: false, countsTowardsMinimum: true',
     caughtBy: [
-      { test: 'test/node/service/guarded-drains.test.ts', named: 'of fifty drains' },
+      { test: 'test/member/service/guarded-drains.test.ts', named: 'of fifty drains' },
       { simulatorSeeds: 10, world: 'drains' },
     ],
   },
@@ -50,7 +50,7 @@ export const registryMutations: readonly Mutation[] = [
     replacement: 'this.#executor.leaseMs = Math.max(this.#executor.leaseMs, stamp.wallMs);',
     caughtBy: [
       { test: 'test/registry/registry-state.test.ts', named: 'wall-clock lease:' },
-      { test: 'test/node/leases/lease-keeper.test.ts', named: 'wall-clock lease:' },
+      { test: 'test/member/leases/lease-keeper.test.ts', named: 'wall-clock lease:' },
     ],
   },
   {
@@ -72,7 +72,7 @@ export const registryMutations: readonly Mutation[] = [
     replacement: 'if (!instance) return;',
     caughtBy: [
       { test: 'test/registry/registry-state.test.ts', named: 'lease expiry after pause:' },
-      { test: 'test/node/leases/lease-keeper.test.ts', named: 'lease expiry after pause:' },
+      { test: 'test/member/leases/lease-keeper.test.ts', named: 'lease expiry after pause:' },
       { simulatorSeeds: 30 },
     ],
   },
@@ -91,8 +91,8 @@ export const registryMutations: readonly Mutation[] = [
     search: 'if (coldStart) {',
     replacement: 'if (term > 0) {',
     caughtBy: [
-      { test: 'test/node/leases/member-leases.test.ts', named: 'leases across leader change:' },
-      { test: 'test/node/leases/lease-keeper.test.ts', named: 'leases across leader change:' },
+      { test: 'test/member/leases/member-leases.test.ts', named: 'leases across leader change:' },
+      { test: 'test/member/leases/lease-keeper.test.ts', named: 'leases across leader change:' },
     ],
   },
   {
@@ -160,7 +160,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/history/event-history.ts',
     search: 'return revision >= this.#startRevision && revision <= this.lastRevision;',
     replacement: 'return revision <= this.lastRevision;',
-    caughtBy: [{ test: 'test/node/service/watch-hub.test.ts', named: 'lost watch event' }, { simulatorSeeds: 30 }],
+    caughtBy: [{ test: 'test/member/service/watch-hub.test.ts', named: 'lost watch event' }, { simulatorSeeds: 30 }],
   },
   {
     problem: 37,

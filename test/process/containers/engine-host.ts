@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { canMakeHosts, type Daemon, type Host, Network } from '../host-agent/network.ts';
 import { isMissing } from '../programs/program.ts';
-import { toolPath } from '../tools.ts';
-import { waitFor } from '../wait-for.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 export type EngineName = 'docker' | 'podman';
 

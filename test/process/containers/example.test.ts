@@ -1,8 +1,8 @@
 import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { projectDirectory } from '../docker-commands.ts';
-import { toolPath } from '../tools.ts';
+import { projectDirectory } from '../../harness/docker-commands.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { canRun, EngineHost } from './engine-host.ts';
 import { inDns, soon, untilAnswering } from './registry.ts';
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { Cluster } from '../cluster.ts';
-import { call, registration } from '../rest.ts';
-import { waitFor } from '../wait-for.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { call, registration } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 test('fifty drains at three members take exactly three of ten instances, although the leader is killed', async () => {
   const cluster = await Cluster.start();

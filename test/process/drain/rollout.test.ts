@@ -9,9 +9,9 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, type ExpectStatic, test } from 'vitest';
-import { Cluster, fastProgram, freePorts, patientRequests } from '../cluster.ts';
-import { toolPath } from '../tools.ts';
-import { waitFor } from '../wait-for.ts';
+import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 const read = (page: string) => readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8');
 const [, manualLine = ''] = /^\$ chora-manifest (drain .* -- systemctl .*)$/m.exec(read('restart.md')) ?? [];

@@ -1,7 +1,7 @@
 /** Programs that call the service `web` twice a second, through DNS, HAProxy and both clients. Each prints a line per call. */
 
 import { fileURLToPath } from 'node:url';
-import { toolPath } from '../tools.ts';
+import { toolPath } from '../../harness/tools.ts';
 import type { Daemon, Host } from './network.ts';
 import { until } from './site.ts';
 

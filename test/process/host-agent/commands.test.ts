@@ -3,7 +3,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { consulProgram } from '../real-consul.ts';
-import { toolPath } from '../tools.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { registries } from './registries.ts';
 import { cannotRun, type Machine, Site } from './site.ts';
 

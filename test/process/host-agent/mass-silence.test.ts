@@ -1,7 +1,7 @@
 /** A firewall cuts all hosts from the members for two minutes, while callers on both sides of it keep calling. */
 
 import { expect, test } from 'vitest';
-import { fastProgram } from '../cluster.ts';
+import { fastProgram } from '../../harness/cluster.ts';
 import { startCallers } from './callers.ts';
 import { manifestWith } from './registries.ts';
 import { cannotRun, Site, until } from './site.ts';

@@ -2,8 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { fastProgram } from '../cluster.ts';
-import { toolPath } from '../tools.ts';
+import { fastProgram } from '../../harness/cluster.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { canMakeHosts, Network } from './network.ts';
 
 const [dnsmasq, curl] = [toolPath('dnsmasq'), toolPath('curl')];

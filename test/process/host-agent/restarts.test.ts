@@ -1,7 +1,7 @@
 /** Restarts agents and loses the servers while traffic flows. The control shows that the scenarios can see a gap. */
 
 import { describe, expect, test } from 'vitest';
-import { toolPath } from '../tools.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { haproxySettings } from './callers.ts';
 import { manifest, registries } from './registries.ts';
 import { cannotRun, keepLooking, type Machine, Site, stopwatch, until } from './site.ts';

@@ -6,8 +6,8 @@ import { setTimeout } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { isMissing, timeoutMs } from '../programs/program.ts';
 import { consulProgram } from '../real-consul.ts';
-import { toolPath } from '../tools.ts';
-import { waitFor } from '../wait-for.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { canMakeHosts, type Daemon, type Host, Network } from './network.ts';
 import { agentSettings, type Registry } from './registries.ts';
 

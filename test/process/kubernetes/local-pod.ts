@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { belowRoot } from '../../docs/chart-examples.ts';
-import { fastProgram } from '../cluster.ts';
-import type { ApiServer } from './api-server.ts';
+import { fastProgram } from '../../harness/cluster.ts';
+import type { ApiServer } from '../../harness/kubernetes-api-server.ts';
 
 interface Variable {
   readonly name: string;

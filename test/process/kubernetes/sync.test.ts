@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { parse, stringify } from 'yaml';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SourceRecord } from '../../../src/model/sources/sources.ts';
-import { Cluster } from '../cluster.ts';
-import { call } from '../rest.ts';
-import { ApiServer, isKubernetesMissing, startTimeoutMs } from './api-server.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { ApiServer, isKubernetesMissing, startTimeoutMs } from '../../harness/kubernetes-api-server.ts';
 import { Namespace, startSync } from './syncs.ts';
 
 describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server', () => {

@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { onTestFailed, onTestFinished } from 'vitest';
-import { chartDirectory, helm } from '../../../scripts/chart/helm.ts';
+import { chartDirectory, helm } from '../../harness/helm.ts';
 import type { EndpointSlice } from '../../../src/sync/kubernetes/objects.ts';
-import { fastProgram } from '../cluster.ts';
-import type { ApiServer } from './api-server.ts';
+import { fastProgram } from '../../harness/cluster.ts';
+import type { ApiServer } from '../../harness/kubernetes-api-server.ts';
 
 /** Starts `sync kubernetes`, which is killed when the test ends. */
 export function startSync(args: readonly string[]) {

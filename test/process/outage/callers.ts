@@ -6,10 +6,10 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { ManifestClient } from '../../../src/client/index.ts';
-import { type Cluster, freePorts } from '../cluster.ts';
-import { projectDirectory, startPython } from '../python.ts';
-import { call } from '../rest.ts';
-import { toolPath } from '../tools.ts';
+import { type Cluster, freePorts } from '../../harness/cluster.ts';
+import { projectDirectory, startPython } from '../../harness/python.ts';
+import { call } from '../../harness/rest.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { type Caller, grpcJs } from '../xds/callers.ts';
 import { bootstrapFile } from '../xds/setting.ts';
 

@@ -12,10 +12,10 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Cluster, freePorts } from '../cluster.ts';
-import { call, registration } from '../rest.ts';
-import { toolPath } from '../tools.ts';
-import { waitFor } from '../wait-for.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
+import { call, registration } from '../../harness/rest.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { type Caller, isFailure } from '../xds/callers.ts';
 import { reaches } from '../xds/setting.ts';
 import { callerStarts } from './callers.ts';

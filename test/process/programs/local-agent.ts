@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import type { Rights } from '../../../src/model/tokens.ts';
-import { fastProgram, freePorts } from '../cluster.ts';
-import { call } from '../rest.ts';
+import { fastProgram, freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
 import { type Registry, until } from './greeter.ts';
 import { startProgram, temporaryDirectory } from './program.ts';
 

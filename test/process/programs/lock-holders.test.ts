@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { consulProgram } from '../real-consul.ts';
-import { call } from '../rest.ts';
-import { waitFor } from '../wait-for.ts';
+import { call } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { haproxy, startLocalProxy } from './local-proxy.ts';
 import { isMissing, startProgram, timeoutMs } from './program.ts';
 import { startRegistry } from './registry.ts';

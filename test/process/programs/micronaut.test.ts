@@ -1,7 +1,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { toolPath } from '../tools.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { Greeter, Registry, run } from './greeter.ts';
 import { startLocalAgent } from './local-agent.ts';
 import { isMissing, jvmOptions, temporaryDirectory } from './program.ts';

@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { chownSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { freePorts } from '../cluster.ts';
-import { toolPath } from '../tools.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { startProgram, temporaryDirectory } from './program.ts';
 
 export const patroni = toolPath('patroni');

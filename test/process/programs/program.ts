@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
-import { Cluster } from '../cluster.ts';
+import { Cluster } from '../../harness/cluster.ts';
 
 /** These programs need up to a minute for one step, and several minutes on a busy machine. */
 export const timeoutMs = 180_000;

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { freePorts, startCluster } from '../cluster.ts';
-import { projectDirectory } from '../python.ts';
+import { freePorts, startCluster } from '../../harness/cluster.ts';
+import { projectDirectory } from '../../harness/python.ts';
 import { isMissing, startProgram, temporaryDirectory, timeoutMs } from './program.ts';
 
 const python = '/usr/bin/python3';

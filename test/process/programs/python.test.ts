@@ -1,7 +1,7 @@
 import { delimiter, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { buildWheel } from '../../../scripts/release/artifacts.ts';
-import { projectDirectory } from '../python.ts';
+import { projectDirectory } from '../../harness/python.ts';
 import { expectToFollowBilling, Greeter, Registry, run } from './greeter.ts';
 import { isMissing, temporaryDirectory } from './program.ts';
 

@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { freePorts } from '../cluster.ts';
-import { call } from '../rest.ts';
-import { toolPath } from '../tools.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { isMissing, startMembers, startProgram, temporaryDirectory, timeoutMs } from './program.ts';
 
 /** Debian's commands in `/usr/sbin` switch to the user and the directories of the system's service, and these do not. */

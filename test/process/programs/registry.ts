@@ -1,9 +1,9 @@
 import { onTestFinished } from 'vitest';
 import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { Network } from '../../chaos/network.ts';
-import { clusterSecret } from '../cluster.ts';
-import { call } from '../rest.ts';
-import { waitFor } from '../wait-for.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { startMembers, timeoutMs } from './program.ts';
 
 /** Starts three members whose connections to each other can be cut. */

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import { projectDirectory } from '../python.ts';
-import { call } from '../rest.ts';
-import { toolPath } from '../tools.ts';
+import { projectDirectory } from '../../harness/python.ts';
+import { call } from '../../harness/rest.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { expectToFollowBilling, Greeter, prefixesIn, Registry, run, startBilling, until } from './greeter.ts';
 import { startLocalAgent } from './local-agent.ts';
 import { haproxy, startLocalProxy } from './local-proxy.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { call } from '../rest.ts';
+import { call } from '../../harness/rest.ts';
 import { isMissing, startMembers } from './program.ts';
 import { startVaults, vault } from './vault.ts';
 

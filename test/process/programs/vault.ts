@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { freePorts } from '../cluster.ts';
-import { call } from '../rest.ts';
-import { toolPath } from '../tools.ts';
-import { waitFor } from '../wait-for.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { startProgram, temporaryDirectory, timeoutMs } from './program.ts';
 
 export const vault = toolPath('vault');

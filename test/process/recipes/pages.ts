@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { projectDirectory } from '../python.ts';
+import { projectDirectory } from '../../harness/python.ts';
 
 /** Returns the text of a page of the manual from a heading to the next heading. */
 export function sectionOf(page: string, heading: string): string {

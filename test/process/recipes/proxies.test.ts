@@ -9,10 +9,10 @@ import { promisify } from 'node:util';
 import { Agent, request } from 'undici';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { destroySession } from '../../http2/destroy-session.ts';
-import { Cluster, freePorts } from '../cluster.ts';
-import { call } from '../rest.ts';
-import { toolPath } from '../tools.ts';
-import { waitFor } from '../wait-for.ts';
+import { Cluster, freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { adapted, blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
 

@@ -3,10 +3,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
-import { Cluster, clusterSecret, fastProgram } from '../cluster.ts';
+import { Cluster, clusterSecret, fastProgram } from '../../harness/cluster.ts';
 import { noInstallation } from '../no-installation.ts';
-import { call } from '../rest.ts';
-import { waitFor } from '../wait-for.ts';
+import { call } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 /**
  * Starts a member with `--secure`, which runs until the test ends. `shell` runs commands of the manual as an admin, in a

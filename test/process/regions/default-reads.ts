@@ -1,5 +1,5 @@
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
-import { call } from '../rest.ts';
+import { call } from '../../harness/rest.ts';
 import type { Region } from './region.ts';
 
 /** The region must have one instance of `billing`. Only its peer regions have the service `abroad`. */

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { Following, linkWithRoundTrip, restPortsOf } from './following.ts';
+import { Following, linkWithRoundTrip, restPortsOf } from '../../harness/region-following.ts';
 import { Region, until } from './region.ts';
 
 test('the copy gets each change once while the members of its origin are killed in turn', async () => {

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer, get } from 'node:http';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { freePorts } from '../cluster.ts';
-import { Following, restPortsOf } from './following.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { Following, restPortsOf } from '../../harness/region-following.ts';
 import { command, Region, until } from './region.ts';
 
 const maxInstances = 40;

@@ -5,9 +5,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { clientAuthorities } from '../../../src/transport/tls/client-certificates.ts';
-import { Cluster } from '../cluster.ts';
-import { registration } from '../rest.ts';
-import { Following, restPortsOf } from './following.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { registration } from '../../harness/rest.ts';
+import { Following, restPortsOf } from '../../harness/region-following.ts';
 import { command, until } from './region.ts';
 
 async function startSecured(name: string, ...rights: string[]) {

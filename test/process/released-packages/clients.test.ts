@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type * as Rest from '../../../src/client/index.ts';
-import { Cluster, clusterSecret, freePorts } from '../cluster.ts';
-import { outputOf, runPython, startPython } from '../python.ts';
-import { call, registration } from '../rest.ts';
+import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
+import { outputOf, runPython, startPython } from '../../harness/python.ts';
+import { call, registration } from '../../harness/rest.ts';
 import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, programOf } from './packages.ts';
 
 let cluster: Cluster;

@@ -3,10 +3,10 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Cluster, clusterSecret, patientRequests } from '../cluster.ts';
-import { projectDirectory } from '../python.ts';
-import { contentOf } from '../released-data.ts';
-import { call, registration } from '../rest.ts';
+import { Cluster, clusterSecret, patientRequests } from '../../harness/cluster.ts';
+import { projectDirectory } from '../../harness/python.ts';
+import { contentOf } from '../../harness/released-data.ts';
+import { call, registration } from '../../harness/rest.ts';
 import { buildPackage, builds, commandOf, programOf } from './packages.ts';
 
 test.each(Object.entries(builds))('the data and the backup that the build of %s writes open', async (build, commit) => {

@@ -11,9 +11,9 @@ import { createRestServer } from '../../../src/api/rest/server.ts';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
-import { freePorts } from '../cluster.ts';
-import { projectDirectory, runPython } from '../python.ts';
-import { call, registration } from '../rest.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { projectDirectory, runPython } from '../../harness/python.ts';
+import { call, registration } from '../../harness/rest.ts';
 import { buildPackage, builds, programOf } from './packages.ts';
 
 const addresses = { 'the member': '', 'its gRPC port': '', 'its gateway': '', 'a current gateway': '' };

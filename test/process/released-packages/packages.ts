@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { projectDirectory } from '../python.ts';
+import { projectDirectory } from '../../harness/python.ts';
 import {
   checkOut,
   commitOfLevelNine,

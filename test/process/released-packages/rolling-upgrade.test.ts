@@ -13,10 +13,10 @@ import type * as Grpc from '../../../src/client/grpc/index.ts';
 import type * as Rest from '../../../src/client/index.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import { isLongRun } from '../../long-run.ts';
-import { Cluster, clusterSecret, freePorts, patientRequests } from '../cluster.ts';
-import { projectDirectory, startPython } from '../python.ts';
-import { type RestAnswer, registration } from '../rest.ts';
-import { waitFor } from '../wait-for.ts';
+import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
+import { projectDirectory, startPython } from '../../harness/python.ts';
+import { type RestAnswer, registration } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { buildPackage, builds, commandOf, importFrom, programOf } from './packages.ts';
 
 const ttl = { heartbeat_interval: 2, unhealthy_after: 12, remove_after: 120 };

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { projectDirectory } from '../python.ts';
+import { projectDirectory } from '../../harness/python.ts';
 import { buildPackage, builds, buildsWithLevels, compiler } from './packages.ts';
 import { entryPoints, exportsOf, surface } from './surface.ts';
 

@@ -3,9 +3,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Command } from 'commander';
-import { Cluster } from '../cluster.ts';
-import { runPython } from '../python.ts';
-import { call } from '../rest.ts';
+import { Cluster } from '../../harness/cluster.ts';
+import { runPython } from '../../harness/python.ts';
+import { call } from '../../harness/rest.ts';
 import { importFrom, programOf } from './packages.ts';
 
 export const entryPoints = ['client/index', 'client/grpc/index', 'testing/index'];

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fastProgram } from '../cluster.ts';
-import { projectDirectory } from '../python.ts';
+import { fastProgram } from '../../harness/cluster.ts';
+import { projectDirectory } from '../../harness/python.ts';
 
 /** Both services run as `nobody`, because the tests must not create users. */
 export const nobody = 65_534;

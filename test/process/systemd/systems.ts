@@ -6,9 +6,9 @@ import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSy
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { bootstrap, env } from '../debian-root.ts';
-import { toolPath } from '../tools.ts';
-import { waitFor } from '../wait-for.ts';
+import { bootstrap, env } from '../../harness/debian-root.ts';
+import { toolPath } from '../../harness/tools.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 const run = promisify(execFile);
 const tools = ['systemd-nspawn', 'debootstrap', 'ip', 'unshare', 'nsenter', 'setpriv', 'pgrep'];

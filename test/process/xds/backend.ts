@@ -1,5 +1,5 @@
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData, status } from '@grpc/grpc-js';
-import { freePorts } from '../cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 
 /** The only method of `greeter.proto`. */
 export const identifyPath = '/xdstest.Greeter/Identify';

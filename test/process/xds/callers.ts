@@ -2,7 +2,7 @@ import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { toolPath } from '../tools.ts';
+import { toolPath } from '../../harness/tools.ts';
 import { identifyPath } from './backend.ts';
 
 const directory = fileURLToPath(new URL('.', import.meta.url));

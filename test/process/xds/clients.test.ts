@@ -7,9 +7,9 @@
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { WatcherRecord } from '../../../src/model/overview.ts';
-import { Cluster, patientRequests } from '../cluster.ts';
-import { call } from '../rest.ts';
-import { waitFor } from '../wait-for.ts';
+import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { type Backend, type Behaviour, startBackend } from './backend.ts';
 import { type Caller, grpcio, grpcJs, grpcurl, type StockClient } from './callers.ts';
 import { bootstrapFile, reaches, timeoutMs } from './setting.ts';

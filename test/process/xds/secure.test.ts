@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, onTestFinished, test } from 'vitest';
-import { Cluster, patientRequests } from '../cluster.ts';
-import { waitFor } from '../wait-for.ts';
+import { Cluster, patientRequests } from '../../harness/cluster.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { type Backend, startBackend } from './backend.ts';
 import { grpcio, grpcJs, grpcurl } from './callers.ts';
 import { bootstrapFile, command, reaches, startGateway, timeoutMs } from './setting.ts';

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { AssertionFailure, type Cluster, clusterSecret, fastProgram, freePorts } from '../cluster.ts';
-import { call } from '../rest.ts';
-import { waitFor } from '../wait-for.ts';
+import { AssertionFailure, type Cluster, clusterSecret, fastProgram, freePorts } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { type Caller, isFailure } from './callers.ts';
 
 export const timeoutMs = 60_000;

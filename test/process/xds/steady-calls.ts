@@ -1,5 +1,5 @@
-import { AssertionFailure } from '../cluster.ts';
-import { waitFor } from '../wait-for.ts';
+import { AssertionFailure } from '../../harness/cluster.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { type Caller, isFailure } from './callers.ts';
 import { timeoutMs } from './setting.ts';
 

@@ -13,7 +13,7 @@ import { expectEqual } from '../../expect-equal.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { meetsConditions, nodesOf, summariesOf } from '../graph-of.ts';
 import { instancesOf, listed } from '../instances.ts';
-import { registration } from '../machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 
 const text = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);

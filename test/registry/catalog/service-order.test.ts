@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { ApplyOutcome } from '../../../src/model/machine.ts';
 import { serviceOrderLevel } from '../../../src/registry/levels.ts';
-import { captureOf, MachineDriver, throughSnapshot } from '../machine-driver.ts';
+import { captureOf, MachineDriver, throughSnapshot } from '../../harness/machine-driver.ts';
 import { changing, opening, putOf } from '../sources/source-commands.ts';
 
 const byLease = ['web 2', 'api 3', 'web 1', 'api 0'];

@@ -6,7 +6,7 @@ import { Postings } from '../../../src/registry/catalog/postings.ts';
 import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
 import { expectEqual } from '../../expect-equal.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
-import { registration } from '../machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 
 const limit = 4;
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatTimestamp, toRecord } from '../../../src/registry/catalog/views.ts';
 import { deadline } from '../../../src/registry/leases.ts';
-import { MachineDriver, registration } from '../machine-driver.ts';
+import { MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 test('a record shows what the instance said of itself, its health, and times in UTC with milliseconds', () => {
   const machine = new MachineDriver();

@@ -7,7 +7,7 @@ import { toHostedRegistration } from '../../../src/model/nodes/hosted-registrati
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import type { MaintenanceUpdate, Registration } from '../../../src/model/records.ts';
 import type { RegistryLimits } from '../../../src/registry/memories.ts';
-import { entry, hashOf, MachineDriver, registration, throughSnapshot } from '../machine-driver.ts';
+import { entry, hashOf, MachineDriver, registration, throughSnapshot } from '../../harness/machine-driver.ts';
 
 type Update = Omit<MaintenanceUpdate, 'name' | 'id'> & { readonly within?: readonly string[] };
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { registration } from '../machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { DrainDriver, endOf, ofRun } from './drain-driver.ts';
 
 test.each(['deregistered', 'killed'])('a new id at the address of a %s instance takes over its restart', (how) => {

@@ -3,7 +3,7 @@ import { maxClaims, maxClaimsPerLock } from '../../../src/model/locks/locks.ts';
 import type { Command } from '../../../src/model/machine.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
-import { bytesOf, captureOf, decodeCapture, entry, MachineDriver, stateOf } from '../machine-driver.ts';
+import { bytesOf, captureOf, decodeCapture, entry, MachineDriver, stateOf } from '../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';
 import { LockDriver, lockStep } from './lock-driver.ts';
 

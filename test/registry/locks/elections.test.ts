@@ -6,7 +6,7 @@ import { completeChecks } from '../../../src/model/checks/check-schemas.ts';
 import type { ApplyOutcome, Instance } from '../../../src/model/machine.ts';
 import type { Registration } from '../../../src/model/records.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
-import { captureOf, hashOf, stateOf, throughSnapshot, ttl } from '../machine-driver.ts';
+import { captureOf, hashOf, stateOf, throughSnapshot, ttl } from '../../harness/machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 import { Candidates } from './candidates.ts';
 

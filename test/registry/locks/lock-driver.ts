@@ -3,7 +3,7 @@ import type { SessionRequest } from '../../../src/model/keys/sessions.ts';
 import type { ClaimLockCommand } from '../../../src/model/leases/lease-commands.ts';
 import type { CommandResult } from '../../../src/model/machine.ts';
 import { locksLevel } from '../../../src/registry/levels.ts';
-import { MachineDriver } from '../machine-driver.ts';
+import { MachineDriver } from '../../harness/machine-driver.ts';
 import { claimCommand, claimIdOf, sessionRequest } from './lock-commands.ts';
 
 /** A state machine at the feature level of locks. Claims are named by their owners, and are on the lock `report`. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { captureOf, hashOf, throughSnapshot, ttl } from '../machine-driver.ts';
+import { captureOf, hashOf, throughSnapshot, ttl } from '../../harness/machine-driver.ts';
 import { Candidates } from './candidates.ts';
 
 const production = { metadata: { environment: 'production' } } as const;

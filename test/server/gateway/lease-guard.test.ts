@@ -3,7 +3,7 @@ import { Backlog } from '../../../src/base/runtime/backlog.ts';
 import { Channel } from '../../../src/client/grpc/channel.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import type { Instance } from '../../../src/model/machine.ts';
-import { extensionOf } from '../../../src/node/leases/lease-extension.ts';
+import { extensionOf } from '../../../src/member/leases/lease-extension.ts';
 import { LeaseGuard } from '../../../src/server/gateway/lease-guard.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 

@@ -12,7 +12,7 @@ import { inheritedOptionsOf } from '../../../src/config/inheritance.ts';
 import { readOptions } from '../../../src/config/options.ts';
 import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { issuePeerCertificates } from '../../../src/transport/tls/peer-certificates.ts';
-import { clusterSecret } from '../../process/cluster.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
 import { adminToken, ca, instanceOf, startSecured, temporaryDirectory } from './secured.ts';
 
 async function started(flags = {}) {

@@ -6,7 +6,7 @@ import type { Finding } from '../../../src/model/advice/findings.ts';
 import { certificateGauges } from '../../../src/server/security/certificate-expiry.ts';
 import { tlsFromFiles } from '../../../src/server/security/client-tls.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
-import { clusterSecret } from '../../process/cluster.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
 import { newKey, saved } from './jwt/issuer.ts';
 import { adminToken, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 

@@ -7,7 +7,7 @@ import { IssuedInvitations } from '../../../src/server/security/issued-invitatio
 import { PeerListener } from '../../../src/transport/grpc/peer-listener.ts';
 import { Invitations, redeem } from '../../../src/transport/tls/invitations.ts';
 import { peerTls } from '../../../src/transport/tls/peer-tls.ts';
-import { clusterSecret, freePorts } from '../../process/cluster.ts';
+import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 
 const admin: Identity = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null };
 const ops: Identity = { ...admin, kind: 'token', name: 'ops', hash: 'of-ops' };

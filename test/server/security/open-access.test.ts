@@ -6,7 +6,7 @@ import { readOptions } from '../../../src/config/options.ts';
 import { serveMember } from '../../../src/server/serve-member.ts';
 import { temporaryDirectory } from '../../agent/forward/bench.ts';
 import { run } from '../../cli/command-line.ts';
-import { clusterSecret, freePorts } from '../../process/cluster.ts';
+import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 
 type Flags = Readonly<Record<string, string>>;
 

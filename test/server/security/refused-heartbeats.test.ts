@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { beforeAll, test } from 'vitest';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 import { adminToken, ca, instanceOf, type Secured, startSecured } from './secured.ts';
 
 const ttl = { heartbeat_interval: 1, unhealthy_after: 3, remove_after: 600 };

@@ -11,8 +11,8 @@ import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { readOptions } from '../../../src/config/options.ts';
 import { serveMember } from '../../../src/server/serve-member.ts';
 import { clientAuthorities } from '../../../src/transport/tls/client-certificates.ts';
-import { clusterSecret, freePorts } from '../../process/cluster.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { clusterSecret, freePorts } from '../../harness/cluster.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 
 export const ca = clientAuthorities([clusterSecret]);
 /** All requests share this context, so that the CA is parsed only once. */

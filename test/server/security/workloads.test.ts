@@ -8,7 +8,7 @@ import { exportJWK, generateKeyPair, type JWTPayload, SignJWT, UnsecuredJWT } fr
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { readOptions } from '../../../src/config/options.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
-import { clusterSecret } from '../../process/cluster.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
 import { ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const pairs = { old: await generateKeyPair('ES256'), new: await generateKeyPair('RS256') };

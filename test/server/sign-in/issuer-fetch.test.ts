@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { pipeline } from 'node:stream';
 import { afterEach, expect, it, vi } from 'vitest';
 import { fetchFromIssuer, proxyFor } from '../../../src/server/sign-in/issuer-fetch.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 import { ca } from '../security/secured.ts';
 import { fileWith, listen, startMemberFor } from './provider.ts';
 import { startScriptedProvider, whoAmI } from './scripted-provider.ts';

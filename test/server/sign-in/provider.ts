@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { exportJWK, generateKeyPair } from 'jose';
 import Provider from 'oidc-provider';
 import { onTestFinished } from 'vitest';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 import { startSecured, temporaryDirectory } from '../security/secured.ts';
 
 export const clientSecret = 'secret-of-the-client~1';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { clusterSecret } from '../../process/cluster.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
 import { ca } from '../security/secured.ts';
 import { fileWith, startMemberFor } from './provider.ts';
 import { startScriptedProvider, whoAmI } from './scripted-provider.ts';

@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import type { SignInAttempt } from '../../../src/model/access/sign-in.ts';
-import { freePorts } from '../../process/cluster.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { freePorts } from '../../harness/cluster.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { ca, startSecured } from '../security/secured.ts';
 import { clientSecret, fileWith, listen, logIn, startMemberFor, startProvider } from './provider.ts';
 

@@ -14,7 +14,7 @@ import type { Probe } from '../../../src/agent/services/check-runner.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
 import type { Saved, Store } from '../../../src/agent/services/store.ts';
-import type { Environment } from '../../../src/client/calls/environment.ts';
+import type { Environment } from '../../../src/client/calls/facilities.ts';
 import type { Host } from '../hosts.ts';
 import { never, SimulatedProcess } from '../process.ts';
 import type { SimulatedRandom } from '../random.ts';

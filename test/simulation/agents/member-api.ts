@@ -10,7 +10,7 @@ import { RegistryError } from '../../../src/model/errors.ts';
 import { hostedParameter, hostedPath } from '../../../src/model/nodes/hosted.ts';
 import { parseHostedInstance } from '../../../src/model/nodes/hosted-request.ts';
 import type { ServedOptions } from '../../../src/model/service.ts';
-import type { Member } from '../../../src/node/member.ts';
+import type { Member } from '../../../src/member/member.ts';
 
 export interface ApiResponse {
   readonly status: number;

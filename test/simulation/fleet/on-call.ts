@@ -1,4 +1,4 @@
-import type { Member } from '../../../src/node/member.ts';
+import type { Member } from '../../../src/member/member.ts';
 import { expectRefusal } from '../hosts.ts';
 import { alertsOf } from './alerts.ts';
 import { noticedUntilMs } from './bounds.ts';

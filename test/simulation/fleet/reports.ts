@@ -5,7 +5,7 @@ import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import type { Explanation } from '../../../src/model/causes/explanation.ts';
 import type { EnvironmentVerdict, Verdict } from '../../../src/model/verdict.ts';
-import type { Member } from '../../../src/node/member.ts';
+import type { Member } from '../../../src/member/member.ts';
 import type { Service } from './day.ts';
 import type { Place } from './truth.ts';
 

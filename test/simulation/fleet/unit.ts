@@ -1,4 +1,4 @@
-import { sleep } from '../../../src/client/calls/environment.ts';
+import { sleep } from '../../../src/client/calls/facilities.ts';
 import type { KeptRegistration } from '../../../src/client/registration/kept-registration.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { Fleet } from './fleet.ts';

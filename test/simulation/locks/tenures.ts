@@ -1,4 +1,4 @@
-import { maxTickCreditMs } from '../../../src/node/context/settings.ts';
+import { maxTickCreditMs } from '../../../src/member/context/settings.ts';
 import type { Standing } from './bids.ts';
 import type { Surroundings } from './surroundings.ts';
 

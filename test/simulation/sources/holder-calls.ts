@@ -1,5 +1,5 @@
 import { RegistryError } from '../../../src/model/errors.ts';
-import type { Member } from '../../../src/node/member.ts';
+import type { Member } from '../../../src/member/member.ts';
 import type { HolderCalls } from '../../../src/sync/holder/source-holder.ts';
 import type { Host } from '../hosts.ts';
 import type { SimulatedProcess } from '../process.ts';

@@ -1,4 +1,4 @@
-import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
 import type { SourceHolder } from '../../../src/sync/holder/source-holder.ts';
 import type { OriginContext } from '../../../src/sync/origin.ts';
 import { withHint } from '../../../src/sync/origin-error.ts';

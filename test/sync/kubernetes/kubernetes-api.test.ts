@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { Environment } from '../../../src/client/calls/environment.ts';
+import type { Environment } from '../../../src/client/calls/facilities.ts';
 import { findCluster } from '../../../src/sync/kubernetes/cluster-access.ts';
 import { KubernetesApi } from '../../../src/sync/kubernetes/kubernetes-api.ts';
 import { withHint } from '../../../src/sync/origin-error.ts';

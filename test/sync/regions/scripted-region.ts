@@ -1,4 +1,4 @@
-import { sleep } from '../../../src/client/calls/environment.ts';
+import { sleep } from '../../../src/client/calls/facilities.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { ChangeEvent, InstanceRecord } from '../../../src/model/records.ts';
 import type { ClusterStatus } from '../../../src/model/service.ts';

@@ -1,4 +1,4 @@
-import { clusterSecret } from '../../process/cluster.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
 import { describeTransport } from '../conformance.ts';
 import { grpcWorld, quickTimings } from './grpc-world.ts';
 

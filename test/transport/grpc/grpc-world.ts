@@ -1,7 +1,7 @@
 import { GrpcTransport, type GrpcTransportOptions } from '../../../src/transport/grpc/grpc-transport.ts';
 import type { TransportTimings } from '../../../src/transport/grpc/timings.ts';
 import type { TransportLimits } from '../../../src/transport/limits.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 import type { TransportVariant, World } from '../world.ts';
 
 export interface GrpcWorld extends World {

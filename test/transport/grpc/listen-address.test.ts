@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { GrpcTransport } from '../../../src/transport/grpc/grpc-transport.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 import { Recorder } from '../recorder.ts';
 import { TcpServer } from '../tcp.ts';
 import { identityOf } from '../world.ts';

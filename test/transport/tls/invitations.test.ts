@@ -7,7 +7,7 @@ import { PeerListener } from '../../../src/transport/grpc/peer-listener.ts';
 import { type Admit, Invitations, mostInvitations, redeem } from '../../../src/transport/tls/invitations.ts';
 import { peerTls } from '../../../src/transport/tls/peer-tls.ts';
 import { ServerNames } from '../../../src/transport/tls/server-names.ts';
-import { freePorts } from '../../process/cluster.ts';
+import { freePorts } from '../../harness/cluster.ts';
 
 const secret = 'a-secret-of-a-cluster-that-only-tests-know';
 const accepted = vi.fn();

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ServerNames } from '../../../src/transport/tls/server-names.ts';
-import { clusterSecret } from '../../process/cluster.ts';
+import { clusterSecret } from '../../harness/cluster.ts';
 import { grpcWorld } from '../grpc/grpc-world.ts';
 import { numbered } from '../recorder.ts';
 import { PausableProxy } from '../tcp.ts';

@@ -4,7 +4,7 @@ import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { renderTree } from '../../../src/cli/terminal/graph-views.ts';
 import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
-import { registration } from '../../registry/machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { callTool, readsOf } from './reporters.ts';
 import { World } from './world.ts';
 

@@ -7,7 +7,7 @@ import { tools } from '../../../src/api/mcp/tools.ts';
 import { addVerdictGauges } from '../../../src/api/metrics/verdict-gauges.ts';
 import { operations } from '../../../src/api/operations.ts';
 import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../src/cli/commands/instances/drain.ts';

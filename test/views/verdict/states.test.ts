@@ -4,7 +4,7 @@ import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
 import { drainWarningOf } from '../../../src/cli/commands/instances/drain.ts';
 import { verdictFor, verdictText } from '../../../src/model/verdict.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
-import { registration } from '../../registry/machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { readsOf } from './reporters.ts';
 import { World } from './world.ts';
 

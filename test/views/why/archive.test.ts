@@ -5,7 +5,7 @@ import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
-import { Incidents } from './incidents.ts';
+import { Incidents } from '../../harness/incidents.ts';
 
 test('gives the same explanations from memory, from the queue of the archive, and from disk', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-why-'));

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Incidents } from './incidents.ts';
+import { Incidents } from '../../harness/incidents.ts';
 
 function startChecked(stage: Incidents, instance: string, version: string, failure?: string): void {
   stage.start(instance, { version, hasCheck: true });

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Cause } from '../../../src/model/causes/explanation.ts';
-import { Incidents } from './incidents.ts';
+import { Incidents } from '../../harness/incidents.ts';
 
 let stage: Incidents;
 beforeEach(() => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { WhyQuery } from '../../../src/model/causes/explanation.ts';
 import { mergedElectionsLevel } from '../../../src/registry/levels.ts';
-import { Incidents } from './incidents.ts';
+import { Incidents } from '../../harness/incidents.ts';
 
 const role = { candidate: true };
 const confirming = { role: { candidate: true, confirms_handover: true } };

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { Incidents } from './incidents.ts';
+import { Incidents } from '../../harness/incidents.ts';
 
 let stage: Incidents;
 

@@ -7,7 +7,7 @@ import { toHostedRegistration } from '../../../src/model/nodes/hosted-registrati
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';
-import { registration } from '../../registry/machine-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { World } from '../verdict/world.ts';
 
 let stage: World;

@@ -1,4 +1,4 @@
-import type { Environment } from '../../../client/calls/environment.ts';
+import type { Environment } from '../../../client/calls/facilities.ts';
 import { nodeHeartbeatSeconds } from '../../../model/nodes/node-times.ts';
 import type { HeartbeatTarget } from '../../../model/records.ts';
 import { type MemberCalls, Refusal } from '../member-calls.ts';

@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../../../client/calls/environment.ts';
+import { type Environment, sleep } from '../../../client/calls/facilities.ts';
 import type { Log } from '../problems.ts';
 
 /**

@@ -14,7 +14,7 @@ import {
   restoreBackup,
   saveBackup,
   UsedDirectoryError,
-} from '../../../node/backup/backup-files.ts';
+} from '../../../member/backup/backup-files.ts';
 import { formatTimestamp } from '../../../registry/catalog/views.ts';
 import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
 import { reasonsOf } from '../../../storage/failures.ts';

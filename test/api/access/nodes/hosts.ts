@@ -6,7 +6,7 @@ import { readConfiguration } from '../../../../src/agent/config/read-configurati
 import { HostAgent } from '../../../../src/agent/host-agent.ts';
 import type { HostedResult } from '../../../../src/model/nodes/hosted.ts';
 import { temporaryDirectory } from '../../../agent/forward/bench.ts';
-import { freePorts } from '../../../process/cluster.ts';
+import { freePorts } from '../../../harness/cluster.ts';
 import { type HttpAnswer, send } from '../../http.ts';
 import { bearer, type MemberApis } from '../member-apis.ts';
 

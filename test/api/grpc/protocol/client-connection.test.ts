@@ -5,7 +5,7 @@ import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
 import { ClientConnection, type RequestHandler } from '../../../../src/api/grpc/protocol/client-connection.ts';
 import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
 import { processScheduler } from '../../../../src/base/runtime/scheduler.ts';
-import { systemClock } from '../../../../src/base/runtime/system-environment.ts';
+import { systemClock } from '../../../../src/base/runtime/system-facilities.ts';
 import { frameFlag, frameType } from '../../../../src/http2/frames.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';
 import { served } from './grpc-reference.ts';

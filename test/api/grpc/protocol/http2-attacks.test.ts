@@ -13,7 +13,7 @@ import { RegistryError } from '../../../../src/model/errors.ts';
 import type { ServedOptions } from '../../../../src/model/service.ts';
 import { destroySession } from '../../../http2/destroy-session.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';
-import { waitFor } from '../../../process/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import { validRegistration } from '../../bad-input-cases.ts';
 import { startGrpc } from '../../servers.ts';
 import { RawClient, requestBeside } from '../grpc-calls.ts';

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { RegistryError } from '../../../../src/model/errors.ts';
 import { operatorFor, type RestTestServer, startInside } from '../../../api/servers.ts';
-import { waitFor } from '../../../process/wait-for.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember, statusOf, stream } from '../../scripted-member.ts';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { HostedInstance } from '../../../../src/model/nodes/hosted.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
-import { call } from '../../../process/rest.ts';
+import { call } from '../../../harness/rest.ts';
 import { run } from '../../command-line.ts';
 
 let registry: TestRegistry;

@@ -13,7 +13,7 @@ import { DirectoryError } from '../../../../src/storage/make-directory.ts';
 import { StorageLockedError } from '../../../../src/storage/storage.ts';
 import { validRegistration } from '../../../api/bad-input-cases.ts';
 import { type HttpRequest, send } from '../../../api/http.ts';
-import { freePorts } from '../../../process/cluster.ts';
+import { freePorts } from '../../../harness/cluster.ts';
 import { run } from '../../command-line.ts';
 
 describe('serve', () => {

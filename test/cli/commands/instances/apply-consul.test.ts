@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
-import { call } from '../../../process/rest.ts';
+import { call } from '../../../harness/rest.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember } from '../../scripted-member.ts';
 

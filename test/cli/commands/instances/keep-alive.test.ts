@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ChildCommand } from '../../../../src/cli/commands/instances/child-command.ts';
-import { freePorts } from '../../../process/cluster.ts';
-import { waitFor } from '../../../process/wait-for.ts';
+import { freePorts } from '../../../harness/cluster.ts';
+import { waitFor } from '../../../harness/wait-for.ts';
 import { run } from '../../command-line.ts';
 import { type PreparedAnswer, recordOf, ScriptedMember, type SeenRequest, statusOf } from '../../scripted-member.ts';
 

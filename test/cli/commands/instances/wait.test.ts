@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { useIdleClock } from '../../../client/idle-clock.ts';
-import { freePorts } from '../../../process/cluster.ts';
+import { freePorts } from '../../../harness/cluster.ts';
 import { run } from '../../command-line.ts';
 import {
   currentOf,

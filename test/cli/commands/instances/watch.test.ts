@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
-import { freePorts } from '../../../process/cluster.ts';
+import { freePorts } from '../../../harness/cluster.ts';
 import { type Outcome, run, type Surroundings } from '../../command-line.ts';
 import {
   currentOf,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { serverUriOf } from '../../../../src/cli/commands/xds/server-uri.ts';
 import type { ClusterStatus } from '../../../../src/model/service.ts';
-import { clusterSecret } from '../../../process/cluster.ts';
+import { clusterSecret } from '../../../harness/cluster.ts';
 import { adminToken, startSecured, temporaryDirectory } from '../../../server/security/secured.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember, statusOf } from '../../scripted-member.ts';

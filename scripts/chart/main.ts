@@ -1,5 +1,0 @@
-/** `npm run tool -- docs:kubernetes` runs this file. It is separate from `npm run docs`, because it needs Helm. */
-import { writeFileSync } from 'node:fs';
-import { plainManifests, plainManifestsFile } from './helm.ts';
-
-writeFileSync(plainManifestsFile, plainManifests());

@@ -1,0 +1,224 @@
+import { memoryBudget } from '../base/runtime/memory-budget.ts';
+import type { Sliced } from '../base/slices.ts';
+import { eventsPerPage } from '../history/archive/archive-pages.ts';
+import { HistoryCopier } from '../history/archive/history-copier.ts';
+import { History } from '../history/history.ts';
+import { isLocalEvent } from '../history/local-events.ts';
+import { adviceOf } from '../model/advice/findings.ts';
+import type { RegistryError } from '../model/errors.ts';
+import type { RegistryEvent } from '../model/machine.ts';
+import type { Entry } from '../raft/types.ts';
+import type { OpenedStorage } from '../storage/storage.ts';
+import { CheckKeeper } from './checks/check-keeper.ts';
+import type { MemberContext } from './context/member-context.ts';
+import { LeaseKeeper } from './leases/lease-keeper.ts';
+import { PauseDetector } from './leases/pause-detector.ts';
+import { ServedTime } from './leases/served-time.ts';
+import { ClusterNotes } from './log/cluster-notes.ts';
+import { Proposals } from './log/proposals.ts';
+import { Quotas } from './log/quotas.ts';
+import { Replica } from './log/replica.ts';
+import type { AppliedWrite, StateMachine } from './log/replicated-log.ts';
+import { SnapshotKeeper } from './log/snapshot-keeper.ts';
+import { FoundingDriver } from './membership/founding-driver.ts';
+import { LevelKeeper } from './membership/level-keeper.ts';
+import { MembershipKeeper } from './membership/membership-keeper.ts';
+import { OperatorRequests } from './membership/operator-requests.ts';
+import { SlowLeader } from './membership/slow-leader.ts';
+import type { KeyWaiters } from './service/key-waiters.ts';
+import { LocalKeys } from './service/local-keys.ts';
+import { LocalRegistry } from './service/local-registry.ts';
+import { LocalLocks } from './service/locks/local-locks.ts';
+import { LocalSessions } from './service/locks/local-sessions.ts';
+import { LocalSources } from './service/local-sources.ts';
+import { WatchHub } from './service/watch-hub.ts';
+import { AdviceLog } from './status/advice-log.ts';
+import { LoadMeter } from './status/load-meter.ts';
+import { LocalCluster } from './status/local-cluster.ts';
+import { RecentClients, xdsQuietMs } from './status/recent-clients.ts';
+import { ReplacementDetector } from './status/replacement-detector.ts';
+
+/**
+ * Creates the parts of a member and connects them. Together they are the state machine to which the replica applies the
+ * log.
+ */
+export class Parts implements StateMachine {
+  readonly quotas: Quotas;
+  readonly replica: Replica;
+  readonly proposals: Proposals;
+  readonly served: ServedTime;
+  readonly leases: LeaseKeeper;
+  readonly slowLeader: SlowLeader;
+  readonly checks: CheckKeeper;
+  readonly snapshots: SnapshotKeeper;
+  readonly founding: FoundingDriver;
+  readonly membership: MembershipKeeper;
+  readonly levels: LevelKeeper;
+  readonly notes: ClusterNotes;
+  readonly pauses: PauseDetector;
+  readonly history: History;
+  readonly watches: WatchHub;
+  readonly historyCopier: HistoryCopier | undefined;
+  readonly local: LocalRegistry;
+  readonly keys: LocalKeys;
+  readonly locks: LocalLocks;
+  readonly sessions: LocalSessions;
+  readonly sources: LocalSources;
+  /** The calls that wait for keys, claims and sessions. */
+  readonly waiters: readonly KeyWaiters[];
+  readonly localCluster: LocalCluster;
+  readonly adviceLog: AdviceLog;
+  readonly load: LoadMeter;
+  readonly rejectedHeartbeats: RecentClients;
+  readonly rejectedXdsClients: RecentClients;
+  readonly slowGateways: RecentClients;
+  readonly replacements = new ReplacementDetector();
+  readonly operators: OperatorRequests;
+  readonly #context: MemberContext;
+
+  constructor(context: MemberContext, opened: OpenedStorage) {
+    const { settings, environment, nowMs } = context;
+    const { clock, logger, archive } = environment;
+    this.#context = context;
+    // `LocalCluster` is created first, because other parts need its reports. It refers to all parts, but uses them only
+    // after the member has started.
+    this.localCluster = new LocalCluster(context, this);
+    const reports = this.localCluster;
+    this.pauses = new PauseDetector(clock);
+    this.load = new LoadMeter(nowMs());
+    this.rejectedHeartbeats = new RecentClients(nowMs);
+    this.rejectedXdsClients = new RecentClients(nowMs, xdsQuietMs);
+    this.slowGateways = new RecentClients(nowMs);
+    this.quotas = new Quotas(context, reports);
+
+    this.founding = new FoundingDriver(context, reports, opened);
+    this.levels = new LevelKeeper(context, reports, this.founding);
+    const { pauses, load, quotas, founding, levels } = this;
+    this.membership = new MembershipKeeper(context, { reports, founding, levels });
+
+    this.served = new ServedTime(nowMs, settings);
+    this.leases = new LeaseKeeper(context, this.served);
+
+    this.notes = new ClusterNotes(context);
+    this.proposals = new Proposals(context, { quotas, levels, notes: this.notes, leases: this.leases });
+    this.snapshots = new SnapshotKeeper(context);
+    const { proposals, snapshots } = this;
+    this.replica = new Replica(context, { machine: this, proposals, snapshots, founding, load });
+    this.slowLeader = new SlowLeader(context, reports);
+
+    const limits = { historyBytes: memoryBudget(settings.heapLimitBytes).history, ...settings.watchLimits };
+    this.history = new History(context.state.position, context.scheduler, limits, archive, () =>
+      context.state.clusterEvents(),
+    );
+    this.watches = new WatchHub(this.history, context.scheduler, limits.queuedEvents);
+    this.historyCopier = archive && new HistoryCopier(archive, context);
+    this.checks = new CheckKeeper(context, this.replica, this.localCluster, (update) =>
+      this.local.update(update, { isMember: true }),
+    );
+    const { replica: log, watches, checks } = this;
+    const { slowGateways } = this;
+    this.local = new LocalRegistry(context, { slowGateways, log, founding, pauses, levels, watches, quotas, checks });
+    this.keys = new LocalKeys(context, { log, founding, pauses, levels, quotas });
+    this.locks = new LocalLocks(context, { log, founding, pauses, levels, quotas });
+    this.sessions = new LocalSessions(context, { log, founding, pauses, levels, quotas });
+    this.sources = new LocalSources(context, { log, founding, pauses, levels, quotas });
+    this.waiters = [this.keys.waiters, this.locks.waiters, this.sessions.waiters];
+    this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
+    this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);
+  }
+
+  get appliedIndex(): number {
+    return this.#context.state.appliedIndex;
+  }
+
+  get mayApply(): boolean {
+    return !this.#context.environment.archive?.isFull;
+  }
+
+  *applying(entry: Entry): Sliced<AppliedWrite | null> {
+    this.snapshots.applied(entry);
+    const { archive } = this.#context.environment;
+    if (archive) archive.featureLevel = this.#context.state.position.featureLevel;
+    if (entry.kind === 'membership') {
+      this.#context.state.skip(entry.index);
+      return null;
+    }
+    const decoded = this.proposals.decode(entry);
+    if (decoded.command.type === 'heartbeats') this.snapshots.renewed(decoded.command.leaseIds.length);
+    const applying = this.#context.state.applying(entry.index, decoded);
+    let step = applying.next();
+    for (; !step.done; step = applying.next()) {
+      for (const event of step.value) this.#notice(event);
+      this.#noticeLocks();
+      yield;
+    }
+    const { requestId, result, events } = step.value;
+    for (const event of events) this.#notice(event);
+    this.#noticeLocks();
+    // The first entry sets the revision at which the cluster was founded.
+    if (entry.index === 1) this.#resetHistory();
+    if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster') this.watches.clusterChanged();
+    if (decoded.command.type === 'transact-keys') this.keys.applied(decoded.command);
+    return requestId === null ? null : { requestId, command: decoded.command, result };
+  }
+
+  #noticeLocks(): void {
+    for (const change of this.#context.state.takeLockChanges()) {
+      if (change.type === 'lease-begun') this.leases.begun(change.lease);
+      else if (change.type === 'claim') this.locks.changed(change);
+      else if (change.type === 'session') this.sessions.changed(change.id);
+      else this.keys.waiters.changed({ key: change.key, isPrefix: false });
+    }
+  }
+
+  #notice(event: RegistryEvent): void {
+    this.history.append(event);
+    if (this.replica.caughtUpAtMs === null && event.revision % eventsPerPage === 0)
+      this.#context.environment.archive?.postpone();
+    this.watches.applied(event);
+    this.local.applied(event);
+    this.replacements.applied(event);
+    this.proposals.changed(event);
+    const { metrics } = this.#context.environment;
+    if (event.previous?.leaseId !== event.instance.leaseId) {
+      this.leases.registered(event.instance);
+      this.checks.registered(event.instance);
+      return;
+    }
+    // After a start, the member replays log entries whose expiries the metrics have already counted.
+    if (this.replica.caughtUpAtMs === null) return;
+    // The metrics count local leases, so that the loss of another region does not look like a mass expiry here.
+    if (!isLocalEvent(event)) return;
+    if (event.type === 'expired') metrics.expired('removed', 1);
+    else if (event.type === 'status' && event.instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
+  }
+
+  #resetHistory(): void {
+    this.history.reset(this.#context.state.position);
+    this.watches.skipToLatest();
+  }
+
+  /** Ends the watches and blocking reads that may miss changes. See `WatchHub.cutOff`. */
+  cutOffReaders(isForGood = false): void {
+    this.watches.cutOff(isForGood);
+    for (const waiters of this.waiters) waiters.cutOff(isForGood);
+  }
+
+  /** Ends all watches and blocking reads with `error`, and rejects new ones with it. */
+  closeReaders(error: RegistryError): void {
+    this.watches.close(error);
+    for (const waiters of this.waiters) waiters.close(error);
+  }
+
+  async restore(): Promise<void> {
+    this.#context.state = await this.snapshots.restored();
+    this.#resetHistory();
+    this.watches.clusterChanged();
+    this.local.restored();
+    this.keys.restored();
+    this.locks.restored();
+    this.sessions.restored();
+    this.checks.restored();
+    this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
+  }
+}

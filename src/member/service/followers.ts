@@ -1,0 +1,118 @@
+import { allDatacenters } from '../../model/regions/datacenters.ts';
+import type { ServedOptions, Watcher } from '../../model/service.ts';
+import type { Follower, Following } from '../../model/xds/following.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { Listings } from './listings.ts';
+import type { Readiness } from './readiness.ts';
+import type { Watch } from './watch.ts';
+import type { WatchHub } from './watch-hub.ts';
+
+interface Subscription {
+  readonly watch: Watch;
+  readonly followers: Set<Follower>;
+}
+
+/**
+ * Tells the xDS streams of a member which services have changed, in any region. Each service has one watch, which all
+ * streams share.
+ */
+export class Followers {
+  readonly #context: MemberContext;
+  readonly #readiness: Readiness;
+  readonly #hub: WatchHub;
+  readonly #listings: Listings;
+  readonly #subscriptions = new Map<string, Subscription>();
+
+  constructor(context: MemberContext, readiness: Readiness, hub: WatchHub, listings: Listings) {
+    this.#context = context;
+    this.#readiness = readiness;
+    this.#hub = hub;
+    this.#listings = listings;
+  }
+
+  /** See `CompatService.follow`. */
+  async add(follower: Follower, given: ServedOptions): Promise<Following> {
+    const options: ServedOptions = { ...given, consistency: 'stale' };
+    await this.#readiness.ready(options);
+    const { client, signal, keep } = options;
+    const { clock } = this.#context.environment;
+    let followed: ReadonlySet<string> = new Set();
+    let isOpen = true;
+    const follow = (services: ReadonlySet<string>) => {
+      if (!isOpen) return;
+      const before = followed;
+      followed = services;
+      for (const service of before) if (!services.has(service)) this.#unsubscribe(service, follower);
+      for (const service of services) if (!before.has(service)) this.#subscribe(service, follower);
+    };
+    // This watch gets no events. It puts the stream on the list of watchers, and ends when the member ends its watches.
+    const xds = { agent: follower.agent, follows: (service: string) => followed.has(service) };
+    const own = this.#watch([], { client, sinceMs: clock.wallMs(), xds });
+    this.#onChanges(own, (error) => error && follower.failed(error));
+    const close = () => {
+      follow(new Set());
+      isOpen = false;
+      this.#remove(own);
+    };
+    if (signal?.aborted) close();
+    else signal?.addEventListener('abort', close, { once: true });
+    return {
+      clock,
+      follow,
+      position: () => this.#context.state.position,
+      read: (name, datacenter, view) => this.#listings.read({ of: 'service', name, datacenter }, view, options),
+      mayNameLeader: (name) => this.#readiness.mayNameLeader(name),
+      catchUp: () => this.#readiness.catchUp(options),
+      keep: (bytes) => keep?.(bytes) ?? (() => {}),
+    };
+  }
+
+  #subscribe(service: string, follower: Follower): void {
+    let subscription = this.#subscriptions.get(service);
+    if (!subscription) {
+      const followers = new Set<Follower>();
+      subscription = { watch: this.#watch([service], { isShared: true }), followers };
+      this.#subscriptions.set(service, subscription);
+      this.#onChanges(subscription.watch, (error) => {
+        for (const each of followers) {
+          if (error) each.failed(error);
+          else each.changed(service);
+        }
+      });
+    }
+    subscription.followers.add(follower);
+  }
+
+  #unsubscribe(service: string, follower: Follower): void {
+    const subscription = this.#subscriptions.get(service);
+    if (!subscription?.followers.delete(follower) || subscription.followers.size > 0) return;
+    this.#subscriptions.delete(service);
+    this.#remove(subscription.watch);
+  }
+
+  #watch(services: readonly string[], watcher: Watcher): Watch {
+    const filter = { services, datacenter: allDatacenters };
+    return this.#hub.add(filter, this.#hub.history.recent.lastRevision, { ...watcher, acceptsStale: true });
+  }
+
+  #remove(watch: Watch): void {
+    watch.onceChanged(null);
+    this.#hub.remove(watch);
+  }
+
+  /** Calls `notify` in a later turn of the event loop, so that a burst of events costs one call. An error is the last call. */
+  #onChanges(watch: Watch, notify: (error?: unknown) => void): void {
+    const skipEvents = () => {
+      if (!this.#hub.has(watch)) return;
+      try {
+        watch.moveTo(this.#hub.history.recent.lastRevision);
+        void watch.take();
+      } catch (error) {
+        return notify(error);
+      }
+      notify();
+      this.#onChanges(watch, notify);
+    };
+    watch.onceChanged(() => this.#context.scheduler.later('member', '', skipEvents));
+  }
+}

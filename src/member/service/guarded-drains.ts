@@ -1,0 +1,177 @@
+import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
+import { crossingOf, outsideEnvironments } from '../../model/access/environments.ts';
+import { asOutput } from '../../model/checks/checks.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
+import {
+  maxServicesOfNode,
+  type NodeMaintenanceOptions,
+  type NodeMaintenanceResult,
+} from '../../model/drains/node-drains.ts';
+import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
+import { tooFewInstances } from '../../model/drains/refusal.ts';
+import { isLaterStep } from '../../model/drains/runs.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { DrainAttempt, SetMaintenanceCommand, SetNodeMaintenanceCommand } from '../../model/machine.ts';
+import { inService } from '../../model/maintenance.ts';
+import type { DrainGuard, MaintenanceResult } from '../../model/records.ts';
+import type { ServedOptions } from '../../model/service.ts';
+import { decisionIndexOf } from '../../registry/drains/attempts.ts';
+import { asLogged } from '../../registry/drains/drain-rows.ts';
+import { instancesOfNode, instancesOfService } from '../../registry/drains/drains.ts';
+import { attemptsLevel, guardLevel, runsLevel } from '../../registry/levels.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import { instanceRequestId } from './writes/request-ids.ts';
+import type { Writes } from './writes/writes.ts';
+
+/** Prepares the drains that the state machine guards, and sends the drains of nodes. */
+export class GuardedDrains {
+  readonly #context: MemberContext;
+  readonly #writes: Writes;
+  /**
+   * The drain of a node is a short command that can take long to apply. If hundreds of them entered the log together,
+   * the heartbeats behind them would time out.
+   */
+  readonly #nodeDrains = new OneAtATime();
+
+  constructor(context: MemberContext, writes: Writes) {
+    this.#context = context;
+    this.#writes = writes;
+  }
+
+  /**
+   * Returns the command in a form that the cluster's feature level allows.
+   * @throws RegistryError `service_unavailable` if the drain needs the guard, and not all members have it
+   */
+  async fitted(command: SetMaintenanceCommand, options: ServedOptions): Promise<SetMaintenanceCommand> {
+    const { min_up, force, restart, run, ...unguarded } = command;
+    if (!command.draining && !restart) return unguarded;
+    const arrival = this.#arrival(options);
+    if (!this.#hasGuard || (run && !this.#hasRuns)) await this.#writes.readiness.catchUp(options);
+    const held = { ...unguarded, ...(restart && { restart }), ...this.#runOf(command) };
+    if (this.#hasGuard) return { ...held, ...arrival, ...(min_up ? { min_up } : {}), ...(force && { force }) };
+    if (force) return unguarded;
+    const minimum = command.draining ? this.#minimumFor(command) : 0;
+    if (minimum === 0 && !restart) return unguarded;
+    const guarded = { ...held, ...(minimum > 0 && { min_up: minimum }) };
+    await this.#writes.prepare(
+      guarded,
+      options,
+      minimum > 0
+        ? `A drain of ${command.name} must respect min_up, unless you force it.`
+        : `The cluster cannot guard a restart of ${command.name} yet, unless you force it.`,
+    );
+    return guarded;
+  }
+
+  /**
+   * Marks the beginning of an attempt. Call it before any wait: the caller may give up on this member meanwhile, and a
+   * refusal that the caller then gets from another member must also hold here.
+   */
+  #arrival({ idempotencyKey }: ServedOptions): DrainAttempt {
+    const { position, appliedIndex } = this.#context.state;
+    return idempotencyKey !== undefined && position.featureLevel >= attemptsLevel
+      ? { arrivedAtIndex: appliedIndex }
+      : {};
+  }
+
+  /** Below `runsLevel`, a restart drains without its run. Its later steps then write nothing, and get this result. */
+  async resultWithoutRun(
+    { name, id, run }: SetMaintenanceCommand,
+    options: ServedOptions,
+  ): Promise<MaintenanceResult | null> {
+    if (!isLaterStep(run) || this.#hasRuns) return null;
+    await this.#writes.readiness.catchUp(options);
+    if (this.#hasRuns) return null;
+    const { catalog, position } = this.#context.state;
+    const { draining, weight } = catalog.entry(name, id)?.instance.maintenance ?? inService;
+    return { name, id, draining, weight, revision: position.revision };
+  }
+
+  #runOf({ run }: DrainGuard): Pick<DrainGuard, 'run'> {
+    return run && this.#hasRuns ? { run } : {};
+  }
+
+  get #hasRuns(): boolean {
+    return this.#context.state.position.featureLevel >= runsLevel;
+  }
+
+  get #hasGuard(): boolean {
+    return this.#context.state.position.featureLevel >= guardLevel;
+  }
+
+  #minimumFor({ name, id, min_up = 0 }: SetMaintenanceCommand): number {
+    const { catalog } = this.#context.state;
+    const instance = catalog.entry(name, id)?.instance;
+    if (!instance || !isGuarded(instance)) return 0;
+    return Math.max(min_up, minimumOf(instancesOfService(catalog, name), environmentOf(instance)));
+  }
+
+  async ofNode(
+    input: unknown,
+    options: NodeMaintenanceOptions,
+    actor: string | undefined,
+  ): Promise<NodeMaintenanceResult> {
+    const { reason, run, ...update } = parseNodeMaintenance(input);
+    const { node, draining } = update;
+    const ofAgent = { holder: 'maintenance', ...(draining && { reason: asOutput(reason ?? 'maintenance') }) } as const;
+    const write: Omit<SetNodeMaintenanceCommand, 'services'> = {
+      type: 'set-node-maintenance',
+      ...update,
+      ...(options.isOfAgent ? ofAgent : reason && { note: reason }),
+    };
+    let arrival = this.#arrival(options);
+    await this.#writes.readiness.catchUp(options);
+    await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
+    if (isLaterStep(run) && !this.#hasRuns)
+      return { node, draining, instances: [], revision: this.#context.state.position.revision };
+    const untilMs = this.#context.nowMs() + this.#writes.readiness.timeoutMs(options);
+    const attempt = () => {
+      const timeoutMs = untilMs - this.#context.nowMs();
+      if (timeoutMs <= 0) throw waitedTooLong();
+      return this.#writes.send(
+        { ...write, ...arrival, ...this.#runOf({ run }), services: this.#servicesOf(node, options), actor },
+        ['node-maintenance', 'refused', 'done'],
+        { ...options, timeoutMs },
+        instanceRequestId({ ...asLogged(write), ...(run && { run }) }, options),
+      );
+    };
+    let result = await this.#nodeDrains.run(options.client, attempt);
+    // The node has got another service. This member has applied that registration, so the next attempt names the service.
+    while (result.type === 'done') {
+      arrival = { arrivedAtIndex: decisionIndexOf(result) };
+      result = await this.#nodeDrains.run(options.client, attempt);
+    }
+    if (result.type !== 'refused') return { node, draining, instances: result.instances, revision: result.revision };
+    if (result.code === 'too_few_instances') throw tooFewInstances(result.details);
+    if (result.code !== 'forbidden') throw unknownNode(node);
+    const message = `An instance of the node '${node}' has moved out of the environments of this token. Use another token.`;
+    throw new RegistryError('forbidden', message);
+  }
+
+  /** @throws RegistryError unless the caller may change every instance of the node */
+  #servicesOf(node: string, options: NodeMaintenanceOptions): SetNodeMaintenanceCommand['services'] {
+    const services = new Map<string, readonly string[] | undefined>();
+    for (const registration of instancesOfNode(this.#context.state.catalog, node, options.isOfAgent)) {
+      const environments = options.limitsFor?.(registration) ?? options.environments;
+      const crossing = environments && crossingOf(environments, registration);
+      if (crossing) throw outsideEnvironments(registration, crossing, environments);
+      services.set(registration.name, environments);
+    }
+    if (services.size === 0) throw unknownNode(node);
+    if (services.size > maxServicesOfNode) {
+      const message = `The node '${node}' has more than ${maxServicesOfNode} services. Drain its instances one by one.`;
+      throw new RegistryError('validation_error', message, { field: 'node' });
+    }
+    return [...services].map(([name, environments]) => ({ name, environments }));
+  }
+}
+
+function waitedTooLong(): RegistryError {
+  const message = 'This request waited too long behind other drains of nodes. It was not carried out. Send it again.';
+  return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
+}
+
+function unknownNode(node: string): RegistryError {
+  const message = `No host agent has registered a node '${node}'. Check the name, or start the agent of that machine.`;
+  return new RegistryError('service_not_found', message, { field: 'node' });
+}

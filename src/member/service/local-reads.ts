@@ -1,0 +1,449 @@
+import { andThen, type Eventually } from '../../base/eventually.ts';
+import { memoryBudget } from '../../base/runtime/memory-budget.ts';
+import type { Lane, Requester, Scheduler } from '../../base/runtime/scheduler.ts';
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { History } from '../../history/history.ts';
+import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
+import { RefusalRecord } from '../../history/refusal-record.ts';
+import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
+import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import { GraphMaker } from '../../model/dependency-graph.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
+import type { Instance } from '../../model/machine.ts';
+import type { Overview, SearchQuery, ServiceStates } from '../../model/overview.ts';
+import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
+import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts';
+import { maxLimit } from '../../model/queries/query-parameters.ts';
+import type { AnyWatchEvent, InstanceRecord, WatchEvent } from '../../model/records.ts';
+import type {
+  CapabilityQuery,
+  CatalogPage,
+  CatalogQuery,
+  ClusterWatchQuery,
+  InstanceFilter,
+  InstancePage,
+  InstanceWatchQuery,
+  ListQuery,
+  ReadResponse,
+  ServedOptions,
+} from '../../model/service.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { toRecord } from '../../registry/catalog/views.ts';
+import { makingGraph } from '../../views/graph.ts';
+import { makingOverview } from '../../views/overview-maker.ts';
+import { searching } from '../../views/search.ts';
+import { TaskIndex } from '../../views/task-index.ts';
+import { addingVerdicts, type Records } from '../../views/verdict/index.ts';
+import { findingServiceStates } from '../../views/verdict/service-states.ts';
+import { explain } from '../../views/why/index.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { Quotas } from '../log/quotas.ts';
+import { Followers } from './followers.ts';
+import { Listings } from './listings.ts';
+import type { Readiness } from './readiness.ts';
+import { ChosenRegions } from './regions/chosen-regions.ts';
+import { checkRegionExists, normalized, normalizedForCatalog, normalizedForEvents } from './regions/region-filters.ts';
+import {
+  bytesPerReference,
+  bytesPerSearchedService,
+  bytesPerSummary,
+  memoryOfGraph,
+  memoryOfOverview,
+  memoryOfRecords,
+} from './response-memory.ts';
+import { SharedRead } from './shared-read.ts';
+import type { WatchHub } from './watch-hub.ts';
+import { Watching } from './watching.ts';
+
+/** Long polls get a new overview at most this often, however much changes. */
+const overviewAgeMs = 1_000;
+
+/** The graph is built again at this age, because a verdict can change with time, without a new revision. */
+const graphAgeMs = 10_000;
+
+/** Serves reads and watches from this member's state, as soon as that state is as up to date as the client requires. */
+export class LocalReads {
+  readonly refusals = new RefusalRecord();
+  protected readonly listings: Listings;
+  protected readonly followers: Followers;
+  readonly #context: MemberContext;
+  readonly #readiness: Readiness;
+  readonly #quotas: Quotas;
+  readonly #watching: Watching;
+  readonly #history: History;
+  readonly #scheduler: Scheduler;
+  readonly #completing = new Set<ReadonlyCatalog>();
+  readonly #graphs: SharedRead<DependencyGraph>;
+  readonly #overviews: SharedRead<Overview>;
+  readonly #tasks: SharedRead<TaskIndex>;
+
+  constructor(context: MemberContext, readiness: Readiness, watches: WatchHub, quotas: Quotas) {
+    const { clock } = context.environment;
+    const currentState = () => context.state;
+    this.#context = context;
+    this.#readiness = readiness;
+    this.#scheduler = context.scheduler;
+    this.#quotas = quotas;
+    const graphs = new GraphMaker();
+    this.#graphs = new SharedRead(
+      currentState,
+      (state) => makingGraph(this.#records(), state.position, graphs),
+      this.#scheduler,
+      clock,
+      graphAgeMs,
+    );
+    this.#overviews = new SharedRead(
+      currentState,
+      (state) => makingOverview(state.catalog, state.position, watches.history.recent, this.#records()),
+      this.#scheduler,
+      clock,
+      overviewAgeMs,
+    );
+    const tasks = new TaskIndex(memoryBudget(context.settings.heapLimitBytes).taskIndex);
+    this.#tasks = new SharedRead(
+      currentState,
+      (state) => tasks.updating(state.catalog, state.position.revision),
+      this.#scheduler,
+      clock,
+    );
+    this.#watching = new Watching(context, readiness, watches);
+    this.listings = new Listings(context, readiness, this.#watching, quotas);
+    this.followers = new Followers(context, readiness, watches, this.listings);
+    this.#history = watches.history;
+  }
+
+  /** Returns synchronously if the lookup accepts stale data, its memory is available, and it fits into one slice. */
+  getInstances(
+    name: string,
+    filter: InstanceFilter,
+    given: ServedOptions = {},
+  ): Eventually<ReadResponse<readonly InstanceRecord[]>> {
+    const options = this.#optionsFor(filter, given);
+    if (filter.datacenter !== undefined || filter.source !== undefined)
+      return this.#getFromRegions(name, filter, options);
+    const bytes = () =>
+      this.#memoryOf(filter.instance_id === undefined ? (this.#context.state.catalog.service(name)?.size ?? 0) : 1);
+    const look = (requester: Requester) => {
+      const { revision, leader } = this.position();
+      const staleness_ms = this.#readiness.stalenessMs(options);
+      const selecting = this.#scheduler.inSlices(this.#context.state.catalog.selectingOf(name, filter), requester);
+      const records = andThen(selecting, (found) => this.#scheduler.inSlices(makingRecords(found), requester));
+      return andThen(records, (value) => ({ value, revision, leader, staleness_ms }));
+    };
+    if (options.longPoll || !this.#readiness.isReady(options)) {
+      return this.#turnToSearch(() => ({ ...filter, services: [name] }), options, bytes, 'request').then(look);
+    }
+    const requester = this.#requesterOf(options);
+    const reserving = options.reserve?.(bytes());
+    return reserving ? this.#turnAfter(reserving, 'request', requester).then(look) : look(requester);
+  }
+
+  /** This is separate from `getInstances`, so that a lookup of local instances does not pay for the choice of regions. */
+  async #getFromRegions(
+    name: string,
+    asked: InstanceFilter,
+    options: ServedOptions,
+  ): Promise<ReadResponse<readonly InstanceRecord[]>> {
+    const filter = normalized(asked, this.#context.settings.datacenter);
+    const sizeIn = (catalog: ReadonlyCatalog) =>
+      filter.instance_id === undefined ? (catalog.service(name)?.size ?? 0) : 1;
+    const bytes = () => this.#memoryOf(new ChosenRegions(this.#context.state, filter).sum(sizeIn));
+    const requester = await this.#turnToSearch(() => ({ ...filter, services: [name] }), options, bytes, 'request');
+    const answer = this.#answer(null, options);
+    const regions = this.#regionsOf(filter);
+    const found = await this.#scheduler.inSlices(regions.selectingOf(name), requester);
+    const value = await this.#scheduler.inSlices(makingRecords(found), requester);
+    return { ...answer, value, ...regions.copyAgeOf(found) };
+  }
+
+  async list(query: ListQuery, given: ServedOptions = {}): Promise<ReadResponse<InstancePage>> {
+    const options = this.#optionsFor(query, given);
+    const {
+      limit = defaultLimit,
+      offset = 0,
+      cursor,
+      ...filter
+    } = normalized(query, this.#context.settings.datacenter);
+    const after = (cursor === undefined ? null : parseCursor(cursor)) ?? undefined;
+    const bytes = () => this.#memoryOfList(filter, limit, offset);
+    if (filter.datacenter !== undefined || filter.source !== undefined) await this.#prepareRegions(filter, options);
+    const requester = await this.#turnToSearch(() => filter, options, bytes);
+    const answer = this.#answer(null, options);
+    const regions = this.#regionsOf(filter);
+    const querying = regions.selecting(limit, offset, after);
+    const { instances, total, hasMore } = await this.#scheduler.inSlices(querying, requester);
+    const last = instances.at(-1);
+    const next = hasMore && last ? cursorAfter(last.registration) : null;
+    const records = await this.#scheduler.inSlices(makingRecords(instances), requester);
+    return { ...answer, value: { instances: records, total, next }, ...regions.copyAgeOf(instances) };
+  }
+
+  /** @throws RegistryError `not_found` if the filter names an unknown region */
+  #regionsOf(filter: InstanceFilter): ChosenRegions {
+    checkRegionExists(this.#context.state, filter, this.#context.settings.datacenter);
+    return new ChosenRegions(this.#context.state, filter);
+  }
+
+  /** Sorts and indexes the catalogs of the chosen regions, as `#turnToSearch` does for the local one. */
+  async #prepareRegions(filter: InstanceFilter, options: ServedOptions): Promise<void> {
+    for (const catalog of new ChosenRegions(this.#context.state, filter).catalogs) {
+      this.#complete(catalog);
+      if (!catalog.isTidy) await this.#scheduler.inSlices(catalog.tidying(), this.#requesterOf(options));
+    }
+  }
+
+  #memoryOfList(filter: InstanceFilter, limit: number, offset: number): number {
+    const regions = new ChosenRegions(this.#context.state, filter);
+    const records = Math.min(
+      limit,
+      regions.sum(({ size }) => size),
+    );
+    // To merge several regions, a search collects the instances of each region up to the end of the page.
+    const merged = regions.catalogs.length > 1 ? regions.sum(({ size }) => Math.min(size, offset + limit)) : 0;
+    const services = regions.sum((catalog) => catalog.services);
+    return bytesPerSearchedService * services + bytesPerReference * merged + this.#memoryOf(records);
+  }
+
+  #memoryOf(records: number): number {
+    return memoryOfRecords(records, this.#quotas.used);
+  }
+
+  #records(): Records {
+    const { state } = this.#context;
+    const { catalog, copies, position } = state;
+    const history = this.#history.recent;
+    return {
+      catalog,
+      copies,
+      refusals: this.refusals,
+      removed: state,
+      clusterEvents: state.clusterEvents(),
+      history,
+      nowMs: position.wallMs,
+    };
+  }
+
+  #memoryOfSearch(): number {
+    return bytesPerSearchedService * this.#context.state.catalog.services;
+  }
+
+  async catalog(query: CatalogQuery = {}, options: ServedOptions = {}): Promise<ReadResponse<CatalogPage>> {
+    const {
+      limit = maxLimit,
+      cursor = '',
+      datacenter,
+      ...filter
+    } = normalizedForCatalog(query, this.#context.settings.datacenter);
+    const { name, services: names } = filter;
+    const requester = await this.#turnToSearch(() => ({ name, services: names, datacenter }), options);
+    const regions = this.#regionsOf({ datacenter });
+    const [catalog = this.#context.state.catalog] = regions.catalogs;
+    const summaries = catalog.summaries(filter, limit, parseCursor(cursor)?.name);
+    const staleness_ms = this.#readiness.stalenessMs(options);
+    const { services: found, total, hasMore } = await this.#scheduler.inSlices(summaries, requester);
+    const answer = { ...this.position(), staleness_ms };
+    // A verdict needs the history of a service, which only its own region has.
+    const services =
+      catalog === this.#context.state.catalog
+        ? await this.#scheduler.inSlices(addingVerdicts(this.#records(), found, filter.environment), requester)
+        : found;
+    await options.reserve?.(bytesPerSummary * services.length);
+    const last = services.at(-1);
+    const next = hasMore && last ? cursorAfter({ name: last.name, id: '' }) : null;
+    return { ...answer, value: { services, total, next }, ...regions.copyAgeOf([]) };
+  }
+
+  async history(asked: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
+    const query = normalizedForEvents(asked, this.#context.settings.datacenter);
+    await this.#longPoll(() => instanceFilterOf(query), options, query);
+    await this.#readiness.ready(options);
+    checkRegionExists(this.#context.state, query, this.#context.settings.datacenter);
+    const reader = { ...this.#requesterOf(options), reserve: options.reserve };
+    // Memory is reserved for two records per change, because each change includes the previous values.
+    await this.#turnAfter(options.reserve?.(this.#memoryOf(2 * (query.limit ?? defaultHistoryLimit))), 'long', reader);
+    const answer = this.#answer(null, options);
+    const { page, revision } = await this.#history.search(query, reader);
+    // Thousands of requests can share one result, so the scheduler spreads their responses over several turns.
+    await this.#scheduler.turn('request', options.client);
+    return { ...answer, value: page, revision };
+  }
+
+  async why(query: WhyQuery, options: ServedOptions = {}): Promise<ReadResponse<Explanation>> {
+    // The estimate covers a search of all services, and as many changes as a page of the history has.
+    const bytes = () => this.#memoryOfSearch() + this.#memoryOf(2 * defaultHistoryLimit);
+    const requester = await this.#turnToSearch(() => ({}), options, bytes);
+    const answer = this.#answer(null, options);
+    const { state } = this.#context;
+    return { ...answer, value: await explain(state, this.#history, this.#scheduler, requester, query, this.refusals) };
+  }
+
+  noteRefusedHeartbeat(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void {
+    const { state, environment } = this.#context;
+    // Any caller can invent names, so only those of listed instances are kept. They are taken from the catalog, because
+    // a part of a URL keeps the whole URL in memory.
+    const named = refusal.name === '' ? { name: '', id: '' } : state.catalog.registrationOf(refusal.name, refusal.id);
+    if (named) this.refusals.add({ ...refusal, name: named.name, id: named.id }, environment.clock.wallMs());
+  }
+
+  async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {
+    const requester = await this.#turnToSearch(() => ({}), options);
+    const answer = this.#answer(null, options);
+    return {
+      ...answer,
+      value: await this.#scheduler.inSlices(searching(this.#context.state.catalog, text, limit), requester),
+    };
+  }
+
+  async capabilities(query: CapabilityQuery, options: ServedOptions = {}): Promise<ReadResponse<InstanceRecord[]>> {
+    const bytes = () => this.#memoryOfSearch() + this.#memoryOf(query.limit);
+    const response = await this.#share(this.#tasks, bytes, options);
+    const finding = response.value.finding(this.#context.state.catalog, query);
+    const found = await this.#scheduler.inSlices(finding, this.#requesterOf(options));
+    return { ...response, value: found.map((instance) => toRecord(instance)) };
+  }
+
+  async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {
+    return this.#share(this.#graphs, memoryOfGraph, options);
+  }
+
+  async overview(options: ServedOptions = {}): Promise<ReadResponse<Overview>> {
+    if (options.longPoll) {
+      await this.#readiness.ready(options);
+      await this.#watching.longPoll({}, options.longPoll, options);
+      await this.#overviews.untilOld();
+    }
+    return this.#share(this.#overviews, memoryOfOverview, options);
+  }
+
+  /** Returns this member's own view of all services and nodes, or `null` while it has no state. It asks no leader. */
+  async serviceStates(): Promise<(ServiceStates & { readonly ageMs: number }) | null> {
+    const options = { consistency: 'stale' } as const;
+    if (!this.#readiness.isReady(options)) return null;
+    const ageMs = this.#readiness.stalenessMs(options) ?? 0;
+    return { ...(await this.#scheduler.inSlices(findingServiceStates(this.#records()))), ageMs };
+  }
+
+  async #share<T>(
+    reads: SharedRead<T>,
+    bytesOf: (value: T) => number,
+    options: ServedOptions,
+  ): Promise<ReadResponse<T>> {
+    await this.#readiness.ready(options);
+    const staleness = this.#readiness.stalenessMs(options);
+    const { check } = this.#requesterOf(options);
+    const readyMs = this.#context.nowMs();
+    const atMs = await reads.refresh();
+    // The value is read in a nested function, because the async function would keep it in memory while it waits.
+    const bytes = () => bytesOf(reads.latest.value);
+    await options.reserve?.(bytes());
+    await this.#scheduler.turn('request', options.client);
+    check?.();
+    const { value, revision } = reads.latest;
+    const staleness_ms = staleness === null ? null : Math.ceil(staleness + atMs - readyMs);
+    return { ...this.position(), value, revision, staleness_ms };
+  }
+
+  watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
+  watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
+  watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncIterable<AnyWatchEvent> {
+    return this.#watching.watch(query, this.#optionsFor(query, options));
+  }
+
+  #optionsFor({ leader }: InstanceFilter, options: ServedOptions): ServedOptions {
+    return leader === undefined ? options : this.#readiness.forHolders(options);
+  }
+
+  /**
+   * Waits until a search may run: for the long poll if there is one, for the required consistency, for memory, and for
+   * the scheduler. Memory is reserved before the search, because a result that waited for memory would keep replaced
+   * registrations alive.
+   * @param filter selects the changes that end a long poll
+   * @param bytes estimates the memory of the search and its response
+   */
+  async #turnToSearch(
+    filter: () => InstanceFilter,
+    options: ServedOptions,
+    bytes = () => this.#memoryOfSearch(),
+    lane: Lane = 'long',
+  ): Promise<Requester> {
+    // The conditions avoid needless `await`s, each of which costs a few percent of a read.
+    if (options.longPoll) await this.#longPoll(filter, options);
+    const { catalog } = this.#context.state;
+    this.#complete(catalog);
+    const requester = this.#requesterOf(options);
+    if (!catalog.isTidy) await this.#scheduler.inSlices(catalog.tidying(), requester);
+    if (!this.#readiness.isReady(options)) await this.#readiness.ready(options);
+    return this.#turnAfter(options.reserve?.(bytes()), lane, requester);
+  }
+
+  async #turnAfter(reserving: Eventually<void>, lane: Lane, requester: Requester): Promise<Requester> {
+    if (reserving) await reserving;
+    await this.#scheduler.turn(lane, requester.client);
+    requester.check?.();
+    return requester;
+  }
+
+  /**
+   * Waits for a change if the request is a long poll.
+   * @param query for the history: the types of change that end the wait, and whether a cluster event ends it too
+   */
+  async #longPoll(filter: () => InstanceFilter, options: ServedOptions, query: HistoryQuery = {}): Promise<void> {
+    if (!options.longPoll) return;
+    await this.#readiness.ready(options);
+    const awaited = filter();
+    checkRegionExists(this.#context.state, awaited, this.#context.settings.datacenter);
+    await this.#watching.longPoll(awaited, options.longPoll, options, query.types, query.cluster_events);
+  }
+
+  /** Returns a `Requester` that aborts the request's work when the request times out or the client disconnects. */
+  #requesterOf(options: ServedOptions): Requester {
+    const timeoutMs = this.#readiness.timeoutMs(options);
+    const untilMs = this.#context.nowMs() + timeoutMs;
+    const check = () => {
+      if (this.#context.nowMs() < untilMs && !options.isGone?.()) return;
+      throw new RegistryError(
+        'service_unavailable',
+        `The query did not end within ${timeoutMs} ms. Retry in a moment, ask another member, or narrow the query, for example to one service.`,
+        { retryAfterSeconds: 1 },
+      );
+    };
+    return { client: options.client, check };
+  }
+
+  /**
+   * Completes the catalog's indexes in the background. Searches do not wait for that: with a million instances it takes
+   * a second, which is longer than a search without the indexes.
+   */
+  #complete(catalog: ReadonlyCatalog): void {
+    if (catalog.isComplete || this.#completing.has(catalog)) return;
+    this.#completing.add(catalog);
+    void Promise.resolve(this.#scheduler.inSlices(catalog.completing())).finally(() =>
+      this.#completing.delete(catalog),
+    );
+  }
+
+  /** Resolves when this member has applied all writes that were acknowledged before. */
+  catchUp(): Promise<void> {
+    return this.#readiness.catchUp({});
+  }
+
+  position() {
+    return { revision: this.#context.state.position.revision, leader: this.#context.standing.leaderId };
+  }
+
+  #answer<T>(value: T, options: ServedOptions): ReadResponse<T> {
+    const { revision, leader } = this.position();
+    return { value, revision, leader, staleness_ms: this.#readiness.stalenessMs(options) };
+  }
+}
+
+function* makingRecords(instances: readonly Instance[]): Sliced<InstanceRecord[]> {
+  const records: InstanceRecord[] = [];
+  for (const instance of instances) {
+    if (slice.isOver()) yield;
+    records.push(toRecord(instance));
+  }
+  return records;
+}

@@ -1,0 +1,95 @@
+import type { Random } from '../base/clock.ts';
+import { Scheduler } from '../base/runtime/scheduler.ts';
+import { initialMembership, memberIds } from '../raft/membership.ts';
+import type { RegistryState } from '../registry/registry-state.ts';
+import { isDamage } from '../storage/failures.ts';
+import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
+import type { MemberEnvironment } from './context/facilities.ts';
+import type { MemberSettings } from './context/settings.ts';
+import { readSnapshot } from './log/snapshot-keeper.ts';
+
+/**
+ * Opens the storage and loads the snapshot. If the data is damaged and the member may rejoin, the member starts without
+ * data.
+ */
+export async function loadData(
+  settings: MemberSettings,
+  environment: MemberEnvironment,
+): Promise<{ readonly opened: OpenedStorage; readonly state: RegistryState }> {
+  const { nodeId, initialVoters, rejoins, featureLevel } = settings;
+  const { storage, clock, random, logger } = environment;
+  const withState = async (opened: OpenedStorage) => ({
+    opened,
+    state: await readSnapshot(storage, new Scheduler(clock), featureLevel),
+  });
+  try {
+    return await withState(await openOrInitialise(settings, environment));
+  } catch (error) {
+    if (!rejoins || !isDamage(error)) throw error;
+    logger.error({ err: error }, 'the data of this member is damaged: it tries to rejoin its cluster');
+    const membership = initialMembership(initialVoters.filter((id) => id !== nodeId));
+    const opened = await storage.bypassDamage(newIdentity(settings, random), membership);
+    return withState({ ...opened, damage: error.message });
+  }
+}
+
+function newIdentity({ clusterId, nodeId }: MemberSettings, random: Random): StorageIdentity {
+  return { clusterId, nodeId, incarnation: random.hex(32) };
+}
+
+/**
+ * Opens this member's data directory, or initialises a new one.
+ * @throws Error if the data belongs to another member or cluster
+ */
+export async function openOrInitialise(
+  settings: MemberSettings,
+  { storage, random, logger }: MemberEnvironment,
+): Promise<OpenedStorage> {
+  const { clusterId, nodeId, initialVoters, joins } = settings;
+  // A joining member is not yet a voter of the cluster that it joins.
+  const membership = initialMembership(joins ? initialVoters.filter((id) => id !== nodeId) : initialVoters);
+  let opened = await storage.open();
+  if (!opened) {
+    logger.info('new data directory');
+    opened = await storage.initialise(newIdentity(settings, random), membership);
+  }
+  const { identity, founders, restored } = opened;
+  if (joins && founders.length === 0 && opened.snapshot) {
+    await storage.close();
+    throw new Error(
+      'This data directory begins with a backup, which only a new cluster can have. To join a running cluster, start this member ' +
+        'with an empty --data-dir: it receives all data from the others. To begin a new cluster, start it without --join. ' +
+        'If it joined with an invitation, restore the backup again with its old options.json as --config, and run the printed commands.',
+    );
+  }
+  if (identity.clusterId !== clusterId || identity.nodeId !== nodeId) {
+    await storage.close();
+    if (founders.length === 0 && !opened.snapshot) {
+      throw new Error(
+        `This data directory belongs to ${identity.nodeId} of the cluster "${identity.clusterId}" and is still without data. To start ` +
+          `${nodeId} of "${clusterId}" with it, empty it first.`,
+      );
+    }
+    throw new Error(
+      identity.nodeId === nodeId
+        ? `This data directory belongs to the cluster "${identity.clusterId}", and this member was started with the cluster-id ` +
+            `"${clusterId}". Start it with --cluster-id ${identity.clusterId}. For a member of a new cluster, use another --data-dir.`
+        : `This data directory belongs to ${identity.nodeId}, and this member is ${nodeId}. Keep the directory: ${identity.nodeId} ` +
+            `needs it. If the directories of members were swapped, put each one back. Otherwise, correct --data-dir or --node-id. ` +
+            `If ${identity.nodeId} joined with an invitation, start it with the options.json in this directory as --config.`,
+    );
+  }
+  if (founders.length === 0 && restored.hardState.term > 0) {
+    await storage.close();
+    throw new StorageDamagedError('The data of this member is damaged: the list of founders is missing.');
+  }
+  // The stored data is checked too, because the options do not list members that joined later.
+  const hadOthers =
+    memberIds(restored.snapshot.membership).length > 1 || restored.entries.some(({ kind }) => kind === 'membership');
+  if (initialVoters.length === 1 && !hadOthers) {
+    logger.warn('peers: with one member there is no failover; three members tolerate the failure of one');
+  }
+  // Until its cluster is founded, a member follows its configuration; afterwards the stored membership counts (membership persistence).
+  if (founders.length > 0) return opened;
+  return { ...opened, restored: { ...restored, snapshot: { ...restored.snapshot, membership } } };
+}

@@ -1,0 +1,30 @@
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { expect, onTestFinished, test } from 'vitest';
+import { readBackup, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
+import { latestLevel } from '../../../src/registry/levels.ts';
+import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
+import { MemoryCluster } from '../memory-cluster.ts';
+
+test('a backup of a later release is saved and verified, but is not restored', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'manifest-backup-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [file, data] = [join(directory, 'backup.snapshot'), join(directory, 'data')];
+  const cluster = new MemoryCluster();
+  onTestFinished(() => cluster.stop());
+  await cluster.start();
+  const { header, meta } = await saveBackup(file, await cluster.member('a').backUp());
+
+  const later = { ...header, format: latestLevel + 1 };
+  const chunk = Buffer.from(`${JSON.stringify(later)}\na line of a later release\n`);
+  const origin = { clusterId: 'manifest', clusterIdentity: null };
+  await saveBackup(file, Readable.from(encodeSnapshotFile(meta, [chunk], origin)));
+  expect((await readBackup(file)).header).toEqual(later);
+
+  await expect(restoreBackup(file, data, Date.now())).rejects.toThrow(
+    'Restore it with the release that the cluster ran',
+  );
+  expect(existsSync(data) ? readdirSync(data) : []).toEqual([]);
+});

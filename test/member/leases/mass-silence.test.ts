@@ -1,0 +1,178 @@
+import { describe, expect, test } from 'vitest';
+import { nodeInstanceKey, toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import type { Registration } from '../../../src/model/records.ts';
+import { massSilenceLevel } from '../../../src/registry/levels.ts';
+import { claimCommand, sessionRequest } from '../../registry/locks/lock-commands.ts';
+import { lockStep } from '../../registry/locks/lock-driver.ts';
+import { registration } from '../../harness/machine-driver.ts';
+import { LeaseWorld } from './lease-world.ts';
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
+
+/** Each host has an instance of `svc` with the default times, and can also have an agent with the service `db`. */
+class Hosts extends LeaseWorld {
+  readonly #leases: { readonly host: number; readonly leaseId: number }[] = [];
+
+  constructor(graceSeconds: number, count = 6, featureLevel = massSilenceLevel) {
+    super(graceSeconds);
+    this.append({ type: 'raise-level', featureLevel });
+    for (const host of upTo(count)) this.add(host, { ...registration('svc', `i${host}`), candidate: true });
+  }
+
+  add(host: number, given: Registration, sender = host): void {
+    const placed = { ...given, interfaces: { REST: `http://h${host}:80` } };
+    this.append({ type: 'register', registration: placed, validateDependencies: false });
+    this.#leases.push({ host: sender, leaseId: this.state.catalog.leaseIdOf(given.name, given.id) ?? 0 });
+  }
+
+  addAgent(host: number): void {
+    const node = { name: `node-${host}`, address: `h${host}`, meta: {}, version: '1.0.0' };
+    for (const service of [null, { Name: 'db', Port: 80 }]) {
+      const { body, own } = toHostedRegistration({ node, service, checks: [], maintenance: null });
+      this.add(host, { ...registration(body.name, body.id, body.metadata), ...own });
+    }
+  }
+
+  /** Lets time pass, in which only these hosts send heartbeats. */
+  hear(hosts: readonly number[], seconds: number): void {
+    const leaseIds = this.#leases.filter(({ host }) => hosts.includes(host)).map(({ leaseId }) => leaseId);
+    for (let left = seconds; left > 0; left--) {
+      this.pass(1_000);
+      this.heartbeat(...leaseIds);
+    }
+  }
+
+  /** Counts the instances of a service by their state. */
+  states(service = 'svc'): Record<string, number> {
+    const counts: Record<string, number> = {};
+    for (const { status, presumed } of this.state.catalog.byService([service])) {
+      const word = presumed ? `presumed ${presumed}` : status;
+      counts[word] = (counts[word] ?? 0) + 1;
+    }
+    return counts;
+  }
+
+  get silences(): string[] {
+    return this.state.clusterEvents().flatMap(({ type, text }) => (type.startsWith('mass_silence') ? text : []));
+  }
+}
+
+test.each([1, 6, 2_500])(
+  'without a grace, %i silent instances are unhealthy after 30 s and gone after 60 s',
+  (count) => {
+    const hosts = new Hosts(0, count);
+    const states = [29_900, 500, 29_500, 500].map((ms) => {
+      hosts.pass(ms);
+      return hosts.states();
+    });
+    expect(states).toEqual([{ up: count }, { unhealthy: count }, { unhealthy: count }, {}]);
+    expect(hosts.silences).toEqual(count > 1 ? [expect.stringContaining(`${count} of ${count} hosts`)] : []);
+  },
+);
+
+test.each([
+  [5, 5, 'presumed up'],
+  [8, 10, 'presumed up'],
+  [2_500, 2_500, 'presumed up'],
+  [4, 4, 'unhealthy'],
+  [7, 9, 'unhealthy'],
+])('if %i of %i hosts fall silent, their instances are %s', (silent, count, state) => {
+  const hosts = new Hosts(600, count);
+  hosts.hear(upTo(count - silent), 31);
+  expect(hosts.states()[state]).toBe(silent);
+});
+
+test('a cluster at an earlier feature level knows no mass silence', () => {
+  const hosts = new Hosts(600, 6, massSilenceLevel - 1);
+  hosts.hear([], 31);
+  expect([hosts.states(), hosts.silences]).toEqual([{ unhealthy: 6 }, []]);
+});
+
+test('hosts that died one after another are no mass silence, also after a restart of the registry', () => {
+  const hosts = new Hosts(600, 0);
+  for (const host of upTo(7)) hosts.addAgent(host);
+  for (const living of [5, 3, 1]) hosts.hear(upTo(living), 40);
+  hosts.lead(true);
+  hosts.hear([0], 40);
+  expect([hosts.states('db'), hosts.silences]).toEqual([{ up: 1, unhealthy: 6 }, []]);
+});
+
+test('an instance that dies on a host which is still heard expires as usual', () => {
+  const hosts = new Hosts(600);
+  hosts.add(0, registration('svc', 'dead'), -1);
+  hosts.hear([0], 31);
+  expect(hosts.states()).toEqual({ up: 1, unhealthy: 1, 'presumed up': 5 });
+});
+
+test.each([
+  [6, 2, { up: 2, unhealthy: 1, 'presumed up': 6 }],
+  [20, 2, { up: 2, unhealthy: 1, 'presumed up': 20 }],
+  [6, 0, { 'presumed up': 9 }],
+])('three hosts replace %i silent ones, and %i of them stay heard: %o', (count, living, states) => {
+  const hosts = new Hosts(600, count);
+  hosts.hear([], 60);
+  const added = upTo(3).map((at) => count + at);
+  for (const host of added) hosts.add(host, registration('svc', `i${host}`));
+  hosts.hear(added, 20);
+  hosts.hear(added.slice(0, living), 32);
+  expect(hosts.states()).toEqual(states);
+});
+
+test.each([false, true])('the grace ends on time under a new leader (cold start: %s)', (isCold) => {
+  const hosts = new Hosts(200);
+  hosts.addAgent(0);
+  hosts.hear([], 100);
+  hosts.lead(isCold);
+  hosts.hear([], 113);
+  expect([hosts.states(), hosts.states('db')]).toEqual([{ 'presumed up': 6 }, { 'presumed up': 1 }]);
+  hosts.hear([], 6);
+  expect([hosts.states(), hosts.states('db')]).toEqual([{}, { unhealthy: 1 }]);
+  hosts.hear([], 1_000);
+  expect(hosts.silences.slice(1)).toEqual([expect.stringContaining('stopped waiting for 6 of 6 hosts')]);
+});
+
+test.each([20, 120])('when most hosts are back after %i s, the others get their unhealthy_after', (seconds) => {
+  const hosts = new Hosts(600);
+  hosts.addAgent(0);
+  hosts.hear([], seconds);
+  hosts.hear(upTo(4), 30);
+  expect([hosts.states(), hosts.states('db')]).toEqual([{ up: 4, 'presumed up': 2 }, { up: 1 }]);
+  hosts.hear(upTo(4), 4);
+  expect(hosts.states()['presumed up']).toBeUndefined();
+  expect(hosts.silences.slice(1)).toEqual([expect.stringContaining('most hosts sent heartbeats again')]);
+});
+
+describe.each([0, 600])('with a grace of %i s', (grace) => {
+  test.each([false, true])(
+    'a silent leader hands over after 30 s, and does not return as one (cold start: %s)',
+    (isCold) => {
+      const hosts = new Hosts(grace);
+      if (isCold) hosts.lead(true);
+      const leadersAfter = (heard: readonly number[], seconds: number) => {
+        hosts.hear(heard, seconds);
+        return [...hosts.state.catalog.all()].flatMap((each) => (each.leaderToken ? each.registration.id : []));
+      };
+      expect([leadersAfter([5], 29), leadersAfter([5], 2), leadersAfter(upTo(6), 2)]).toEqual([['i0'], ['i5'], ['i5']]);
+    },
+  );
+
+  test('claims and sessions end on time, and a node that had a lock gets no traffic', () => {
+    const hosts = new Hosts(grace);
+    for (const host of upTo(6)) hosts.addAgent(host);
+    hosts.append(claimCommand('a', { ttl: 20 }));
+    // The first and the last session end with their nodes, and the others before and after them. The last has no lock.
+    for (const [host, lifeMs] of [null, 10_000, 20_000, null].entries()) {
+      const node = `node-${host}`;
+      const checks = lifeMs ? [] : [{ ...nodeInstanceKey(node), check: 'serfHealth', shownId: 'serfHealth' }];
+      hosts.append({ type: 'create-session', session: sessionRequest(node, { node, lifeMs, checks }), maxBytes: 1e6 });
+      if (host < 3)
+        hosts.append({ type: 'transact-keys', operations: [lockStep(node, node)], quota: { keys: 9, bytes: 1e6 } });
+    }
+    const leases = [14, 2, 3, 2].map((seconds) => {
+      hosts.hear([], seconds);
+      return hosts.state.bareLeases.size;
+    });
+    expect(leases).toEqual([4, 2, 2, 0]);
+    expect(hosts.states('db')).toEqual(grace ? { unhealthy: 3, 'presumed up': 3 } : { unhealthy: 6 });
+  });
+});

@@ -1,0 +1,105 @@
+import { expect, test, vi } from 'vitest';
+import { checksum } from '../../../src/codec/checksum.ts';
+import { SnapshotKeeper } from '../../../src/member/log/snapshot-keeper.ts';
+import { initialMembership } from '../../../src/raft/membership.ts';
+import { Raft } from '../../../src/raft/raft.ts';
+import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { encodeCapture } from '../../../src/registry/snapshot.ts';
+import { memoryStorage } from '../../../src/storage/memory-files.ts';
+import type { PeerMessage, SnapshotChunk } from '../../../src/transport/transport.ts';
+import { from, testConfig } from '../../raft/harness/fixtures.ts';
+import { captureOf } from '../../harness/machine-driver.ts';
+import { testContext } from '../test-context.ts';
+
+const voters = initialMembership(['a', 'b', 'c']);
+
+/** A chunk of the snapshot of an empty registry. */
+function chunkOf(index: number, term: number, chunkIndex = 0, chunkCount = 1): SnapshotChunk {
+  const capture = captureOf(new RegistryState());
+  const whole = Buffer.concat([...encodeCapture({ ...capture, header: { ...capture.header, appliedIndex: index } })]);
+  const chunkBytes = Math.ceil(whole.length / chunkCount);
+  const data = whole.subarray(chunkIndex * chunkBytes, (chunkIndex + 1) * chunkBytes);
+  const sums = { checksum: checksum(whole), chunkChecksum: checksum(data) };
+  const snapshot = { index, term: 1, membership: voters };
+  return { type: 'snapshot-chunk', term, snapshot, chunkCount, sizeBytes: whole.length, chunkIndex, ...sums, data };
+}
+
+/** The snapshot keeper of a member with an empty log. */
+async function emptyMember() {
+  const storage = memoryStorage();
+  await storage.open();
+  const identity = { clusterId: 'test', nodeId: 'a', incarnation: '1' };
+  const { restored } = await storage.initialise(identity, voters);
+  const raft = new Raft({ ...testConfig, id: 'a' }, restored);
+  const sent: PeerMessage[] = [];
+  const failures: unknown[] = [];
+  const keeper = new SnapshotKeeper(
+    testContext({
+      settings: { tickMs: 1 },
+      environment: { storage },
+      raft,
+      send: (_, message) => sent.push(message),
+      fail: (error) => failures.push(error),
+    }),
+  );
+  const acks = (index: number) =>
+    sent.filter((message) => message.type === 'snapshot-ack' && message.snapshotIndex === index);
+  return { keeper, raft, acks, failures };
+}
+
+test('a received snapshot that the core has no use for does not stand in the way of the next', async () => {
+  const { keeper, raft, acks, failures } = await emptyMember();
+  raft.step(from.heartbeat({ from: 'b', term: 4 }));
+  keeper.receiveChunk('b', chunkOf(20, 4));
+  // This member is in term 5 before the chunk is stored, so the snapshot is of no use.
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  await vi.waitFor(() => expect(acks(20)).toHaveLength(1), { timeout: 10_000 });
+  expect(raft.status().commitIndex).toBe(0);
+  keeper.receiveChunk('c', chunkOf(30, 5));
+  await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: 10_000 });
+  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
+  expect(failures).toEqual([]);
+  await keeper.close();
+});
+
+test('a late chunk from an old leader does not interrupt the transfer in progress', async () => {
+  const { keeper, raft, acks, failures } = await emptyMember();
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  keeper.receiveChunk('c', chunkOf(30, 5, 0, 2));
+  keeper.receiveChunk('b', chunkOf(20, 4));
+  keeper.receiveChunk('c', chunkOf(30, 5, 1, 2));
+  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
+  expect(acks(20)).toMatchObject([{ rejected: true }]);
+  expect(acks(30)).toMatchObject([{ nextChunkIndex: 1 }, { nextChunkIndex: 2 }]);
+  expect(failures).toEqual([]);
+  await keeper.close();
+});
+
+test('keeps only a few chunks in memory while they wait for the disk', async () => {
+  const { keeper, raft, acks } = await emptyMember();
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  for (let i = 0; i < 100; i++) keeper.receiveChunk('c', chunkOf(30, 5, 0, 2));
+  await vi.waitFor(() => expect(acks(30).length).toBeGreaterThanOrEqual(16), { timeout: 10_000 });
+  keeper.receiveChunk('c', chunkOf(30, 5, 1, 2));
+  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
+  expect(acks(30)).toHaveLength(17);
+  await keeper.close();
+});
+
+test.each([
+  ['a member that does not lead', 'b', 5],
+  ['an earlier term', 'c', 4],
+  ['a later term', 'c', 2 ** 50],
+])('a chunk of %s neither stops the member nor blocks the transfer of its leader', async (_, sender, term) => {
+  const { keeper, raft, acks, failures } = await emptyMember();
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  const garbage = Buffer.from('garbage\n');
+  keeper.receiveChunk(sender, { ...chunkOf(20, term, 0, 2), data: garbage, chunkChecksum: checksum(garbage) });
+  keeper.receiveChunk(sender, chunkOf(21, term, 0, 2));
+  keeper.receiveChunk('c', chunkOf(30, 5));
+  await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: 10_000 });
+  expect(failures).toEqual([]);
+  expect([...acks(20), ...acks(21)]).toMatchObject([{ rejected: true }, { rejected: true }]);
+  expect(raft.status().commitIndex).toBe(30);
+  await keeper.close();
+});

@@ -1,0 +1,158 @@
+import { pino } from 'pino';
+import type { Clock } from '../../src/base/clock.ts';
+import { systemRandom } from '../../src/base/runtime/system-facilities.ts';
+import type { EventArchive } from '../../src/history/archive/event-archive.ts';
+import type { Probes } from '../../src/model/checks/probes.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { MemberSettings } from '../../src/member/context/settings.ts';
+import { Member } from '../../src/member/member.ts';
+import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
+import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
+import { waitFor } from '../harness/wait-for.ts';
+import { seededRandom } from '../raft/harness/random.ts';
+import { FaultyFiles } from '../storage/faulty-files.ts';
+import { SteppingClock } from './hand-clock.ts';
+import { silentMetrics } from '../harness/silent-metrics.ts';
+import { testSettings } from './test-context.ts';
+
+export const ids = ['a', 'b', 'c'];
+
+/** What a member's disk holds, over the lives of the member. */
+export class MemoryDisk extends FaultyFiles {
+  readonly #contents: Map<string, MemoryContent>;
+
+  constructor(files = new MemoryFiles()) {
+    super(files);
+    this.#contents = files.contents;
+  }
+
+  /** What the member takes it for. */
+  kind = 'disk';
+
+  override get backend(): string {
+    return this.kind;
+  }
+
+  copy(): ReadonlyMap<string, Buffer> {
+    return new Map([...this.#contents].map(([path, { bytes }]) => [path, Buffer.from(bytes)]));
+  }
+
+  /** While the member is stopped. */
+  replaceBy(copy: ReadonlyMap<string, Buffer>): void {
+    this.#contents.clear();
+    for (const [path, bytes] of copy) this.#contents.set(path, new MemoryContent(Buffer.from(bytes)));
+  }
+
+  empty(): void {
+    this.replaceBy(new Map());
+  }
+}
+
+/** Members of the production class in one process: a virtual clock, and memory for network and disk. */
+export class MemoryCluster {
+  readonly network = new MemoryNetwork((delayMs, deliver) => this.#clock.after(delayMs, deliver));
+  readonly disks = new Map(ids.map((id) => [id, new MemoryDisk()]));
+  readonly members = new Map<string, Member>();
+  /** Settings that only one member has, from its next start on. */
+  readonly settingsOf = new Map<string, Partial<MemberSettings>>();
+  /** Of the members that store their history, from their next start on. */
+  readonly archives = new Map<string, EventArchive>();
+  /** By how much the wall clock of a member is ahead, in milliseconds, from its next start on. */
+  readonly clockAheadMs = new Map<string, number>();
+  /** Warnings and errors that members logged, as JSON. */
+  readonly logged: string[] = [];
+  /** Removed instances that the metrics of each member counted since its start. */
+  readonly removed = new Map<string, number>();
+  /** Changes of leader that the metrics of each member counted since its start. */
+  readonly leaderChanges = new Map<string, number>();
+  /** Members have these probes from their next start on. Without probes, they reject checks that are probed. */
+  probes: Probes | undefined;
+  readonly #settings: Partial<MemberSettings>;
+  readonly #clock: Clock;
+  /** The same election timeouts in each run. Identities must differ between clusters. */
+  readonly #random = { ...systemRandom, integer: seededRandom(1) };
+
+  constructor(settings: Partial<MemberSettings> = {}, clock: Clock = new SteppingClock()) {
+    this.#settings = settings;
+    this.#clock = clock;
+  }
+
+  start(...which: readonly string[]): Promise<void> {
+    return this.startWith(ids, ...which);
+  }
+
+  async startWith(initialVoters: readonly string[], ...which: readonly string[]): Promise<void> {
+    for (const id of which.length > 0 ? which : ids) {
+      this.removed.set(id, 0);
+      this.leaderChanges.set(id, 0);
+      const member = await Member.start(
+        {
+          ...testSettings,
+          nodeId: id,
+          initialVoters,
+          peerAddress: `${id}:1`,
+          ttlPolicy: { ...defaultTtlPolicy, minimumSeconds: 0.01 },
+          ...this.#settings,
+          ...this.settingsOf.get(id),
+        },
+        {
+          clock: this.#clockOf(id),
+          random: this.#random,
+          storage: memoryStorage(this.disks.get(id)),
+          probes: this.probes,
+          archive: this.archives.get(id),
+          transport: this.network.transport(id, { peers: initialVoters }),
+          logger: pino({ level: process.env.TEST_LOG ?? 'warn', base: { id } }, { write: (line) => this.#log(line) }),
+          metrics: {
+            ...silentMetrics,
+            leaderChanged: () => void this.leaderChanges.set(id, (this.leaderChanges.get(id) ?? 0) + 1),
+            expired: (to, count) => {
+              if (to === 'removed') this.removed.set(id, (this.removed.get(id) ?? 0) + count);
+            },
+          },
+        },
+      );
+      this.members.set(id, member);
+    }
+  }
+
+  #clockOf(id: string): Clock {
+    const clock = this.#clock;
+    return {
+      monotonicMs: () => clock.monotonicMs(),
+      wallMs: () => clock.wallMs() + (this.clockAheadMs.get(id) ?? 0),
+      after: (delayMs, callback) => clock.after(delayMs, callback),
+    };
+  }
+
+  #log(line: string): void {
+    this.logged.push(line);
+    if (process.env.TEST_LOG) process.stdout.write(line);
+  }
+
+  member(id: string): Member {
+    const member = this.members.get(id);
+    if (!member) throw new Error(`${id} is not running`);
+    return member;
+  }
+
+  /** Who leads now, as far as anybody can tell. */
+  get leading(): string | undefined {
+    return [...this.members].find(([, member]) => {
+      const { role, termOpened } = member.status();
+      return role === 'leader' && termOpened;
+    })?.[0];
+  }
+
+  async leader(): Promise<string> {
+    return waitFor(() => this.leading, { timeoutMs: 5_000, what: 'a leader', everyMs: 5 });
+  }
+
+  async stop(...which: readonly string[]): Promise<void> {
+    for (const id of which.length > 0 ? which : [...this.members.keys()]) {
+      const member = this.member(id);
+      this.members.delete(id);
+      await member.stop();
+    }
+  }
+}

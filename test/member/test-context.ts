@@ -1,0 +1,105 @@
+import { pino } from 'pino';
+import { Scheduler } from '../../src/base/runtime/scheduler.ts';
+import { systemClock, systemRandom } from '../../src/base/runtime/system-facilities.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { MemberEnvironment } from '../../src/member/context/facilities.ts';
+import type { MemberContext, Reports } from '../../src/member/context/member-context.ts';
+import type { MemberSettings } from '../../src/member/context/settings.ts';
+import { initialMembership } from '../../src/raft/membership.ts';
+import { Raft } from '../../src/raft/raft.ts';
+import type { RaftCore } from '../../src/raft/types.ts';
+import { latestLevel } from '../../src/registry/levels.ts';
+import { RegistryState } from '../../src/registry/registry-state.ts';
+import { memoryStorage } from '../../src/storage/memory-files.ts';
+import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
+import { testConfig } from '../raft/harness/fixtures.ts';
+import { silentMetrics } from '../harness/silent-metrics.ts';
+
+/** The defaults of a member `a` in a cluster with `b` and `c`. */
+export const testSettings: MemberSettings = {
+  nodeId: 'a',
+  clusterId: 'test',
+  initialVoters: ['a', 'b', 'c'],
+  joins: false,
+  peerAddress: 'a:1',
+  tickMs: 10,
+  electionTimeoutMs: 100,
+  raftHeartbeatMs: 20,
+  snapshotEveryEntries: 10_000,
+  snapshotEveryBytes: 1e9,
+  keepEntries: 100,
+  ttlPolicy: defaultTtlPolicy,
+  validateDependencies: false,
+  requestTimeoutMs: 2_000,
+  leaderWaitMs: 1_000,
+  maxPendingWrites: 1_000,
+  heapLimitBytes: 2 ** 32,
+  maxInstances: 1_000_000,
+  maxStateBytes: null,
+  version: '0.0.0',
+  restAddress: '',
+  grpcAddress: '',
+};
+
+export interface ContextOverrides extends Partial<Omit<MemberContext, 'settings' | 'environment' | 'raft'>> {
+  readonly settings?: Partial<MemberSettings>;
+  readonly environment?: Partial<MemberEnvironment>;
+  /** The methods that the test needs; by default Raft with an empty log. */
+  readonly raft?: Partial<RaftCore>;
+}
+
+/** The context for the test of one part. What the part sends, proposes or plans has no effect. */
+export function testContext({ settings, environment, raft, ...rest }: ContextOverrides = {}): MemberContext {
+  const emptyRaft = new Raft(
+    { ...testConfig, id: 'a' },
+    {
+      hardState: { term: 0, votedFor: null, commitIndex: 0 },
+      snapshot: { index: 0, term: 0, membership: initialMembership(testSettings.initialVoters) },
+      logStart: { index: 0, term: 0 },
+      entries: [],
+    },
+  );
+  const context: MemberContext = {
+    settings: { ...testSettings, ...settings },
+    environment: {
+      clock: systemClock,
+      random: systemRandom,
+      storage: memoryStorage(),
+      transport: new MemoryNetwork((delayMs, deliver) => systemClock.after(delayMs, deliver)).transport('a'),
+      logger: pino({ level: 'silent' }),
+      metrics: silentMetrics,
+      ...environment,
+    },
+    raft: (raft ?? emptyRaft) as RaftCore,
+    scheduler: new Scheduler(environment?.clock ?? systemClock),
+    state: new RegistryState(),
+    standing: emptyRaft.standing(),
+    leadsSinceMs: null,
+    failure: null,
+    nowMs: () => context.environment.clock.monotonicMs(),
+    wholeState: async () => context.state,
+    send() {},
+    propose() {},
+    wake() {},
+    noticeStanding() {},
+    dropped() {},
+    fail(error) {
+      throw error;
+    },
+    ...rest,
+  };
+  return context;
+}
+
+/** By default, all members run the latest release, and report nothing unusual. */
+export function testReports(overrides: Partial<Reports> = {}): Reports {
+  return {
+    smallestHeapBytes: testSettings.heapLimitBytes,
+    hears: () => true,
+    featureLevelOf: () => latestLevel,
+    replacedBy: () => '',
+    isDrained: () => false,
+    forget() {},
+    ...overrides,
+  };
+}
