@@ -3,9 +3,9 @@ import { defineConfig } from 'vitest/config';
 import LongestFirst from './test/durations/longest-first.ts';
 import SlowestFiles from './test/durations/slowest-files.ts';
 import { fastImports } from './test/fast-imports.ts';
+import { v8Flags } from './test/harness/v8-flags.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches, slow } from './test/suites.ts';
-import { v8Flags } from './test/harness/v8-flags.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
 Object.assign(process.env, noInstallation);

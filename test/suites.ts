@@ -232,7 +232,11 @@ export const onRequest: readonly OnRequest[] = [
   {
     file: 'process/released-packages/rolling-upgrade',
     titles: ['cluster of a release with the feature level'],
-    coveredBy: ['process/released-packages/rolling-upgrade', 'process/released-data', 'member/membership/feature-levels'],
+    coveredBy: [
+      'process/released-packages/rolling-upgrade',
+      'process/released-data',
+      'member/membership/feature-levels',
+    ],
     knownBug: 'The feature level rises while a member is stopped that may be older',
   },
   {
@@ -301,7 +305,11 @@ export const onRequest: readonly OnRequest[] = [
   {
     file: 'process/released-data',
     titles: ['and has tokens and checks afterwards'],
-    coveredBy: ['process/released-packages/rolling-upgrade', 'process/released-data', 'member/membership/feature-levels'],
+    coveredBy: [
+      'process/released-packages/rolling-upgrade',
+      'process/released-data',
+      'member/membership/feature-levels',
+    ],
     knownBug: 'The feature level rises while a member is stopped that may be older',
   },
   {

@@ -4,11 +4,11 @@ import { parseArgs } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import type { FigureHistory, LoadFigure } from '../../src/model/figures.ts';
-import { openEvents } from '../../test/harness/event-source.ts';
+import { launchChromium, screens } from '../../test/harness/chromium.ts';
 import { startCluster } from '../../test/harness/cluster.ts';
+import { openEvents } from '../../test/harness/event-source.ts';
 import { waitFor } from '../../test/harness/wait-for.ts';
 import { percentile } from '../bench/percentiles.ts';
-import { launchChromium, screens } from '../../test/harness/chromium.ts';
 
 const usage = `Measures the web UI of a large registry: how soon a page opens, how long it blocks input, and how soon changes are
 visible in two pages and at plain SSE clients of the same member.

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
-import { startCluster } from '../../test/harness/cluster.ts';
 import { launchChromium, screens } from '../../test/harness/chromium.ts';
+import { startCluster } from '../../test/harness/cluster.ts';
 import { DemoFleet } from './fleet.ts';
 
 /** Names of the files, and URLs. */

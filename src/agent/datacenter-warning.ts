@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../client/calls/facilities.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { MemberLink } from './member-link.ts';
 import { ClusterFacts } from './services/cluster-facts.ts';
@@ -9,13 +9,13 @@ const retryMs = 10_000;
 /** Waits until a member responds, and logs a warning if its datacenter is not the one in the agent's files. */
 export async function warnOfOtherDatacenter(
   configured: string,
-  { link, environment, log }: { readonly link: MemberLink; readonly environment: Environment; readonly log: AgentLog },
+  { link, facilities, log }: { readonly link: MemberLink; readonly facilities: Facilities; readonly log: AgentLog },
   signal: AbortSignal,
 ): Promise<void> {
-  const cluster = new ClusterFacts(new MemberCalls(link, environment), environment);
+  const cluster = new ClusterFacts(new MemberCalls(link, facilities), facilities);
   while (!signal.aborted && cluster.datacenter === null) {
     await cluster.refresh();
-    if (cluster.datacenter === null) await sleep(environment, retryMs, signal);
+    if (cluster.datacenter === null) await sleep(facilities, retryMs, signal);
   }
   if (signal.aborted || cluster.datacenter?.toLowerCase() === configured) return;
   log.warn(

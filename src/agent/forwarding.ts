@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { Environment } from '../client/calls/facilities.ts';
+import type { Facilities } from '../client/calls/facilities.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import type { AgentLog } from './agent-log.ts';
 import { DnsResolver, type DnsResolverOptions } from './forward/dns-resolver.ts';
@@ -23,7 +23,7 @@ export interface ForwardingOptions {
   /** Returns the token for the agent's own requests. */
   readonly agentToken: () => string | undefined;
   readonly dnsSettings: DnsResolverOptions['settings'];
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly wallMs: () => number;
   readonly log: AgentLog;
 }
@@ -40,13 +40,12 @@ export interface Forwarding {
 }
 
 export function createForwarding(options: ForwardingOptions): Forwarding {
-  const { urls, ca, nodeName, dataDirectory, defaultToken, agentToken, dnsSettings, environment, wallMs, log } =
-    options;
+  const { urls, ca, nodeName, dataDirectory, defaultToken, agentToken, dnsSettings, facilities, wallMs, log } = options;
   const file = new FoundMembersFile(foundMembersPath(dataDirectory), urls, log);
-  const pool = new MemberPool({ urls, ca, token: agentToken, environment, log, onFound: (found) => file.save(found) });
-  const failover = new Failover(pool, environment);
-  const memory = new AnswerMemory(environment, wallMs, log, defaultToken, () => failover.cuts.latest);
-  const shared = { pool, failover, memory, defaultToken, environment, log };
+  const pool = new MemberPool({ urls, ca, token: agentToken, facilities, log, onFound: (found) => file.save(found) });
+  const failover = new Failover(pool, facilities);
+  const memory = new AnswerMemory(facilities, wallMs, log, defaultToken, () => failover.cuts.latest);
+  const shared = { pool, failover, memory, defaultToken, facilities, log };
   const keeper = new MemoryKeeper({ ...shared, file: join(dataDirectory, 'answers') });
   return {
     link: ownLink(failover, agentToken),

@@ -1,7 +1,7 @@
 import { access, constants, mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { errorText } from '../base/text/error-text.ts';
-import { type Environment, systemEnvironment } from '../client/calls/facilities.ts';
+import { type Facilities, systemFacilities } from '../client/calls/facilities.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import { textHeaders } from '../model/consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
@@ -37,7 +37,7 @@ export interface HostAgentOptions {
   readonly allowedHosts?: readonly string[];
   readonly containers?: HostServicesOptions['containers'];
   readonly log: AgentLog;
-  readonly environment?: Environment;
+  readonly facilities?: Facilities;
 }
 
 /** A reload leaves these settings as they are. Each has the name under which the files know it. */
@@ -85,7 +85,7 @@ export class HostAgent {
   #isStopped = false;
 
   constructor(options: HostAgentOptions) {
-    const { urls, ca, token, config, dataDirectory, allowedHosts = [], log, environment = systemEnvironment } = options;
+    const { urls, ca, token, config, dataDirectory, allowedHosts = [], log, facilities = systemFacilities } = options;
     this.#options = options;
     this.#config = config;
     const defaultToken = () => token?.() || this.#config.tokens.default;
@@ -97,7 +97,7 @@ export class HostAgent {
       defaultToken,
       agentToken: () => token?.() || this.#config.tokens.agent || defaultToken(),
       dnsSettings: () => this.#config,
-      environment,
+      facilities,
       wallMs: Date.now,
       log,
     });
@@ -111,7 +111,7 @@ export class HostAgent {
       store,
       findAddress: ownAddressFinder(options),
       link,
-      environment,
+      facilities,
       log,
       dataDirectory,
       config,
@@ -212,19 +212,19 @@ export class HostAgent {
   }
 
   #compareDatacenter(): void {
-    const { log, environment = systemEnvironment } = this.#options;
+    const { log, facilities = systemFacilities } = this.#options;
     const [{ datacenter }, { link }] = [this.#config, this.#forwarding];
     this.#comparing?.abort();
     this.#comparing = new AbortController();
-    if (datacenter !== null) void warnOfOtherDatacenter(datacenter, { link, environment, log }, this.#comparing.signal);
+    if (datacenter !== null) void warnOfOtherDatacenter(datacenter, { link, facilities, log }, this.#comparing.signal);
   }
 
   #runWatches(): void {
-    const { log, environment = systemEnvironment } = this.#options;
+    const { log, facilities = systemFacilities } = this.#options;
     const { watches } = this.#config;
     const connect = () => this.#http.connect();
     if (this.#watches) this.#watches.replace(watches);
-    else this.#watches = startWatches(watches, 'http://localhost', { logger: log, environment, connect });
+    else this.#watches = startWatches(watches, 'http://localhost', { logger: log, facilities, connect });
   }
 
   /** Removes the node if `leave_on_terminate` asks for that. @returns whether the node has left */

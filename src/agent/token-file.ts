@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { secretsIn } from '../base/text/literal-text.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
-import type { Environment } from '../client/calls/facilities.ts';
+import type { Facilities } from '../client/calls/facilities.ts';
 
 /** The agent forwards too many requests to read the file for each. */
 const readEveryMs = 1_000;
@@ -16,12 +16,12 @@ export function checkedToken(token: string): string {
  * Returns a function that follows the changes of the file. While the file cannot be used, the last token stays.
  * @throws Error if the file cannot be used now. The message omits its name, which can be the token itself by mistake
  */
-export function followTokenFile(file: string, environment: Pick<Environment, 'monotonicMs'>): () => string {
+export function followTokenFile(file: string, facilities: Pick<Facilities, 'monotonicMs'>): () => string {
   let latest = tokenIn(file);
-  let readAtMs = environment.monotonicMs();
+  let readAtMs = facilities.monotonicMs();
   return () => {
-    if (environment.monotonicMs() - readAtMs < readEveryMs) return latest;
-    readAtMs = environment.monotonicMs();
+    if (facilities.monotonicMs() - readAtMs < readEveryMs) return latest;
+    readAtMs = facilities.monotonicMs();
     try {
       latest = tokenIn(file);
     } catch {

@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import { runInProcessGroup } from '../base/runtime/process-group.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { shortLine } from '../base/text/printable.ts';
-import { type Environment, sleep, systemEnvironment } from '../client/calls/facilities.ts';
+import { type Facilities, sleep, systemFacilities } from '../client/calls/facilities.ts';
 import type { ConfiguredWatch } from './config/agent-config.ts';
 
 /**
@@ -13,7 +13,7 @@ import type { ConfiguredWatch } from './config/agent-config.ts';
 
 export interface WatchOptions {
   readonly logger: { warn(fields: object, message: string): void };
-  readonly environment?: Environment;
+  readonly facilities?: Facilities;
   /** Opens a connection to the agent, in place of a TCP connection to its URL. */
   readonly connect?: () => Duplex;
 }
@@ -79,14 +79,14 @@ export function startWatches(
 }
 
 async function follow(running: Running, agent: URL, options: WatchOptions): Promise<void> {
-  const { logger, environment = systemEnvironment } = options;
+  const { logger, facilities = systemFacilities } = options;
   const [{ watch }, { signal }] = [running, running.stopping];
   const place = () => ({ file: running.watch.file, line: running.watch.line });
   let handled: string | undefined;
   let index = '';
   let failures = 0;
   while (!signal.aborted) {
-    const startedMs = environment.monotonicMs();
+    const startedMs = facilities.monotonicMs();
     let result: Result;
     try {
       result = await read(watch, agent, index, options, signal);
@@ -96,14 +96,14 @@ async function follow(running: Running, agent: URL, options: WatchOptions): Prom
       // The cluster may return with lower indexes, so the next read must not wait for the old index.
       index = '';
       const backoffMs = Math.min(longestBackoffMs, firstBackoffMs * 2 ** failures++);
-      await sleep(environment, (backoffMs * (1 + environment.random())) / 2, signal);
+      await sleep(facilities, (backoffMs * (1 + facilities.random())) / 2, signal);
       continue;
     }
     failures = 0;
     index = result.index;
     if (result.json === handled) {
-      const restMs = startedMs + leastRepeatMs - environment.monotonicMs();
-      if (restMs > 0) await sleep(environment, restMs, signal);
+      const restMs = startedMs + leastRepeatMs - facilities.monotonicMs();
+      if (restMs > 0) await sleep(facilities, restMs, signal);
       continue;
     }
     handled = result.json;
@@ -125,14 +125,14 @@ async function read(
   watch: ConfiguredWatch,
   agent: URL,
   index: string,
-  { connect, environment = systemEnvironment }: WatchOptions,
+  { connect, facilities = systemFacilities }: WatchOptions,
   signal: AbortSignal,
 ): Promise<Result> {
   const blocking = index === '' ? '' : `${watch.path.includes('?') ? '&' : '?'}index=${index}&wait=${waitSeconds}s`;
   const headers = watch.token ? { 'X-Consul-Token': watch.token } : {};
   const connection = connect ? { createConnection: connect } : { agent: false };
   const request = get(agent, { path: watch.path + blocking, headers, signal, ...connection });
-  const cancel = environment.after(readTimeoutMs, () => request.destroy(new Error('the agent did not respond')));
+  const cancel = facilities.after(readTimeoutMs, () => request.destroy(new Error('the agent did not respond')));
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) =>
       request.on('response', resolve).on('error', reject),

@@ -115,7 +115,7 @@ export class ManifestClient {
     const environment = name === undefined || name === '' ? undefined : checkedEnvironment(name, setting);
     this.calls = new RegistryCalls(transport, named, { ...settings, environment: clock });
     this.#heartbeats = new HeartbeatBatches(this.calls);
-    this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.environment.random), environment };
+    this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.facilities.random), environment };
     this.#locks = new ClientLocks(this.calls);
   }
 

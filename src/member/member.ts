@@ -10,7 +10,7 @@ import type { OpenedStorage } from '../storage/storage.ts';
 import type { PeerMessage } from '../transport/transport.ts';
 import { expiredMs } from '../views/service-past.ts';
 import { encodeBackup } from './backup/backup.ts';
-import type { MemberEnvironment } from './context/facilities.ts';
+import type { MemberFacilities } from './context/facilities.ts';
 import type { MemberContext } from './context/member-context.ts';
 import { memberInstance } from './context/members-service.ts';
 import type { MemberSettings } from './context/settings.ts';
@@ -21,9 +21,9 @@ import { Parts } from './parts.ts';
 import { receive, receiveOwn } from './peer-inbox.ts';
 import type { LocalKeys } from './service/local-keys.ts';
 import type { LocalRegistry } from './service/local-registry.ts';
+import type { LocalSources } from './service/local-sources.ts';
 import type { LocalLocks } from './service/locks/local-locks.ts';
 import type { LocalSessions } from './service/locks/local-sessions.ts';
-import type { LocalSources } from './service/local-sources.ts';
 import { loadData } from './start-up.ts';
 import type { LocalCluster } from './status/local-cluster.ts';
 import type { RecentClients } from './status/recent-clients.ts';
@@ -60,7 +60,7 @@ export class Member {
   readonly failed: Promise<Error>;
 
   readonly #settings: MemberSettings;
-  readonly #environment: MemberEnvironment;
+  readonly #facilities: MemberFacilities;
   readonly #context: MemberContext;
   readonly #parts: Parts;
   /** True if the previous leader failed, and false if it transferred its leadership to this member. */
@@ -76,13 +76,13 @@ export class Member {
   #announceFailure: (error: Error) => void = () => {};
 
   /** Opens the store, restores the state and joins the cluster. @throws the storage's and transport's start-up errors */
-  static async start(settings: MemberSettings, environment: MemberEnvironment): Promise<Member> {
-    const { opened, state } = await loadData(settings, environment);
-    await environment.archive?.open();
-    const member = new Member(settings, environment, opened, state);
+  static async start(settings: MemberSettings, facilities: MemberFacilities): Promise<Member> {
+    const { opened, state } = await loadData(settings, facilities);
+    await facilities.archive?.open();
+    const member = new Member(settings, facilities, opened, state);
     // The overview shows recently expired instances, so their events are loaded from the history on disk.
     await member.#parts.history.recall(state.position.wallMs - expiredMs);
-    await environment.transport.start(
+    await facilities.transport.start(
       { clusterId: settings.clusterId, nodeId: settings.nodeId, incarnation: opened.identity.incarnation },
       {
         receive: (from, incarnation, message, machine) =>
@@ -101,13 +101,13 @@ export class Member {
 
   private constructor(
     settings: MemberSettings,
-    environment: MemberEnvironment,
+    facilities: MemberFacilities,
     opened: OpenedStorage,
     state: RegistryState,
   ) {
     this.#settings = settings;
-    this.#environment = environment;
-    const nowMs = environment.clock.monotonicMs();
+    this.#facilities = facilities;
+    const nowMs = facilities.clock.monotonicMs();
     this.#lastReportMs = nowMs;
     this.#coreMs = nowMs;
     this.failed = new Promise((resolve) => {
@@ -115,7 +115,7 @@ export class Member {
     });
     const config = raftConfig(
       settings,
-      environment.random,
+      facilities.random,
       (opening) => this.#parts.proposals.openTerm(opening),
       (peer, reason) => this.#dropped(peer, reason),
       () => this.#context.state.position.featureLevel,
@@ -123,14 +123,14 @@ export class Member {
     const raft = new Raft({ ...config, generation: () => this.#parts.founding.generation }, opened.restored);
     this.#context = {
       settings,
-      environment,
+      facilities,
       raft,
-      scheduler: environment.scheduler ?? new Scheduler(environment.clock),
+      scheduler: facilities.scheduler ?? new Scheduler(facilities.clock),
       state,
       standing: raft.standing(),
       leadsSinceMs: null,
       failure: null,
-      nowMs: () => environment.clock.monotonicMs(),
+      nowMs: () => facilities.clock.monotonicMs(),
       wholeState: () => this.#wholeState(),
       send: (to, message) => this.#send(to, message),
       propose: (command) => this.#parts.proposals.proposeOwn(command),
@@ -239,16 +239,16 @@ export class Member {
       retryAfterSeconds: 1,
     });
     this.#parts.closeReaders(leaving);
-    this.#environment.probes?.close();
+    this.#facilities.probes?.close();
     await this.#parts.replica.close(leaving);
     await this.#parts.snapshots.close();
-    await this.#environment.transport.close();
-    await this.#environment.archive?.close();
-    await this.#environment.storage.close();
+    await this.#facilities.transport.close();
+    await this.#facilities.archive?.close();
+    await this.#facilities.storage.close();
   }
 
   async #handOver(): Promise<void> {
-    const { clock, logger } = this.#environment;
+    const { clock, logger } = this.#facilities;
     const { successor } = this.cluster;
     if (successor === null) return;
     logger.info({ to: successor }, 'handing leadership over');
@@ -261,14 +261,14 @@ export class Member {
   }
 
   #scheduleTick(): void {
-    this.#cancelTick = this.#environment.clock.after(this.#settings.tickMs, () => {
+    this.#cancelTick = this.#facilities.clock.after(this.#settings.tickMs, () => {
       this.#guarded(() => this.#tick());
       if (!this.#stopped && !this.#context.failure) this.#scheduleTick();
     });
   }
 
   #tick(): void {
-    const { clock, logger, metrics } = this.#environment;
+    const { clock, logger, metrics } = this.#facilities;
     const nowMs = clock.monotonicMs();
     const elapsedMs = this.#parts.pauses.tick();
     const delayMs = Math.max(0, elapsedMs - this.#settings.tickMs);
@@ -295,7 +295,7 @@ export class Member {
     this.#parts.slowLeader.tick(elapsedMs, this.#context.raft.status());
     if (!this.#hasCaughtUp && this.#parts.replica.caughtUpAtMs !== null) {
       this.#hasCaughtUp = true;
-      this.#environment.caughtUp?.();
+      this.#facilities.caughtUp?.();
     }
     if (!this.#hasCaughtUp) this.#parts.replica.stored.tick();
     this.#parts.checks.tick(elapsedMs);
@@ -319,7 +319,7 @@ export class Member {
    */
   #reportMissedTicks(): void {
     const { tickMs } = this.#settings;
-    const missed = Math.floor((this.#environment.clock.monotonicMs() - this.#coreMs) / tickMs);
+    const missed = Math.floor((this.#facilities.clock.monotonicMs() - this.#coreMs) / tickMs);
     if (missed < 1) return;
     this.#coreMs += missed * tickMs;
     this.#context.raft.missedTicks(missed);
@@ -331,7 +331,7 @@ export class Member {
     // that.
     const { replica } = this.#parts;
     replica.calls.confirm().catch(() => {
-      if (!isUpToDate(replica.caughtUpAtMs, this.#environment.clock.monotonicMs())) this.#parts.cutOffReaders();
+      if (!isUpToDate(replica.caughtUpAtMs, this.#facilities.clock.monotonicMs())) this.#parts.cutOffReaders();
     });
   }
 
@@ -355,7 +355,7 @@ export class Member {
   }
 
   #noticeStanding(): void {
-    const { clock, logger, metrics } = this.#environment;
+    const { clock, logger, metrics } = this.#facilities;
     const before = this.#context.standing;
     const now = this.#context.raft.standing();
     this.#context.standing = now;
@@ -377,7 +377,7 @@ export class Member {
       this.#hasLostLeader = role !== 'candidate';
       return;
     }
-    this.#environment.metrics.leaderChanged();
+    this.#facilities.metrics.leaderChanged();
     // Without an immediate report, the status would show two leaders and no tolerated failure until the next regular
     // report.
     this.#sendReport();
@@ -387,7 +387,7 @@ export class Member {
   #receive(from: NodeId, incarnation: string, message: PeerMessage, machine: string): void {
     if (this.#stopped || this.#context.failure) return;
     this.#hasEntries ||= this.status().lastIndex > 0;
-    if (!this.#hasEntries && this.#environment.admitsWhileEmpty?.(from, message) === false) return;
+    if (!this.#hasEntries && this.#facilities.admitsWhileEmpty?.(from, message) === false) return;
     this.#reportMissedTicks();
     receive(this.#context, this.#parts, from, incarnation, message, machine);
   }
@@ -395,7 +395,7 @@ export class Member {
   /** Members keep calling a former member, to tell it of its removal. Its successor may have the same address. */
   #refused(peer: string, reason: string): void {
     const isExpected = peer === this.#settings.replaces || this.#parts.founding.hasLeft(peer);
-    this.#environment.logger[isExpected ? 'debug' : 'warn']({ peer, reason }, 'peer refused');
+    this.#facilities.logger[isExpected ? 'debug' : 'warn']({ peer, reason }, 'peer refused');
   }
 
   #unreachable(peer: NodeId): void {
@@ -425,7 +425,7 @@ export class Member {
     // that follower is waiting for it.
     const mayWait = message.type === 'append-request' && message.commitOnly && !this.#parts.proposals.hasWriters(to);
     if (to === this.#settings.nodeId) receiveOwn(this.#parts, message);
-    else this.#environment.transport.send(to, message, mayWait);
+    else this.#facilities.transport.send(to, message, mayWait);
   }
 
   /** @throws RegistryError if this member stops or fails while a log entry is half applied */
@@ -433,7 +433,7 @@ export class Member {
     while (this.#context.state.isApplying) {
       if (this.#stopped || this.#context.failure)
         throw new RegistryError('service_unavailable', 'This member is stopping.');
-      await new Promise<void>((resolve) => this.#environment.clock.after(0, resolve));
+      await new Promise<void>((resolve) => this.#facilities.clock.after(0, resolve));
     }
     return this.#context.state;
   }
@@ -459,20 +459,20 @@ export class Member {
     this.#parts.closeReaders(gone);
     void this.#parts.replica.close(gone);
     const announce = (reason: Error) => {
-      this.#environment.logger.fatal({ err: reason }, 'this member has stopped because of a fatal error');
+      this.#facilities.logger.fatal({ err: reason }, 'this member has stopped because of a fatal error');
       this.#announceFailure(reason);
     };
     // The next start must fail as well, even if no peer that can prove the loss is running then.
     if (failure instanceof DataLossError) {
-      this.#environment.storage.condemn(failure.message).then(announce, () => announce(failure));
+      this.#facilities.storage.condemn(failure.message).then(announce, () => announce(failure));
     } else announce(failure);
   }
 
   /** Logs an invalid message from a peer, at most once a second, because a faulty peer may send thousands. */
   #dropped(peer: NodeId, reason: string): void {
-    const nowMs = this.#environment.clock.monotonicMs();
+    const nowMs = this.#facilities.clock.monotonicMs();
     if (nowMs - this.#lastDropMs < 1_000) return;
     this.#lastDropMs = nowMs;
-    this.#environment.logger.warn({ peer, reason }, 'ignored an invalid message from a peer');
+    this.#facilities.logger.warn({ peer, reason }, 'ignored an invalid message from a peer');
   }
 }

@@ -28,9 +28,9 @@ import { SlowLeader } from './membership/slow-leader.ts';
 import type { KeyWaiters } from './service/key-waiters.ts';
 import { LocalKeys } from './service/local-keys.ts';
 import { LocalRegistry } from './service/local-registry.ts';
+import { LocalSources } from './service/local-sources.ts';
 import { LocalLocks } from './service/locks/local-locks.ts';
 import { LocalSessions } from './service/locks/local-sessions.ts';
-import { LocalSources } from './service/local-sources.ts';
 import { WatchHub } from './service/watch-hub.ts';
 import { AdviceLog } from './status/advice-log.ts';
 import { LoadMeter } from './status/load-meter.ts';
@@ -77,8 +77,8 @@ export class Parts implements StateMachine {
   readonly #context: MemberContext;
 
   constructor(context: MemberContext, opened: OpenedStorage) {
-    const { settings, environment, nowMs } = context;
-    const { clock, logger, archive } = environment;
+    const { settings, facilities, nowMs } = context;
+    const { clock, logger, archive } = facilities;
     this.#context = context;
     // `LocalCluster` is created first, because other parts need its reports. It refers to all parts, but uses them only
     // after the member has started.
@@ -132,12 +132,12 @@ export class Parts implements StateMachine {
   }
 
   get mayApply(): boolean {
-    return !this.#context.environment.archive?.isFull;
+    return !this.#context.facilities.archive?.isFull;
   }
 
   *applying(entry: Entry): Sliced<AppliedWrite | null> {
     this.snapshots.applied(entry);
-    const { archive } = this.#context.environment;
+    const { archive } = this.#context.facilities;
     if (archive) archive.featureLevel = this.#context.state.position.featureLevel;
     if (entry.kind === 'membership') {
       this.#context.state.skip(entry.index);
@@ -174,12 +174,12 @@ export class Parts implements StateMachine {
   #notice(event: RegistryEvent): void {
     this.history.append(event);
     if (this.replica.caughtUpAtMs === null && event.revision % eventsPerPage === 0)
-      this.#context.environment.archive?.postpone();
+      this.#context.facilities.archive?.postpone();
     this.watches.applied(event);
     this.local.applied(event);
     this.replacements.applied(event);
     this.proposals.changed(event);
-    const { metrics } = this.#context.environment;
+    const { metrics } = this.#context.facilities;
     if (event.previous?.leaseId !== event.instance.leaseId) {
       this.leases.registered(event.instance);
       this.checks.registered(event.instance);
@@ -219,6 +219,6 @@ export class Parts implements StateMachine {
     this.locks.restored();
     this.sessions.restored();
     this.checks.restored();
-    this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
+    this.#context.facilities.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }
 }

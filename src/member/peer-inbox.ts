@@ -13,7 +13,7 @@ export function receive(
   message: PeerMessage,
   machine: string,
 ): void {
-  const { raft, state, environment } = context;
+  const { raft, state, facilities } = context;
   const { founding, localCluster, membership, proposals, replica, snapshots } = parts;
   if (message.type === 'introduction') {
     founding.receive(from, incarnation, message, machine);
@@ -28,7 +28,7 @@ export function receive(
   if (founding.wouldBeMiscounted(from, incarnation, message)) return;
   switch (message.type) {
     case 'forward-commands':
-      environment.metrics.forwarded(message.commands.length);
+      facilities.metrics.forwarded(message.commands.length);
       proposals.receive(from, message);
       break;
     case 'forward-rejected':

@@ -4,7 +4,7 @@ import { initialMembership, memberIds } from '../raft/membership.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
-import type { MemberEnvironment } from './context/facilities.ts';
+import type { MemberFacilities } from './context/facilities.ts';
 import type { MemberSettings } from './context/settings.ts';
 import { readSnapshot } from './log/snapshot-keeper.ts';
 
@@ -14,16 +14,16 @@ import { readSnapshot } from './log/snapshot-keeper.ts';
  */
 export async function loadData(
   settings: MemberSettings,
-  environment: MemberEnvironment,
+  facilities: MemberFacilities,
 ): Promise<{ readonly opened: OpenedStorage; readonly state: RegistryState }> {
   const { nodeId, initialVoters, rejoins, featureLevel } = settings;
-  const { storage, clock, random, logger } = environment;
+  const { storage, clock, random, logger } = facilities;
   const withState = async (opened: OpenedStorage) => ({
     opened,
     state: await readSnapshot(storage, new Scheduler(clock), featureLevel),
   });
   try {
-    return await withState(await openOrInitialise(settings, environment));
+    return await withState(await openOrInitialise(settings, facilities));
   } catch (error) {
     if (!rejoins || !isDamage(error)) throw error;
     logger.error({ err: error }, 'the data of this member is damaged: it tries to rejoin its cluster');
@@ -43,7 +43,7 @@ function newIdentity({ clusterId, nodeId }: MemberSettings, random: Random): Sto
  */
 export async function openOrInitialise(
   settings: MemberSettings,
-  { storage, random, logger }: MemberEnvironment,
+  { storage, random, logger }: MemberFacilities,
 ): Promise<OpenedStorage> {
   const { clusterId, nodeId, initialVoters, joins } = settings;
   // A joining member is not yet a voter of the cluster that it joins.

@@ -325,13 +325,13 @@ export type CommandResult =
   | { readonly type: 'resignation'; readonly resigned: boolean }
   | { readonly type: 'check-set' }
   | { readonly type: 'done'; readonly decidedAtIndex?: number }
-  | Refusal;
+  | CommandRefusal;
 
 /**
  * A refused command, as a code with data. The API adds the message, so that its wording is not part of the replicated
  * state.
  */
-export type Refusal = { readonly type: 'refused' } & (
+export type CommandRefusal = { readonly type: 'refused' } & (
   | { readonly code: 'service_not_found' }
   /** `datacenter` is present if the instance is a copy from another region. */
   | { readonly code: 'owned_by_source'; readonly details: { readonly source: string; readonly datacenter?: string } }

@@ -11,6 +11,7 @@ import type {
   Membership,
   NextMembership,
   NodeId,
+  ProposalRefusal,
   ProposeResult,
   RaftConfig,
   RaftCore,
@@ -18,7 +19,6 @@ import type {
   RaftStanding,
   RaftStatus,
   Ready,
-  Refusal,
   RestoredState,
   SnapshotMeta,
   SnapshotReceived,
@@ -79,7 +79,7 @@ export class Raft implements RaftCore {
     return this.#roles.leader?.propose(commands) ?? { ok: false, reason: 'not-leader' };
   }
 
-  refusalOf(sizeBytes: number, share: number): Refusal | null {
+  refusalOf(sizeBytes: number, share: number): ProposalRefusal | null {
     const { leader } = this.#roles;
     return leader ? leader.refusalOf(sizeBytes, share) : 'not-leader';
   }

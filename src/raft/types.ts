@@ -309,11 +309,11 @@ export interface RaftConfig {
   readonly seal: (entries: readonly Entry[]) => readonly Entry[];
 }
 
-export type Refusal = 'not-leader' | 'transferring' | 'too-much-uncommitted';
+export type ProposalRefusal = 'not-leader' | 'transferring' | 'too-much-uncommitted';
 
 export type ProposeResult =
   | { readonly ok: true; readonly firstIndex: number; readonly term: number }
-  | { readonly ok: false; readonly reason: Refusal };
+  | { readonly ok: false; readonly reason: ProposalRefusal };
 
 /** `busy`: the last change is not complete, or this leader has not committed anything in its term yet. */
 export type ChangeResult = 'begun' | 'not-leader' | 'busy';
@@ -436,7 +436,7 @@ export interface RaftCore {
    * Why commands of this size would be refused now; `null` if they would be appended.
    * @param share the fraction of `maxUncommittedBytes` that may be in use afterwards
    */
-  refusalOf(sizeBytes: number, share: number): Refusal | null;
+  refusalOf(sizeBytes: number, share: number): ProposalRefusal | null;
   /**
    * Begins a membership change. A change of voters takes two entries (dissertation, section 4.3), and the leader
    * appends the second entry by itself.

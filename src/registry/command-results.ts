@@ -1,4 +1,4 @@
-import type { CommandResult, Instance, Refusal } from '../model/machine.ts';
+import type { CommandRefusal, CommandResult, Instance } from '../model/machine.ts';
 import { formatTimestamp } from './catalog/views.ts';
 
 /** A refusal names at most this many missing dependencies, because the state remembers tens of thousands of results. */
@@ -24,13 +24,13 @@ export function registered(instance: Instance, created: boolean): CommandResult 
   };
 }
 
-export const notListed: Refusal = { type: 'refused', code: 'service_not_found' };
+export const notListed: CommandRefusal = { type: 'refused', code: 'service_not_found' };
 
-export function leaseMismatch({ leaseId }: Instance): Refusal {
+export function leaseMismatch({ leaseId }: Instance): CommandRefusal {
   return { type: 'refused', code: 'lease_mismatch', details: { current_lease_id: leaseId } };
 }
 
-export function missingDependencies(all: readonly string[]): Refusal {
+export function missingDependencies(all: readonly string[]): CommandRefusal {
   const named = all.slice(0, maxNamedDependencies);
   const more = all.length - named.length || undefined;
   return { type: 'refused', code: 'dependency_not_found', details: { missing_dependencies: named }, more };

@@ -1,5 +1,5 @@
 import { crossingOf } from '../model/access/environments.ts';
-import type { Command, InstanceCommand, Refusal } from '../model/machine.ts';
+import type { Command, CommandRefusal, InstanceCommand } from '../model/machine.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import type { ClientCommand } from './command-rows.ts';
 import type { ReadonlyCopies } from './sources/copies.ts';
@@ -40,7 +40,11 @@ export function boundaryOf(command: Command): readonly string[] | undefined {
  * Refuses a command that would touch an instance outside its caller's environments. The state machine decides this, so
  * that no other write can come between the check and the change.
  */
-export function refusalAtBoundary(command: Command, catalog: ReadonlyCatalog, copies: ReadonlyCopies): Refusal | null {
+export function refusalAtBoundary(
+  command: Command,
+  catalog: ReadonlyCatalog,
+  copies: ReadonlyCopies,
+): CommandRefusal | null {
   if (!('within' in command) || command.within === undefined) return null;
   const after = command.type === 'register' ? command.registration : undefined;
   const { name, id } = command.type === 'register' ? command.registration : command;

@@ -1,4 +1,4 @@
-import type { Refusal, RegisterCommand } from '../model/machine.ts';
+import type { CommandRefusal, RegisterCommand } from '../model/machine.ts';
 import { claimOf, isHolderOf } from '../model/nodes/name-claims.ts';
 import { silentSince } from '../model/nodes/nodes.ts';
 import { ownerOf } from '../model/owners.ts';
@@ -12,7 +12,7 @@ import { leaseMismatch } from './command-results.ts';
 export function refusalOfTakenName(
   { registration, leaseId }: RegisterCommand,
   catalog: ReadonlyCatalog,
-): Refusal | null {
+): CommandRefusal | null {
   const holder = ownerOf(registration) === 'node' ? catalog.find(registration.name, registration.id) : undefined;
   if (!holder || ownerOf(holder.registration) !== 'node') return null;
   if (leaseId === holder.leaseId || silentSince(holder) !== undefined) return null;

@@ -10,11 +10,11 @@ import { inheritedOptionsOf, type NamedOptions } from '../config/inheritance.ts'
 import { isHostAndPort, nodeName } from '../config/option-schemas.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { secretFileIn } from '../config/secret-files.ts';
-import { removeCommand } from '../model/advice/advice-text.ts';
-import { RegistryError } from '../model/errors.ts';
 import type { Member } from '../member/member.ts';
 import { unlessInPeers } from '../member/membership/known-members.ts';
 import { isNewLearner, memberRoleOf } from '../member/membership/membership-keeper.ts';
+import { removeCommand } from '../model/advice/advice-text.ts';
+import { RegistryError } from '../model/errors.ts';
 import { isMember, memberIds } from '../raft/membership.ts';
 import type { Membership } from '../raft/types.ts';
 import { parseAddress } from '../transport/address.ts';

@@ -1,6 +1,6 @@
 /** This file is the contract between an origin and the `SyncRunner`. `test/sync/contract.test.ts` checks each origin. */
 
-import type { Environment } from '../client/calls/facilities.ts';
+import type { Facilities } from '../client/calls/facilities.ts';
 import type { InstanceKey } from '../model/service.ts';
 import type { Omissions, SourceInstance } from '../model/sources/sources.ts';
 import type { SourceHolder, SourceHolderOptions } from './holder/source-holder.ts';
@@ -47,7 +47,7 @@ export interface OriginContext {
   readonly readings: Readings;
   /** A sync that also writes to its origin must do so only while it holds the source. */
   readonly holder: Pick<SourceHolder, 'isHolder' | 'subscribe'>;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly log: Log;
   /** This signal is aborted when the sync must stop. */
   readonly signal: AbortSignal;

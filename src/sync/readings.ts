@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../client/calls/facilities.ts';
 import { OriginError } from './origin-error.ts';
 import { type Log, type Problem, Problems } from './problems.ts';
 
@@ -23,14 +23,14 @@ const firstPauseMs = 100;
 
 /** One loop that reads an origin, such as a watch. It is not current before its first success. */
 export class Reading {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #onChange: () => void;
   #outlastsErrors: boolean;
   #isCurrent = false;
   #failure: OriginError | null = null;
 
-  constructor(environment: Environment, isPart: boolean, onChange: () => void) {
-    this.#environment = environment;
+  constructor(facilities: Facilities, isPart: boolean, onChange: () => void) {
+    this.#facilities = facilities;
     this.#outlastsErrors = isPart;
     this.#onChange = onChange;
   }
@@ -66,10 +66,10 @@ export class Reading {
    */
   async repeat(attempt: () => Promise<void>, options: RepeatOptions): Promise<void> {
     const { signal, longestPauseMs, isRoutine, askedPauseMs } = options;
-    const environment = this.#environment;
+    const facilities = this.#facilities;
     let failures = 0;
     while (!signal.aborted) {
-      const beganMs = environment.monotonicMs();
+      const beganMs = facilities.monotonicMs();
       try {
         await attempt();
         failures = 0;
@@ -78,10 +78,10 @@ export class Reading {
         if (!(error instanceof OriginError) || !(error.canPass || this.#outlastsErrors)) throw error;
         if (!isRoutine?.(error)) this.failed(error);
         // A watch that opens and breaks at once must not shorten the pause, but one that has lasted does.
-        if (environment.monotonicMs() - beganMs > longestPauseMs) failures = 0;
+        if (facilities.monotonicMs() - beganMs > longestPauseMs) failures = 0;
         const pauseMs = Math.min(longestPauseMs, firstPauseMs * 2 ** failures++);
-        const jitteredMs = pauseMs * (0.5 + environment.random() / 2);
-        await sleep(environment, Math.max(jitteredMs, askedPauseMs?.(error) ?? 0), signal);
+        const jitteredMs = pauseMs * (0.5 + facilities.random() / 2);
+        await sleep(facilities, Math.max(jitteredMs, askedPauseMs?.(error) ?? 0), signal);
       }
     }
   }
@@ -96,7 +96,7 @@ export class Reading {
 
 /** The loops that together keep one copy of an origin up to date. A failure is logged once, even if all of them have it. */
 export class Readings {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #log: Log;
   readonly #wording: OutageWording;
   readonly #problems: Problems;
@@ -105,8 +105,8 @@ export class Readings {
   readonly #listeners: (() => void)[] = [];
   #hasFailed = false;
 
-  constructor(environment: Environment, log: Log, wording: OutageWording) {
-    this.#environment = environment;
+  constructor(facilities: Facilities, log: Log, wording: OutageWording) {
+    this.#facilities = facilities;
     this.#log = log;
     this.#wording = wording;
     this.#problems = new Problems(log);
@@ -117,7 +117,7 @@ export class Readings {
   }
 
   add(): Reading {
-    const reading = new Reading(this.#environment, false, () => this.#changed());
+    const reading = new Reading(this.#facilities, false, () => this.#changed());
     this.#required.push(reading);
     return reading;
   }
@@ -127,7 +127,7 @@ export class Readings {
    * logged and retried, and `onChange` decides what else they mean. An error of `onChange` ends its `repeat`.
    */
   addPart(onChange: () => void): Reading {
-    const part = new Reading(this.#environment, true, () => {
+    const part = new Reading(this.#facilities, true, () => {
       onChange();
       this.#changed();
     });

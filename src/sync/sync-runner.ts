@@ -22,7 +22,7 @@ export class SyncRunner {
     this.holder = new SourceHolder(calls, { ...settings, ...origin.source });
     this.#origin = origin;
     this.#context = contextOf(this.holder, origin, {
-      environment: calls.environment,
+      facilities: calls.facilities,
       log,
       signal: this.#stopping.signal,
     });
@@ -47,14 +47,14 @@ export class SyncRunner {
 export function contextOf(
   holder: SourceHolder,
   wording: OutageWording,
-  { environment, log, signal }: Pick<OriginContext, 'environment' | 'log' | 'signal'>,
+  { facilities, log, signal }: Pick<OriginContext, 'facilities' | 'log' | 'signal'>,
 ): OriginContext {
   // Each request and each pause listens to the signal, and an origin can have any number of watches.
   setMaxListeners(0, signal);
-  const readings = new Readings(environment, log, wording);
+  const readings = new Readings(facilities, log, wording);
   holder.originResponds(false);
   readings.subscribe(() => holder.originResponds(readings.isCurrent));
-  return { report: new HolderReports(holder, log), readings, holder, environment, log, signal };
+  return { report: new HolderReports(holder, log), readings, holder, facilities, log, signal };
 }
 
 /** Passes the reports of an origin to the holder, adds up what the groups skip, and logs their problems. */

@@ -14,7 +14,7 @@ import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verd
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { nodesIn } from '../registry/catalog/node-instances.ts';
-import type { Surroundings } from './verdict/index.ts';
+import type { VerdictContext } from './verdict/index.ts';
 import { isCrash, isRemoval } from './why/losses.ts';
 import { clauseOf, counted, listOf, removalClauseOf, sentence, timeOf } from './why/sentences.ts';
 
@@ -55,7 +55,7 @@ export class MinimumNotes {
   *describing(
     catalog: ReadonlyCatalog,
     history: LocalEvents,
-    { removed }: Surroundings,
+    { removed }: VerdictContext,
   ): Sliced<Pick<Overview, 'minimum_notes' | 'minimum_notes_total'>> {
     const notes: MinimumNote[] = [];
     for (const { service, verdict } of this.#first.items) {

@@ -28,7 +28,7 @@ import {
   unhealthySince,
 } from './service-past.ts';
 import { Silences } from './silences.ts';
-import { type Surroundings, Verdicts } from './verdict/index.ts';
+import { type VerdictContext, Verdicts } from './verdict/index.ts';
 import { isOutsideProduction, maxMissing } from './verdict/needs.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 
@@ -95,7 +95,7 @@ export function* makingOverview(
   catalog: ReadonlyCatalog,
   now: Position,
   history: LocalEvents,
-  surroundings: Surroundings = {},
+  surroundings: VerdictContext = {},
 ): Sliced<OverviewOfRevision> {
   // The result gets the revision from the start. With a later revision, it would count as current although it may have
   // missed a change between two slices.

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { startWatches } from '../../src/agent/watches.ts';
-import { type Environment, systemEnvironment } from '../../src/client/calls/facilities.ts';
+import { type Facilities, systemFacilities } from '../../src/client/calls/facilities.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { configOf, directoryWith } from './config/directories.ts';
 
@@ -25,12 +25,12 @@ async function watching(
   watch: object,
   url = registry.url,
   script = 'echo "$CONSUL_INDEX $(cat /dev/stdin)" >> "$0"',
-  environment = systemEnvironment,
+  facilities = systemFacilities,
 ) {
   const log = join(directoryWith({}), 'log');
   const { watches } = await configOf({ 'a.json': { watches: [{ ...watch, args: ['sh', '-c', script, log] }] } });
   const warnings: object[] = [];
-  const running = startWatches(watches, url, { logger: { warn: (fields) => warnings.push(fields) }, environment });
+  const running = startWatches(watches, url, { logger: { warn: (fields) => warnings.push(fields) }, facilities });
   onTestFinished(() => running.stop());
   const lines = () => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []);
   const inputs = () => lines().map((line) => JSON.parse(line.replace(/^\d+ /, '')));
@@ -85,16 +85,16 @@ it('backs off while reads fail, and runs the program only for a different result
     if (status) response.writeHead(status, { 'X-Consul-Index': index }).end(body);
   });
   const pauses: number[] = [];
-  const environment: Environment = {
+  const facilities: Facilities = {
     monotonicMs: () => 0,
     random: () => 0.5,
     after(delayMs, callback) {
       if (delayMs > 60_000) return () => {};
       pauses.push(delayMs);
-      return systemEnvironment.after(0, callback);
+      return systemFacilities.after(0, callback);
     },
   };
-  const { lines, warnings } = await watching({ type: 'services', token: 't' }, url, undefined, environment);
+  const { lines, warnings } = await watching({ type: 'services', token: 't' }, url, undefined, facilities);
   await expect.poll(() => requests, patiently).toEqual(['t none', 't 7', 't none', 't none', 't none', 't 2', 't 3']);
   expect(lines()).toEqual(['7 {}', '3 {"a":[]}']);
   expect(pauses).toEqual([375, 750, 1_500, 250]);

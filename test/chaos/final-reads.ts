@@ -1,5 +1,5 @@
-import type { SeenRecord } from '../linearizability/models/registry-operations.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import type { SeenRecord } from '../linearizability/models/registry-operations.ts';
 import { nameOf } from './fault.ts';
 import type { Certainty, Key } from './keys.ts';
 import { RestTestServer } from './rest-face.ts';

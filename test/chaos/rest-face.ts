@@ -1,6 +1,6 @@
 import type { InstanceRecord } from '../../src/model/records.ts';
-import type { RegistryInput, RegistryOutput, SeenRecord } from '../linearizability/models/registry-operations.ts';
 import { call, type RestAnswer, registration } from '../harness/rest.ts';
+import type { RegistryInput, RegistryOutput, SeenRecord } from '../linearizability/models/registry-operations.ts';
 import { type Face, type Outcome, requestTimeoutMs } from './face.ts';
 
 /** No connection was made, so nothing was sent. */

@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { DrainClients } from '../simulation/locks/drain-clients.ts';
 import { LockClients } from '../simulation/locks/lock-clients.ts';
-import type { Surroundings } from '../simulation/locks/surroundings.ts';
+import type { ClientSurroundings } from '../simulation/locks/surroundings.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { ChaosCluster } from './chaos-cluster.ts';
 import { ClientLoop } from './client-loop.ts';
@@ -77,7 +77,7 @@ export class Stage {
     await Promise.all([...this.#clientLoops, this.locks, this.drains].map((clients) => clients.stop()));
   }
 
-  #surroundings(seed: string): Surroundings {
+  #surroundings(seed: string): ClientSurroundings {
     const random = new SimulatedRandom(seed);
     return {
       calls: restLockCalls(this.cluster.processes.urls, random, (text) => this.traffic.violation(text)),

@@ -8,7 +8,7 @@ export interface Outcome {
   readonly err: string;
 }
 
-export interface Surroundings {
+export interface CommandSurroundings {
   readonly environment?: Readonly<Record<string, string>>;
   readonly input?: string;
   readonly colour?: boolean;
@@ -31,7 +31,7 @@ const clientVariables = [
 ];
 
 /** Runs one command line in this process, with the variables given and no others of ours. */
-export async function run(args: readonly string[], surroundings: Surroundings = {}): Promise<Outcome> {
+export async function run(args: readonly string[], surroundings: CommandSurroundings = {}): Promise<Outcome> {
   const { environment = {}, input = '', colour = false, isTerminal = false } = surroundings;
   const written = { out: '', err: '' };
   for (const name of clientVariables) vi.stubEnv(name, environment[name]);

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { systemEnvironment } from '../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
@@ -141,7 +141,7 @@ describe.for(['REST', 'gRPC'])('over %s', (protocol) => {
 });
 
 test('after a loss of data, an instance of staging does not replace the last known instances of production', () => {
-  const awaited = new AwaitedInstances(systemEnvironment, 0, () => {});
+  const awaited = new AwaitedInstances(systemFacilities, 0, () => {});
   const contents = new ViewContents({}, undefined, () => {}, awaited, {
     environment: 'production',
     hasHidden: () => false,

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { systemEnvironment } from '../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { AwaitedInstances } from '../../src/client/discovery/awaited-instances.ts';
 import { ViewContents } from '../../src/client/discovery/view-contents.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
@@ -26,7 +26,7 @@ const cases: readonly { title: string; status?: 'up'; steps: readonly Step[] }[]
 
 test.for(cases)('a view of the nearest region $title', ({ status, steps }) => {
   const reported = new Map<string, InstanceRecord>();
-  const awaited = new AwaitedInstances(systemEnvironment, 0, () => {});
+  const awaited = new AwaitedInstances(systemFacilities, 0, () => {});
   const contents = new ViewContents(
     { datacenter: 'nearest', status },
     undefined,

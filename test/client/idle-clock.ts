@@ -1,9 +1,9 @@
 // Not the global: timers of an earlier file can run while another one has replaced it with a fake.
 import { performance } from 'node:perf_hooks';
 import { afterEach, beforeEach, vi } from 'vitest';
-import { systemEnvironment } from '../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../src/client/calls/facilities.ts';
 
-const { after: afterRealTime } = systemEnvironment;
+const { after: afterRealTime } = systemFacilities;
 
 /** Stands still while this process computes, or could compute but gets no core. Whole, so that sums are exact. */
 export const idleMs = () => Math.floor(performance.eventLoopUtilization().idle);
@@ -32,8 +32,8 @@ export function useIdleClock(): void {
   let spies: { mockRestore(): void }[] = [];
   beforeEach(() => {
     spies = [
-      vi.spyOn(systemEnvironment, 'monotonicMs').mockImplementation(idleMs),
-      vi.spyOn(systemEnvironment, 'after').mockImplementation(after),
+      vi.spyOn(systemFacilities, 'monotonicMs').mockImplementation(idleMs),
+      vi.spyOn(systemFacilities, 'after').mockImplementation(after),
       vi.spyOn(AbortSignal, 'timeout').mockImplementation(timeout),
     ];
   });

@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest';
 import type { CallSettings } from '../../src/client/calls/attempts.ts';
-import { systemEnvironment } from '../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 import type { ManifestClient } from '../../src/client/manifest-client.ts';
@@ -81,8 +81,8 @@ let draws = 0;
 /** Asks the members in the order in which they are given. */
 export function clientOf(members: readonly Pick<TestMember, 'address'>[], settings: CallSettings = {}): ManifestClient {
   const addresses = members.map(({ address }) => address);
-  const environment = { ...systemEnvironment, random: () => 0.999 + ++draws * 1e-9 };
-  const all = { timeoutMs: 10_000, discover: false, environment, ...settings };
+  const facilities = { ...systemFacilities, random: () => 0.999 + ++draws * 1e-9 };
+  const all = { timeoutMs: 10_000, discover: false, environment: facilities, ...settings };
   const client = protocol === 'REST' ? new RestClient(addresses, all) : new GrpcClient(addresses, all);
   onTestFinished(() => client.close());
   return client;

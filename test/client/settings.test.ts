@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { withId } from '../../src/client/calls/arguments.ts';
-import { systemEnvironment } from '../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../src/client/calls/facilities.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 
@@ -38,7 +38,7 @@ test.each([ManifestClient, RestClient])('uses MANIFEST_AUTH_TOKEN if authToken i
 
 test('generated ids differ although the program replaces Math.random', () => {
   vi.spyOn(Math, 'random').mockReturnValue(0.5);
-  const newId = () => withId({ name: 'web' }, systemEnvironment).id;
+  const newId = () => withId({ name: 'web' }, systemFacilities).id;
   expect(newId()).not.toBe(newId());
 });
 

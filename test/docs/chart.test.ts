@@ -5,16 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import {
-  chartDirectory,
-  helm,
-  helmPath,
-  plainManifests,
-  plainManifestsFile,
-  renderChart,
-} from '../harness/helm.ts';
 import { hostNamesOf } from '../../src/config/addresses.ts';
 import { readOptions } from '../../src/config/options.ts';
+import { chartDirectory, helm, helmPath, plainManifests, plainManifestsFile, renderChart } from '../harness/helm.ts';
 import { belowRoot, commandsUnder, objectsIn, valueSets } from './chart-examples.ts';
 
 const read = (path: string) => readFileSync(join(chartDirectory, path), 'utf8');

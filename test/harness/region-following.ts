@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { Link, type LinkCondition } from './link.ts';
 import { AssertionFailure, type Cluster, fastProgram } from './cluster.ts';
+import { Link, type LinkCondition } from './link.ts';
 
 export interface FollowingOptions {
   readonly flags?: readonly string[];

@@ -4,8 +4,8 @@ import { beforeEach, expect, test } from 'vitest';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/base/runtime/system-facilities.ts';
 import { History } from '../../src/history/history.ts';
-import { listed } from '../registry/instances.ts';
 import { MachineDriver, registration } from '../harness/machine-driver.ts';
+import { listed } from '../registry/instances.ts';
 
 let machine: MachineDriver;
 let history: History;

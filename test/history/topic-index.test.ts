@@ -13,8 +13,8 @@ import { concerns } from '../../src/history/watching.ts';
 import type { Instance, RegistryEvent } from '../../src/model/machine.ts';
 import type { Metadata } from '../../src/model/records.ts';
 import type { InstanceFilter } from '../../src/model/service.ts';
-import { listed } from '../registry/instances.ts';
 import { registration } from '../harness/machine-driver.ts';
+import { listed } from '../registry/instances.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 
 function eventOf(revision: number, name: string, metadata: Metadata = {}, previous?: Instance): RegistryEvent {

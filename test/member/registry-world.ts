@@ -57,7 +57,7 @@ export class RegistryWorld implements ReplicatedLog {
       this.scheduler.backlog,
     );
     const settings = { validateDependencies, maxInstances: 1_000, ...timeouts };
-    this.context = testContext({ settings, environment: { clock, random }, scheduler: this.scheduler });
+    this.context = testContext({ settings, facilities: { clock, random }, scheduler: this.scheduler });
     Object.defineProperties(this.context, {
       state: { get: () => this.machine.state },
       standing: { get: () => ({ leaderId: this.leaderId }) },

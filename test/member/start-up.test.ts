@@ -1,15 +1,15 @@
 import { pino } from 'pino';
 import { beforeEach, expect, test } from 'vitest';
 import { systemRandom } from '../../src/base/runtime/system-facilities.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
 import { openOrInitialise } from '../../src/member/start-up.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
 import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { StagedSnapshot } from '../../src/storage/snapshot-file.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
-import { HandClock } from './hand-clock.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
+import { HandClock } from './hand-clock.ts';
 
 const settings: MemberSettings = {
   nodeId: 'a',

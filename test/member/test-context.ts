@@ -1,10 +1,10 @@
 import { pino } from 'pino';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock, systemRandom } from '../../src/base/runtime/system-facilities.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import type { MemberEnvironment } from '../../src/member/context/facilities.ts';
+import type { MemberFacilities } from '../../src/member/context/facilities.ts';
 import type { MemberContext, Reports } from '../../src/member/context/member-context.ts';
 import type { MemberSettings } from '../../src/member/context/settings.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
 import { Raft } from '../../src/raft/raft.ts';
 import type { RaftCore } from '../../src/raft/types.ts';
@@ -12,8 +12,8 @@ import { latestLevel } from '../../src/registry/levels.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
-import { testConfig } from '../raft/harness/fixtures.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
+import { testConfig } from '../raft/harness/fixtures.ts';
 
 /** The defaults of a member `a` in a cluster with `b` and `c`. */
 export const testSettings: MemberSettings = {
@@ -41,15 +41,15 @@ export const testSettings: MemberSettings = {
   grpcAddress: '',
 };
 
-export interface ContextOverrides extends Partial<Omit<MemberContext, 'settings' | 'environment' | 'raft'>> {
+export interface ContextOverrides extends Partial<Omit<MemberContext, 'settings' | 'facilities' | 'raft'>> {
   readonly settings?: Partial<MemberSettings>;
-  readonly environment?: Partial<MemberEnvironment>;
+  readonly facilities?: Partial<MemberFacilities>;
   /** The methods that the test needs; by default Raft with an empty log. */
   readonly raft?: Partial<RaftCore>;
 }
 
 /** The context for the test of one part. What the part sends, proposes or plans has no effect. */
-export function testContext({ settings, environment, raft, ...rest }: ContextOverrides = {}): MemberContext {
+export function testContext({ settings, facilities, raft, ...rest }: ContextOverrides = {}): MemberContext {
   const emptyRaft = new Raft(
     { ...testConfig, id: 'a' },
     {
@@ -61,22 +61,22 @@ export function testContext({ settings, environment, raft, ...rest }: ContextOve
   );
   const context: MemberContext = {
     settings: { ...testSettings, ...settings },
-    environment: {
+    facilities: {
       clock: systemClock,
       random: systemRandom,
       storage: memoryStorage(),
       transport: new MemoryNetwork((delayMs, deliver) => systemClock.after(delayMs, deliver)).transport('a'),
       logger: pino({ level: 'silent' }),
       metrics: silentMetrics,
-      ...environment,
+      ...facilities,
     },
     raft: (raft ?? emptyRaft) as RaftCore,
-    scheduler: new Scheduler(environment?.clock ?? systemClock),
+    scheduler: new Scheduler(facilities?.clock ?? systemClock),
     state: new RegistryState(),
     standing: emptyRaft.standing(),
     leadsSinceMs: null,
     failure: null,
-    nowMs: () => context.environment.clock.monotonicMs(),
+    nowMs: () => context.facilities.clock.monotonicMs(),
     wholeState: async () => context.state,
     send() {},
     propose() {},

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { has } from '../../src/model/advice/findings.ts';
 import { Founding } from '../../src/member/membership/founding.ts';
+import { has } from '../../src/model/advice/findings.ts';
 import type { Founder } from '../../src/raft/types.ts';
 
 type Data = Pick<Founder, 'restored' | 'migratedIndex'>;

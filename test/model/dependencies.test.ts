@@ -4,8 +4,8 @@ import { type DependencyGraph, findingRelated, related } from '../../src/model/d
 import { GraphMaker } from '../../src/model/dependency-graph.ts';
 import type { Status } from '../../src/model/records.ts';
 import { pauseEvery } from '../base/pauses.ts';
-import { graphOf as graphOfInstances, nodesOf } from '../registry/graph-of.ts';
 import { registration } from '../harness/machine-driver.ts';
+import { graphOf as graphOfInstances, nodesOf } from '../registry/graph-of.ts';
 
 /** Written as `web>db,queue`, with `?` or `!` behind a name for unknown and unhealthy. */
 function instancesOf(...lines: readonly string[]) {

@@ -6,8 +6,8 @@ import { differences } from '../../src/model/differences.ts';
 import type { RegistryEvent } from '../../src/model/machine.ts';
 import type { MaintenanceUpdate } from '../../src/model/records.ts';
 import { toRecord } from '../../src/registry/catalog/views.ts';
-import { instancesOf } from '../registry/instances.ts';
 import { hashOf, MachineDriver, throughSnapshot } from '../harness/machine-driver.ts';
+import { instancesOf } from '../registry/instances.ts';
 
 let machine: MachineDriver;
 

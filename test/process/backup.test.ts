@@ -7,10 +7,10 @@ import { afterEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import type { WatchEvent, WatchedRecord } from '../../src/model/records.ts';
 import { Cluster, clusterSecret, fastProgram } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
 
 /** The commands of docs/recovery.md, as printed except for the folder of the data directories. */
 const documentation = readFileSync(join(projectDirectory, 'docs/recovery.md'), 'utf8');

@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { build } from 'vite';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startGrpc } from '../api/servers.ts';
-import { linkPackages } from './linked-packages.ts';
 import { projectDirectory } from '../harness/python.ts';
+import { linkPackages } from './linked-packages.ts';
 
 // Below the project, so that the program finds the installed packages when it is built.
 const source = mkdtempSync(join(projectDirectory, 'node_modules/.cache/bundle-'));

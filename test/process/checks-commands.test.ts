@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { run, type Surroundings } from '../cli/command-line.ts';
+import { type CommandSurroundings, run } from '../cli/command-line.ts';
 import { recordOf, ScriptedMember } from '../cli/scripted-member.ts';
 import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 
@@ -22,7 +22,7 @@ afterAll(async () => {
   target.close();
 });
 
-const call = ([command = '', ...args]: readonly string[], surroundings?: Surroundings) =>
+const call = ([command = '', ...args]: readonly string[], surroundings?: CommandSurroundings) =>
   run([command, '--url', cluster.url(0), ...args], surroundings);
 const out = async (...args: readonly string[]) => (await call(args)).out;
 const register = (name: string, ...args: readonly string[]) =>

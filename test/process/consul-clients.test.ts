@@ -9,9 +9,9 @@ import Consul from 'consul';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../harness/cluster.ts';
-import { consulProgram, end } from './real-consul.ts';
 import { call } from '../harness/rest.ts';
 import { toolPath } from '../harness/tools.ts';
+import { consulProgram, end } from './real-consul.ts';
 
 const [traefik, prometheus] = [toolPath('traefik'), toolPath('prometheus')];
 

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sortedJson } from '../../src/model/validation/json-values.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
+import { call, type RestAnswer } from '../harness/rest.ts';
 import { isLongRun } from '../long-run.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
-import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 import { type ConsulCall, randomCall, serviceIds, type Targets } from './consul-calls.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
-import { call, type RestAnswer } from '../harness/rest.ts';
 
 /** `CONSUL_SEEDS=100` searches for longer. */
 const seeds = Array.from({ length: Number(process.env.CONSUL_SEEDS ?? (isLongRun ? 4 : 2)) }, (_, seed) => seed);

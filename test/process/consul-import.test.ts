@@ -3,9 +3,9 @@ import { createServer } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { run } from '../cli/command-line.ts';
 import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
-import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 import { call } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 
 const token = 'a-token-of-consul';
 

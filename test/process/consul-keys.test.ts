@@ -2,11 +2,11 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { sendRaw, transactionOf } from '../api/consul/key-requests.ts';
+import { Cluster, patientRequests } from '../harness/cluster.ts';
+import { waitFor } from '../harness/wait-for.ts';
 import { isLongRun } from '../long-run.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
-import { Cluster, patientRequests } from '../harness/cluster.ts';
 import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
-import { waitFor } from '../harness/wait-for.ts';
 
 /** Each store counts its own indexes, so a request has this number in place of the current index of its key. */
 const current = '987654321';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Cluster, patientRequests } from '../harness/cluster.ts';
-import { consulProgram } from './real-consul.ts';
 import { call } from '../harness/rest.ts';
+import { consulProgram } from './real-consul.ts';
 
 describe.skipIf(!consulProgram)('consul lock in a cluster of three members', () => {
   let cluster: Cluster;

@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import type { InstanceRecord } from '../../src/model/records.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { run } from '../cli/command-line.ts';
-import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 import { call } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
 
 const master = 'a-token-of-consul';
 const soon = { timeout: 20_000, interval: 20 };

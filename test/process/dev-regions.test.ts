@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { fastProgram, freePorts } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { call } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
 
 function isRunning(processId: number): boolean {
   try {

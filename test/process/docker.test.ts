@@ -1,11 +1,11 @@
 import { afterAll, expect, onTestFinished, type TestContext, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import { ComposeCluster } from '../harness/docker.ts';
 import { run } from '../harness/docker-commands.ts';
 import { findDockerHost } from '../harness/docker-host.ts';
-import { HeartbeatingService } from './heartbeats.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { ComposeCluster } from './docker.ts';
+import { HeartbeatingService } from './heartbeats.ts';
 
 let cluster: ComposeCluster | undefined;
 afterAll(endCluster);

@@ -2,8 +2,8 @@ import { rmSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
-import { Link } from '../harness/link.ts';
 import { Cluster } from '../harness/cluster.ts';
+import { Link } from '../harness/link.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 

@@ -10,10 +10,10 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ManifestGrpcClient } from '../../src/client/grpc/index.ts';
 import { Cluster, fastProgram } from '../harness/cluster.ts';
-import { linkPackages } from './linked-packages.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { linkPackages } from './linked-packages.ts';
 
 const run = promisify(execFile);
 const saved = (name: string) => readFileSync(join(projectDirectory, 'test/process/first-release', name), 'utf8');

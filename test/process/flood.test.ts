@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { Agent, request } from 'undici';
 import { afterEach, expect, test } from 'vitest';
 import { type Cluster, startCluster } from '../harness/cluster.ts';
-import { HeartbeatingService } from './heartbeats.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { HeartbeatingService } from './heartbeats.ts';
 
 let cluster: Cluster | undefined;
 

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { newToken } from '../../src/api/access/secrets.ts';
-import { temporaryDirectory } from '../server/security/secured.ts';
 import { fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { temporaryDirectory } from '../server/security/secured.ts';
 
 test('DNS and other settings survive a join on the same machine, a restore and a recovery', async () => {
   const directory = temporaryDirectory();

@@ -11,11 +11,11 @@ import { parseAllDocuments } from 'yaml';
 import { units } from '../../scripts/release/linux/tree.ts';
 import { readBackup } from '../../src/member/backup/backup-files.ts';
 import { Cluster, fastProgram, freePorts } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from '../harness/python.ts';
-import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
+import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 
 const read = (page: string) => readFileSync(join(projectDirectory, 'docs', page), 'utf8');
 

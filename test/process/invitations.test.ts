@@ -15,8 +15,8 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../src/model/service.ts';
 import { run as runCommand } from '../cli/command-line.ts';
-import { v8Flags } from '../harness/v8-flags.ts';
 import { fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
+import { v8Flags } from '../harness/v8-flags.ts';
 import { waitFor } from '../harness/wait-for.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'manifest-invitations-'));

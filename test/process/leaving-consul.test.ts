@@ -10,8 +10,8 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { run } from '../cli/command-line.ts';
 import { Cluster, fastProgram, patientRequests } from '../harness/cluster.ts';
 import { projectDirectory } from '../harness/python.ts';
-import { consulProgram } from './real-consul.ts';
 import { toolPath } from '../harness/tools.ts';
+import { consulProgram } from './real-consul.ts';
 
 /** The script has ports at fixed distances. These are below the ranges of `freePorts` and of the tutorial's test. */
 const basePort = 10_000 + (process.pid % 10) * 200;

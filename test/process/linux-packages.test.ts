@@ -13,8 +13,8 @@ import { ownRuntime } from '../../scripts/release/linux/runtime.ts';
 import { writeInto } from '../../scripts/release/linux/tree.ts';
 import { DebianRoot, whyNoDebianRoot } from '../harness/debian-root.ts';
 import { projectDirectory } from '../harness/python.ts';
-import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 
 const obstacle = whyNoDebianRoot();
 if (obstacle && process.env.TEST_TOOLS_REQUIRED) throw new Error(obstacle);

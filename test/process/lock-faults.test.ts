@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import { ChaosCluster } from '../chaos/chaos-cluster.ts';
-import { inOrder, LockedWriters } from './locked-writers.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { inOrder, LockedWriters } from './locked-writers.ts';
 
 let cluster: ChaosCluster;
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cluster, fastProgram } from '../harness/cluster.ts';
-import { linkPackages } from './linked-packages.ts';
 import { projectDirectory, runPython } from '../harness/python.ts';
+import { linkPackages } from './linked-packages.ts';
 
 const page = readFileSync(join(projectDirectory, 'docs/locks.md'), 'utf8');
 

@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { clusterSecret, fastProgram, patientRequests } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
 
 const documentation = readFileSync(join(projectDirectory, 'docs/members.md'), 'utf8');
 

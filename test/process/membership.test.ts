@@ -2,10 +2,17 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type Cluster, clusterSecret, fastProgram, freePorts, patientRequests, startCluster } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
+import {
+  type Cluster,
+  clusterSecret,
+  fastProgram,
+  freePorts,
+  patientRequests,
+  startCluster,
+} from '../harness/cluster.ts';
 import { call } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
 
 let cluster: Cluster;
 

@@ -1,11 +1,11 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { type Expected, type Scenario, unpackOldData } from '../migration/old-data.ts';
 import { Cluster, patientRequests } from '../harness/cluster.ts';
 import { contentOf } from '../harness/released-data.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { type Expected, type Scenario, unpackOldData } from '../migration/old-data.ts';
 
 /** With the options of the old release, which had no cluster secret. */
 async function clusterWith(scenario: Scenario): Promise<readonly [Cluster, Expected]> {

@@ -3,8 +3,8 @@ import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { hostedPath } from '../../src/model/nodes/hosted.ts';
 import { type HttpAnswer, type HttpRequest, send } from '../api/http.ts';
 import { Documented } from '../api/rest/documented.ts';
-import { openEvents } from '../harness/event-source.ts';
 import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';
+import { openEvents } from '../harness/event-source.ts';
 import { registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 

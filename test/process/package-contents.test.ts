@@ -6,8 +6,8 @@ import { isBuiltin } from 'node:module';
 import { join, posix } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { expectWholePackage } from './package-files.ts';
 import { projectDirectory } from '../harness/python.ts';
+import { expectWholePackage } from './package-files.ts';
 
 const read = (path: string): string => readFileSync(join(projectDirectory, path), 'utf8');
 

@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packNpmPackages } from '../../scripts/release/artifacts.ts';
-import { v8Flags } from '../harness/v8-flags.ts';
 import { freePorts } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { npmEnvironment } from '../harness/npm-environment.ts';
-import { expectWholePackage, filesBelow } from './package-files.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { call } from '../harness/rest.ts';
+import { v8Flags } from '../harness/v8-flags.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
+import { expectWholePackage, filesBelow } from './package-files.ts';
 
 const run = promisify(execFile);
 const from = (path: string) => join(projectDirectory, path);

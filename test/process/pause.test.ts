@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Cluster, startCluster } from '../harness/cluster.ts';
-import { HeartbeatingService } from './heartbeats.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { HeartbeatingService } from './heartbeats.ts';
 
 /** Lease times a tenth of the defaults: a pause of 9 s is as long as one of 90 s. Busy machines need more than a second. */
 const unhealthyAfterMs = 3_000;

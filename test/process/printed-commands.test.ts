@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { shellWord } from '../../src/base/text/shell-word.ts';
 import type { ClusterStatus } from '../../src/model/service.ts';
-import { v8Flags } from '../harness/v8-flags.ts';
 import { fastProgram, freePorts } from '../harness/cluster.ts';
+import { v8Flags } from '../harness/v8-flags.ts';
 
 const patiently = { timeout: 60_000, interval: 100 };
 const token = 'a-token-that-only-tests-know';

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { restoreBackup } from '../../src/member/backup/backup-files.ts';
 import { DataCopy, flipByte } from '../chaos/faults/data-copy.ts';
-import { SimulatedRandom } from '../simulation/random.ts';
 import { type Cluster, startCluster } from '../harness/cluster.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { SimulatedRandom } from '../simulation/random.ts';
 
 let cluster: Cluster | undefined;
 const mounts: string[] = [];

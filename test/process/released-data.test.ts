@@ -5,17 +5,17 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../src/client/index.ts';
-import type { HistoryPage } from '../../src/model/history.ts';
 import { restoreBackup } from '../../src/member/backup/backup-files.ts';
+import type { HistoryPage } from '../../src/model/history.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../harness/cluster.ts';
 import { runPython } from '../harness/python.ts';
 import { contentOf, currentArchive, releasedData } from '../harness/released-data.ts';
 import { type LevelNineContent, levelNineContentOf } from '../harness/released-level-9.ts';
-import { expectExternalNodes, expectInvitations } from '../harness/released-level-11.ts';
-import { buildRelease, firstCommitWithChecks, releasedCommits } from './released-programs.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
+import { buildRelease, firstCommitWithChecks, releasedCommits } from './released-programs.ts';
 
 const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
 

@@ -5,9 +5,9 @@ import { afterEach, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { clientOptions, peerTls } from '../../src/transport/tls/peer-tls.ts';
 import { type Cluster, clusterSecret, startCluster } from '../harness/cluster.ts';
-import { HeartbeatingService } from './heartbeats.ts';
 import { call } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { HeartbeatingService } from './heartbeats.ts';
 
 let cluster: Cluster | undefined;
 afterEach(() => cluster?.stop());

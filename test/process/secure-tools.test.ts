@@ -6,11 +6,11 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { Cluster, clusterSecret, fastProgram, freePorts } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { call } from '../harness/rest.ts';
 import { toolPath } from '../harness/tools.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
 
 /** Other people's programs with a `--secure` member, its CA and a token. */
 

@@ -10,10 +10,10 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { clientAuthorities } from '../../src/transport/tls/client-certificates.ts';
-import { adminToken, ask, ca as caOfTests, instanceOf, temporaryDirectory } from '../server/security/secured.ts';
 import { Cluster, clusterSecret, fastProgram, freePorts, patientRequests } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { adminToken, ask, ca as caOfTests, instanceOf, temporaryDirectory } from '../server/security/secured.ts';
+import { noInstallation } from './no-installation.ts';
 
 const until = (what: string, look: () => Promise<unknown> | unknown) =>
   waitFor(async () => ((await look()) ? true : undefined), { timeoutMs: 60_000, everyMs: 100, what });

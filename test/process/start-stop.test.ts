@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { fastProgram, freePorts } from '../harness/cluster.ts';
-import { noInstallation } from './no-installation.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { noInstallation } from './no-installation.ts';
 
 let directory = '';
 const undo: (() => unknown)[] = [];

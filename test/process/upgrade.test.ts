@@ -7,10 +7,10 @@ import { version } from '../../src/base/runtime/version.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, clusterSecret } from '../harness/cluster.ts';
-import { buildNextRelease, nextVersion } from './next-release.ts';
 import { runPython } from '../harness/python.ts';
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { buildNextRelease, nextVersion } from './next-release.ts';
 
 /** Registers ten instances again and again. Each acknowledged version must still be there a round later. */
 async function load(client: ManifestClient, signal: AbortSignal): Promise<void> {

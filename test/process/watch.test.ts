@@ -2,8 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import { openEvents, type SentEvent } from '../harness/event-source.ts';
 import { Cluster } from '../harness/cluster.ts';
+import { openEvents, type SentEvent } from '../harness/event-source.ts';
 import { call, registration } from '../harness/rest.ts';
 
 let cluster: Cluster | undefined;

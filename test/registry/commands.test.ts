@@ -12,9 +12,9 @@ import {
 } from '../../src/registry/commands.ts';
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import type { Complete } from '../fields/samples.ts';
+import { captureOf, hashOf, MachineDriver, registration, stateOf } from '../harness/machine-driver.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 import { sessionRequest } from './locks/lock-commands.ts';
-import { captureOf, hashOf, MachineDriver, registration, stateOf } from '../harness/machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { isLongRun } from '../long-run.ts';
 import { bytesOf, captureOf, hashOf, stateOf, throughSnapshot } from '../harness/machine-driver.ts';
+import { isLongRun } from '../long-run.ts';
 import { RandomLog } from './random-commands.ts';
 
 /** Small, so that thousands of commands make the memories forget again and again. */

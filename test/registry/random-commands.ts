@@ -11,9 +11,9 @@ import { withoutBoundary } from '../../src/registry/environment-boundary.ts';
 import { latestLevel, runsLevel } from '../../src/registry/levels.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { sample } from '../fields/samples.ts';
+import { captureOf, entry } from '../harness/machine-driver.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 import { claimIdOf, sessionRequest } from './locks/lock-commands.ts';
-import { captureOf, entry } from '../harness/machine-driver.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
 
 const names = ['billing', 'orders', 'users', 'billing-archive', '0'] as const;

@@ -1,4 +1,4 @@
-import type { Environment } from '../../src/client/calls/facilities.ts';
+import type { Facilities } from '../../src/client/calls/facilities.ts';
 import type { ServiceView } from '../../src/client/discovery/service-view.ts';
 import { ManifestClient } from '../../src/client/manifest-client.ts';
 import type { KeptRegistration } from '../../src/client/registration/kept-registration.ts';
@@ -28,7 +28,7 @@ export class ClientHours {
   readonly #world = new SimulatedWorld(null);
   readonly #random: SimulatedRandom;
   readonly #scenario: Scenario;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #kept: KeptRegistration[] = [];
   readonly #views = new Map<string, ServiceView>();
   /** What a client knows that applies the events of a watch by itself. */
@@ -68,7 +68,7 @@ export class ClientHours {
       },
     };
     this.#cluster = this.#found();
-    this.#environment = {
+    this.#facilities = {
       monotonicMs: () => this.#world.nowMs,
       after: (delayMs, callback) => this.#world.after(delayMs, callback),
       random: () => this.#random.between(0, 1),
@@ -100,7 +100,7 @@ export class ClientHours {
 
   #client(): ManifestClient {
     const transport = new SimulatedTransport(this.#world, (id) => this.#cluster.machine(id));
-    return new ManifestClient(transport, ['a'], { environment: this.#environment });
+    return new ManifestClient(transport, ['a'], { environment: this.#facilities });
   }
 
   async #begin(): Promise<void> {

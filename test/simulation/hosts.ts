@@ -1,12 +1,12 @@
 import { pino } from 'pino';
 import { Backlog } from '../../src/base/runtime/backlog.ts';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
+import { type BackupFile, readBackupFile, restoreInto } from '../../src/member/backup/backup-files.ts';
+import { Member } from '../../src/member/member.ts';
 import type { Probes } from '../../src/model/checks/probes.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import type { MemberRole } from '../../src/model/member-role.ts';
 import type { Registration } from '../../src/model/records.ts';
-import { type BackupFile, readBackupFile, restoreInto } from '../../src/member/backup/backup-files.ts';
-import { Member } from '../../src/member/member.ts';
 import { CaptureDecoder, type RegistryCapture } from '../../src/registry/snapshot.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';

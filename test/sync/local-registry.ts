@@ -1,5 +1,5 @@
 import { vi } from 'vitest';
-import type { Environment } from '../../src/client/calls/facilities.ts';
+import type { Facilities } from '../../src/client/calls/facilities.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
 import type { SourceChange, SourceInstance, SourceRecord } from '../../src/model/sources/sources.ts';
 import type { HolderCalls } from '../../src/sync/holder/source-holder.ts';
@@ -7,7 +7,7 @@ import type { HolderCalls } from '../../src/sync/holder/source-holder.ts';
 export const pass = (ms = 100) => vi.advanceTimersByTimeAsync(ms);
 
 /** The time of the fake timers. */
-export const environment: Environment = {
+export const facilities: Facilities = {
   monotonicMs: () => Date.now(),
   random: Math.random,
   after(delayMs, callback) {
@@ -25,7 +25,7 @@ export function localRegistry() {
   const refusing = new Set<string>();
   const source: { -readonly [Field in keyof SourceRecord]?: SourceRecord[Field] } = { takeover_after: 15 };
   const local: HolderCalls = {
-    environment,
+    facilities,
     list: async () => read({ instances: [...copies.values()] as unknown as InstanceRecord[], total: 0, next: null }),
     sources: {
       open: async () => ({ lease_id: source.holder ? undefined : 1, source: source as SourceRecord }),

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { sleep } from '../../src/client/calls/facilities.ts';
 import { OriginError } from '../../src/sync/origin-error.ts';
 import { Readings } from '../../src/sync/readings.ts';
-import { environment, pass } from './local-registry.ts';
+import { facilities, pass } from './local-registry.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -12,14 +12,14 @@ async function pausesOf(random: number, lastingMs: readonly number[]): Promise<n
   const stopping = new AbortController();
   onTestFinished(() => stopping.abort());
   const log = { info: vi.fn(), warn: vi.fn() };
-  const reading = new Readings({ ...environment, random: () => random }, log, { problemOf: () => 'down' }).add();
+  const reading = new Readings({ ...facilities, random: () => random }, log, { problemOf: () => 'down' }).add();
   const pauses: number[] = [];
   let failedMs: number | undefined;
   const attempt = async () => {
     if (failedMs !== undefined) pauses.push(Date.now() - failedMs);
     if (pauses.length === lastingMs.length) return stopping.abort();
     reading.succeeded();
-    await sleep(environment, lastingMs[pauses.length] ?? 0);
+    await sleep(facilities, lastingMs[pauses.length] ?? 0);
     failedMs = Date.now();
     throw new OriginError('down', 'unavailable');
   };

@@ -11,7 +11,7 @@ import type { Origin } from '../../src/sync/origin.ts';
 import { OriginError } from '../../src/sync/origin-error.ts';
 import { RegionFollower } from '../../src/sync/regions/region-follower.ts';
 import { pod, service, slice } from './kubernetes/objects.ts';
-import { environment } from './local-registry.ts';
+import { facilities } from './local-registry.ts';
 import { Region } from './regions/scripted-region.ts';
 
 /** With `incomplete`, the system responds, but fails before it has delivered its whole state. */
@@ -37,7 +37,7 @@ class Changed {
   }
 
   next(signal: AbortSignal | undefined): Promise<void> {
-    return sleep(environment, 60_000, AbortSignal.any([this.#controller.signal, ...(signal ? [signal] : [])]));
+    return sleep(facilities, 60_000, AbortSignal.any([this.#controller.signal, ...(signal ? [signal] : [])]));
   }
 }
 

@@ -13,8 +13,8 @@ import type { ChangeSourceCommand } from '../../src/model/sources/source-command
 import { sourcePutOf } from '../../src/model/sources/source-puts.ts';
 import { defaultSourceTimes } from '../../src/model/sources/sources.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
-import { registration } from '../harness/machine-driver.ts';
 import { Incidents } from '../harness/incidents.ts';
+import { registration } from '../harness/machine-driver.ts';
 
 const services = ['db', 'api', 'web', 'mail', 'abroad'];
 

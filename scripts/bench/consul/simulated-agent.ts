@@ -13,7 +13,7 @@ import { MemberCalls } from '../../../src/agent/services/member-calls.ts';
 import { Problems } from '../../../src/agent/services/problems.ts';
 import { nodeSlot, Registrar, resendMs } from '../../../src/agent/services/registrar.ts';
 import { version } from '../../../src/base/runtime/version.ts';
-import { systemEnvironment as environment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities as facilities } from '../../../src/client/calls/facilities.ts';
 import type { HostedInstance } from '../../../src/model/nodes/hosted.ts';
 import type { HostNode } from '../../../src/model/nodes/nodes.ts';
 import { addressOfMachine } from '../load/connections.ts';
@@ -54,8 +54,8 @@ export class SimulatedAgent {
     const noToken = () => undefined;
     const node = nodeOf(number);
     this.#instances = instancesOf(number, node);
-    this.#pool = new MemberPool({ urls, token: noToken, environment, log });
-    this.#failover = new Failover(this.#pool, environment);
+    this.#pool = new MemberPool({ urls, token: noToken, facilities, log });
+    this.#failover = new Failover(this.#pool, facilities);
     const link = ownLink(this.#failover, noToken);
     const call: MemberLink['call'] = (request) => {
       const [sentMs, response] = [performance.now(), link.call(request)];
@@ -65,7 +65,7 @@ export class SimulatedAgent {
       );
       return response;
     };
-    this.#registrar = new Registrar(new MemberCalls({ call }, environment), environment, new Problems(log), {
+    this.#registrar = new Registrar(new MemberCalls({ call }, facilities), facilities, new Problems(log), {
       node: () => node,
       instanceOf: (key) => this.#instances.get(key) ?? null,
       hasAddress: () => true,

@@ -1,9 +1,9 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { backUpDirectory, readBackupFile, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
 import type { Instance } from '../../../src/model/machine.ts';
 import { registrationFromJson, written } from '../../../src/model/stored/logged-registration.ts';
-import { backUpDirectory, readBackupFile, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../../src/registry/snapshot.ts';
 import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
 import { fillText } from '../load/template.ts';

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
@@ -21,7 +21,7 @@ const inspectionMs = 500;
 const changes = /^(create|start|restart|stop|die|died|pause|unpause|rename|destroy|remove|health_status)\b/;
 
 export interface ContainerParts {
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly services: ContainerServices;
   readonly stopped: AbortSignal;
   hidesStops(): boolean;
@@ -67,7 +67,7 @@ export class FollowedContainer {
 
   take(event: EngineEvent): void {
     const { Action: action = '', Actor } = event;
-    const nowMs = this.#parts.environment.monotonicMs();
+    const nowMs = this.#parts.facilities.monotonicMs();
     const signal = Actor?.Attributes?.signal;
     if (action === 'kill' && signal && signalName(signal) === this.#stopSignal) this.#beginStop(nowMs);
     else if (action === 'oom') this.#run.lackedMemoryAtMs = nowMs;
@@ -159,7 +159,7 @@ export class FollowedContainer {
   #reason(state?: ContainerState): string {
     const { exitCode, askedToStopAtMs, lackedMemoryAtMs } = this.#run;
     const isWithin = (atMs: number | undefined, durationMs: number) =>
-      atMs !== undefined && this.#parts.environment.monotonicMs() - atMs < durationMs;
+      atMs !== undefined && this.#parts.facilities.monotonicMs() - atMs < durationMs;
     const wasAskedToStop = isWithin(askedToStopAtMs, this.#stopMs);
     const lackedMemory = isWithin(lackedMemoryAtMs, memoryMs);
     const hidesStops = this.#parts.hidesStops();
@@ -168,6 +168,6 @@ export class FollowedContainer {
 
   #after(delayMs: number, callback: () => void): void {
     this.#cancelTimer();
-    this.#cancelTimer = this.#parts.environment.after(delayMs, callback);
+    this.#cancelTimer = this.#parts.facilities.after(delayMs, callback);
   }
 }

@@ -1,7 +1,7 @@
 /** The follower keeps the services of a host equal to its containers. It subscribes to the events first, and then lists. */
 
 import { errorText } from '../../base/text/error-text.ts';
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import type { Probe } from '../services/check-runner.ts';
 import type { HostParts } from '../services/host.ts';
 import { untilAborted } from '../services/member-calls.ts';
@@ -47,7 +47,7 @@ export class Follower {
   readonly #engine: Engine;
   readonly #host: ContainerHost;
   readonly #readsVariables: boolean;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #probe: Probe;
   readonly #stopped: AbortSignal;
   readonly #services: ContainerServices;
@@ -63,13 +63,13 @@ export class Follower {
   /** It is aborted to compare the list before its time. */
   #pause = new AbortController();
 
-  constructor(options: ContainerOptions, host: ContainerHost, parts: Pick<HostParts, 'environment' | 'log' | 'probe'>) {
-    const { environment, log, probe } = parts;
+  constructor(options: ContainerOptions, host: ContainerHost, parts: Pick<HostParts, 'facilities' | 'log' | 'probe'>) {
+    const { facilities, log, probe } = parts;
     this.#probe = probe;
     this.#engine = options.engine;
     this.#host = host;
     this.#readsVariables = options.readsVariables ?? false;
-    this.#environment = environment;
+    this.#facilities = facilities;
     this.#stopped = host.stopped;
     this.#services = new ContainerServices(host, log, this.#readsVariables);
   }
@@ -88,7 +88,7 @@ export class Follower {
         if (!this.#subscription) await this.#subscribe().catch(() => {});
         await this.#compare();
         const pauseMs = this.#subscription ? compareSeconds * 1_000 : pollMs;
-        await sleep(this.#environment, pauseMs - retryMs, this.#pause.signal);
+        await sleep(this.#facilities, pauseMs - retryMs, this.#pause.signal);
       } catch (error) {
         if (this.#stopped.aborted) return;
         // The connection of the events may be dead without having been closed.
@@ -96,19 +96,19 @@ export class Follower {
         this.#subscription = undefined;
         this.#failure = errorText(error);
       }
-      await sleep(this.#environment, retryMs, this.#stopped);
+      await sleep(this.#facilities, retryMs, this.#stopped);
     }
   }
 
   async #expectList(): Promise<void> {
     this.#expectation = new AbortController();
     const { signal } = this.#expectation;
-    await sleep(this.#environment, silenceMs, signal);
+    await sleep(this.#facilities, silenceMs, signal);
     while (!signal.aborted) {
       this.#inspectedAs.clear();
       this.#services.noteSilence(this.#failure ?? `It has sent no list for ${silenceMs / 1_000} s.`);
       await this.#services.probeDoubted(this.#probe, signal);
-      await sleep(this.#environment, probeMs, signal);
+      await sleep(this.#facilities, probeMs, signal);
     }
   }
 
@@ -191,7 +191,7 @@ export class Follower {
     const container =
       this.#followed.get(id) ??
       new FollowedContainer(id, {
-        environment: this.#environment,
+        facilities: this.#facilities,
         services: this.#services,
         stopped: this.#stopped,
         inspect: (each) => this.#inspect(each),
@@ -218,7 +218,7 @@ export class Follower {
   async #ask<T>(send: (signal: AbortSignal) => Promise<T>, request = new AbortController()): Promise<T> {
     this.#stopped.throwIfAborted();
     const response = send(request.signal);
-    const cancel = this.#environment.after(patienceMs, () => request.abort());
+    const cancel = this.#facilities.after(patienceMs, () => request.abort());
     this.#requests.add(request);
     await untilAborted(response, request.signal);
     this.#requests.delete(request);

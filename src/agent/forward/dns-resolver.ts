@@ -4,7 +4,7 @@ import { reversedAddress } from '../../api/dns/reverse.ts';
 import { LogLimit } from '../../base/runtime/log-limit.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentConfig } from '../config/agent-config.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
@@ -21,7 +21,7 @@ export interface DnsResolverOptions {
   readonly pool: MemberPool;
   readonly failover: Failover;
   readonly memory: AnswerMemory;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly log: AgentLog;
   readonly defaultToken: () => string | undefined;
   /** Returns the current settings, which a reload can change. */
@@ -124,7 +124,7 @@ export class DnsResolver {
     if (recursors.length === 0) return 'REFUSED';
     if (this.#recursions >= maxRecursions) return 'SERVFAIL';
     this.#recursions++;
-    const response = await recurse(recursors, packet, isTcp, this.#options.environment).finally(
+    const response = await recurse(recursors, packet, isTcp, this.#options.facilities).finally(
       () => this.#recursions--,
     );
     return response ?? 'SERVFAIL';
@@ -136,13 +136,13 @@ export class DnsResolver {
     plain: Buffer,
     kind: 'usual' | 'passing' | 'reverse',
   ): Promise<Buffer | ResponseCode> {
-    const { failover, memory, pool, environment, defaultToken, settings } = this.#options;
+    const { failover, memory, pool, facilities, defaultToken, settings } = this.#options;
     const target = `${dnsQueryPath}?dns=${plain.toString('base64url')}${kind === 'passing' ? '&passing=true' : ''}`;
     const question = query.labels.some(namesLeader) ? null : questionOf(target, undefined);
     const isKnown = question !== null && memory.recall(question) !== undefined;
     const hasFallback = isKnown || (kind === 'reverse' && settings().recursors.length > 0);
     const shortMs = pool.hasWorking ? limitMs.remembered : limitMs.duringOutage;
-    const ending = new Ending([], hasFallback ? shortMs : limitMs.unknown, environment);
+    const ending = new Ending([], hasFallback ? shortMs : limitMs.unknown, facilities);
     let reply: Reply;
     try {
       const served = await failover.send({
@@ -168,7 +168,7 @@ export class DnsResolver {
     } catch (error) {
       const recalled = error instanceof Outage && question && memory.recallInOutage(question);
       if (!recalled) throw error;
-      return rotated(recalled.body, query.type, environment.random());
+      return rotated(recalled.body, query.type, facilities.random());
     } finally {
       ending.release();
     }

@@ -1,7 +1,7 @@
 import { outageHeader } from '../../api/access/agent-protocol.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { NoMemberError } from '../member-link.ts';
 import { Lane } from './lane.ts';
 import { type LaneName, laneSizes } from './limits.ts';
@@ -53,28 +53,28 @@ const pauseMs = { first: 100, longest: 2_000 };
 export class Failover {
   readonly cuts: OwnCuts;
   readonly #pool: MemberPool;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #lanes = new Map<LaneName, Lane>();
   readonly #closing = new AbortController();
 
-  constructor(pool: MemberPool, environment: Environment) {
-    this.cuts = new OwnCuts(environment);
+  constructor(pool: MemberPool, facilities: Facilities) {
+    this.cuts = new OwnCuts(facilities);
     this.#pool = pool;
-    this.#environment = environment;
+    this.#facilities = facilities;
   }
 
   /** @throws Outage, also if the signal is aborted */
   async send(plan: Plan): Promise<Served> {
     const reasons = new Map<PoolMember, string>();
     let mayHaveHappened = false;
-    let failingSinceMs = this.#environment.monotonicMs();
+    let failingSinceMs = this.#facilities.monotonicMs();
     const isEnded = () => plan.signal?.aborted || this.#closing.signal.aborted;
     for (let round = 0; !isEnded(); round++) {
       const asked = new Set<PoolMember>();
       let refusal: Served | undefined;
       for (let known = this.#pool.next(asked); known && !isEnded(); known = this.#pool.next(asked)) {
         asked.add(known);
-        const sentAtMs = this.#environment.monotonicMs();
+        const sentAtMs = this.#facilities.monotonicMs();
         const limitMs = plan.attemptMs({ round, isLast: asked.size >= this.#pool.count });
         const outcome = await this.#attempt(known, plan, limitMs);
         if (ownLanes.has(plan.lane)) this.cuts.note(!(outcome instanceof ConnectionError));
@@ -84,14 +84,14 @@ export class Failover {
         } else if (plan.isRepeatable && isWorthAnother(outcome, plan)) refusal = outcome;
         else return outcome;
         if (mayHaveHappened && !plan.isRepeatable) throw new Outage(reasons.values(), true);
-        const nowMs = this.#environment.monotonicMs();
+        const nowMs = this.#facilities.monotonicMs();
         if (plan.lane === 'blocking' && nowMs - sentAtMs > establishedMs) [failingSinceMs, round] = [nowMs, 0];
       }
       if (refusal) return refusal;
       // The pause is random, so that the agents of all hosts do not return to the members at once.
-      const delayMs = Math.min(pauseMs.longest, pauseMs.first * 2 ** round) * (0.5 + this.#environment.random() / 2);
-      if (this.#environment.monotonicMs() + delayMs - failingSinceMs >= plan.patienceMs) break;
-      await sleep(this.#environment, delayMs, plan.signal);
+      const delayMs = Math.min(pauseMs.longest, pauseMs.first * 2 ** round) * (0.5 + this.#facilities.random() / 2);
+      if (this.#facilities.monotonicMs() + delayMs - failingSinceMs >= plan.patienceMs) break;
+      await sleep(this.#facilities, delayMs, plan.signal);
     }
     throw new Outage(reasons.values(), mayHaveHappened);
   }
@@ -115,11 +115,11 @@ export class Failover {
       stopObserving();
       ending.release();
     };
-    const sentAtMs = this.#environment.monotonicMs();
+    const sentAtMs = this.#facilities.monotonicMs();
     let cancelTimer = () => {};
     try {
       const reply = await this.#laneOf(plan.lane).run(ending.signal, async () => {
-        cancelTimer = this.#environment.after(limitMs, () => {
+        cancelTimer = this.#facilities.after(limitMs, () => {
           pool.suspect(known);
           leaving.abort(new Error(`no response within ${Math.round(limitMs)} ms`));
         });

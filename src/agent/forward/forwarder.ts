@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { forwardingNodeHeader, lentTokenHeader } from '../../api/access/agent-protocol.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { type AnswerMemory, memoryLimits } from '../memory/answer-memory.ts';
@@ -33,7 +33,7 @@ export interface ForwarderOptions {
   readonly pool: MemberPool;
   readonly failover: Failover;
   readonly memory: AnswerMemory;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly nodeName: string;
   /** Returns the token for requests that have none. */
   readonly defaultToken: () => string | undefined;
@@ -58,7 +58,7 @@ export class Forwarder {
 
   constructor(options: ForwarderOptions) {
     this.#options = options;
-    this.#guard = new LockGuard(options.pool, options.environment);
+    this.#guard = new LockGuard(options.pool, options.facilities);
   }
 
   /** @throws RegistryError `service_unavailable` or `outcome_unknown` */
@@ -77,10 +77,10 @@ export class Forwarder {
   }
 
   #planOf({ method, target, kind, headers, body, token, isFromOwnPage, signal }: HostRequest): Plan {
-    const { environment, defaultToken, nodeName } = this.#options;
+    const { facilities, defaultToken, nodeName } = this.#options;
     const { path, isRead, isForKeys, waitMs, lane } = kind;
-    const beganMs = environment.monotonicMs();
-    const leftMs = (wholeMs: number) => Math.max(0, wholeMs - (environment.monotonicMs() - beganMs));
+    const beganMs = facilities.monotonicMs();
+    const leftMs = (wholeMs: number) => Math.max(0, wholeMs - (facilities.monotonicMs() - beganMs));
     const located = kind.query.get('near') === '_agent' ? withParameter(target, 'near', nodeName) : target;
     const named = kind.createsSession ? withParameter(target, hostedParameter, nodeName) : located;
     // With a key, the members carry out a write of keys only once, however often it is sent.
@@ -138,7 +138,7 @@ export class Forwarder {
   }
 
   async #readOrRecall(request: HostRequest, question: Question): Promise<Reply> {
-    const { failover, memory, pool, environment } = this.#options;
+    const { failover, memory, pool, facilities } = this.#options;
     const { waitMs, query } = request.kind;
     const usual = this.#planOf(request);
     const plan: Plan = {
@@ -150,13 +150,13 @@ export class Forwarder {
         return { ...outgoing, headers, bufferBytes: memoryLimits.answerBytes };
       },
     };
-    const endsAtMs = environment.monotonicMs() + (waitMs ?? 0);
+    const endsAtMs = facilities.monotonicMs() + (waitMs ?? 0);
     for (;;) {
       const isKnown = memory.recall(question) !== undefined;
       const limitMs = pool.hasWorking ? beforeMemoryMs.usual : beforeMemoryMs.duringOutage;
-      const leftMs = Math.max(0, endsAtMs - environment.monotonicMs());
+      const leftMs = Math.max(0, endsAtMs - facilities.monotonicMs());
       // A member ends a blocking query up to a sixteenth of its wait late.
-      const ending = new Ending([request.signal], isKnown ? leftMs * 1.07 + limitMs : undefined, environment);
+      const ending = new Ending([request.signal], isKnown ? leftMs * 1.07 + limitMs : undefined, facilities);
       try {
         const patience = isKnown ? Math.min(leftMs, patienceMs) : patienceMs;
         const reply = await memory.learn(
@@ -179,11 +179,11 @@ export class Forwarder {
 
   /** Waits between two searches for a member. @returns false if the wait of the query is over */
   async #pause(endsAtMs: number, signal: AbortSignal): Promise<boolean> {
-    const { environment } = this.#options;
-    const leftMs = endsAtMs - environment.monotonicMs();
+    const { facilities } = this.#options;
+    const leftMs = endsAtMs - facilities.monotonicMs();
     if (leftMs <= 0) return false;
-    const delayMs = 1_000 * (1 + environment.random());
-    await sleep(environment, Math.min(leftMs, delayMs), signal);
+    const delayMs = 1_000 * (1 + facilities.random());
+    await sleep(facilities, Math.min(leftMs, delayMs), signal);
     return delayMs < leftMs;
   }
 }

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { lockReadsFailSeconds } from '../../model/nodes/node-times.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
 
@@ -29,43 +29,43 @@ export interface GuardedRead {
  */
 export class LockGuard {
   readonly #pool: Pick<MemberPool, 'confirm' | 'confirmedAtMs'>;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   #reads = 0;
   #lastEndMs = Number.NEGATIVE_INFINITY;
   /** No probes run while nobody reads, so the time before this one does not count. */
   #guardsSinceMs = 0;
 
-  constructor(pool: Pick<MemberPool, 'confirm' | 'confirmedAtMs'>, environment: Environment) {
+  constructor(pool: Pick<MemberPool, 'confirm' | 'confirmedAtMs'>, facilities: Facilities) {
     this.#pool = pool;
-    this.#environment = environment;
+    this.#facilities = facilities;
   }
 
   /** Probes are frequent once a confirmation is overdue, so that the end of an election is noticed at once. */
   readonly probeEveryMs = (): number => (this.#silentMs() > calmProbeMs + 2 * probeTickMs ? probeTickMs : calmProbeMs);
 
   begin(): GuardedRead {
-    const environment = this.#environment;
-    const beganMs = environment.monotonicMs();
+    const facilities = this.#facilities;
+    const beganMs = facilities.monotonicMs();
     if (this.#reads++ === 0 && beganMs - this.#lastEndMs > gapMs) this.#guardsSinceMs = beganMs;
     const failing = new AbortController();
     const check = () => {
       const leftMs = unconfirmedMs - this.#silentMs();
-      if (leftMs > 0) cancel = environment.after(leftMs, check);
+      if (leftMs > 0) cancel = facilities.after(leftMs, check);
       else failing.abort(new Error('no member with a leader is in reach'));
     };
-    let cancel = environment.after(leastMs, check);
+    let cancel = facilities.after(leastMs, check);
     return {
       signal: failing.signal,
       end: (isServed) => {
         cancel();
         this.#reads--;
-        this.#lastEndMs = environment.monotonicMs();
+        this.#lastEndMs = facilities.monotonicMs();
         if (isServed) this.#pool.confirm(beganMs);
       },
     };
   }
 
   #silentMs(): number {
-    return this.#environment.monotonicMs() - Math.max(this.#pool.confirmedAtMs, this.#guardsSinceMs);
+    return this.#facilities.monotonicMs() - Math.max(this.#pool.confirmedAtMs, this.#guardsSinceMs);
   }
 }

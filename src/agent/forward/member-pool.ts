@@ -1,6 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { CaSource, Transport } from '../../client/calls/member.ts';
 import { type FoundMembers, type KnownMember, Members } from '../../client/calls/members.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -25,7 +25,7 @@ export interface PoolOptions {
   readonly ca?: CaSource;
   /** Returns the token for the agent's own requests. */
   readonly token: () => string | undefined;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly log: AgentLog;
   /** Is called with the discovered members when a discovery has changed them. */
   readonly onFound?: (found: FoundMembers) => void;
@@ -57,7 +57,7 @@ class Observation {
  */
 export class MemberPool {
   readonly #members: Members<MemberConnection>;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #log: AgentLog;
   readonly #observations = new WeakMap<PoolMember, Observation>();
   readonly #onFound: PoolOptions['onFound'];
@@ -65,15 +65,15 @@ export class MemberPool {
   /** The latest time at which a member is known to have had a leader, and to have been in reach. */
   confirmedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor({ urls, ca, token, environment, log, onFound, connect }: PoolOptions) {
+  constructor({ urls, ca, token, facilities, log, onFound, connect }: PoolOptions) {
     const transport: Transport<MemberConnection> = {
-      connect: connect ?? ((address) => new MemberConnection(address, ca, environment)),
+      connect: connect ?? ((address) => new MemberConnection(address, ca, facilities)),
       addressOf: ({ rest_address }) => (URL.canParse(rest_address) ? rest_address : ''),
       isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
       isAsSafe: (address, discovered) => /^https:/i.test(discovered) || !/^https:/i.test(address),
     };
-    this.#members = new Members(transport, urls, discoverEveryMs, async () => token(), environment);
-    this.#environment = environment;
+    this.#members = new Members(transport, urls, discoverEveryMs, async () => token(), facilities);
+    this.#facilities = facilities;
     this.#log = log;
     this.#onFound = onFound;
   }
@@ -139,8 +139,8 @@ export class MemberPool {
     const observation = this.#of(known);
     const { waiters } = observation;
     const tick = () => {
-      observation.cancelTick = waiters.size > 0 ? this.#environment.after(probeTickMs, tick) : null;
-      const nowMs = this.#environment.monotonicMs();
+      observation.cancelTick = waiters.size > 0 ? this.#facilities.after(probeTickMs, tick) : null;
+      const nowMs = this.#facilities.monotonicMs();
       for (const [each, sinceMs] of waiters) {
         if (nowMs - Math.max(sinceMs, observation.probedAtMs) < each.probeEveryMs()) continue;
         this.#probe(known);
@@ -148,14 +148,14 @@ export class MemberPool {
         break;
       }
     };
-    waiters.set(waiter, this.#environment.monotonicMs());
-    if (!this.#isClosed) observation.cancelTick ??= this.#environment.after(probeTickMs, tick);
+    waiters.set(waiter, this.#facilities.monotonicMs());
+    if (!this.#isClosed) observation.cancelTick ??= this.#facilities.after(probeTickMs, tick);
     return () => waiters.delete(waiter);
   }
 
   #probe(known: PoolMember): void {
     const observation = this.#of(known);
-    const sentAtMs = this.#environment.monotonicMs();
+    const sentAtMs = this.#facilities.monotonicMs();
     if (this.#isClosed || observation.isProbed || sentAtMs - observation.probedAtMs < probeTickMs / 2) return;
     observation.isProbed = true;
     observation.probedAtMs = sentAtMs;

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
 
 /**
@@ -6,19 +6,19 @@ import { type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
  * because a member that is cut off together with the agent still serves them.
  */
 export class OwnCuts {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   #servedAtMs: number;
   #isFailing = false;
   #ended: OwnCut | null = null;
 
-  constructor(environment: Environment) {
-    this.#environment = environment;
-    this.#servedAtMs = environment.monotonicMs();
+  constructor(facilities: Facilities) {
+    this.#facilities = facilities;
+    this.#servedAtMs = facilities.monotonicMs();
   }
 
   /** The latest cut. If it still lasts, its end is the present. */
   get latest(): OwnCut | null {
-    const [fromMs, untilMs] = [this.#servedAtMs, this.#environment.monotonicMs()];
+    const [fromMs, untilMs] = [this.#servedAtMs, this.#facilities.monotonicMs()];
     return this.#isFailing && untilMs - fromMs >= shortestCutMs ? { fromMs, untilMs } : this.#ended;
   }
 
@@ -26,7 +26,7 @@ export class OwnCuts {
   note(isServed: boolean): void {
     if (isServed) {
       this.#ended = this.latest;
-      this.#servedAtMs = this.#environment.monotonicMs();
+      this.#servedAtMs = this.#facilities.monotonicMs();
     }
     this.#isFailing = !isServed;
   }

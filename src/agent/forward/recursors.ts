@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { connect, isIPv6 } from 'node:net';
 import { responseCodes } from '../../api/dns/packets.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { framed, isResponse, messagesIn, responseCodeOf } from './dns-messages.ts';
 
 export interface Recursor {
@@ -18,13 +18,13 @@ export async function recurse(
   recursors: readonly Recursor[],
   packet: Buffer,
   isTcp: boolean,
-  environment: Environment,
+  facilities: Facilities,
 ): Promise<Buffer | null> {
   // A random id on a new port makes a forged response hard to guess, whatever ids the caller uses.
   const query = Buffer.from(packet);
   query.writeUInt16BE(randomInt(0x10000));
   for (const recursor of recursors) {
-    const response = await ask(recursor, query, isTcp, environment);
+    const response = await ask(recursor, query, isTcp, facilities);
     const code = response && responseCodeOf(response);
     if (!response || (code !== responseCodes.NOERROR && code !== responseCodes.NXDOMAIN)) continue;
     packet.copy(response, 0, 0, 2);
@@ -33,7 +33,7 @@ export async function recurse(
   return null;
 }
 
-async function ask({ host, port }: Recursor, query: Buffer, isTcp: boolean, environment: Environment) {
+async function ask({ host, port }: Recursor, query: Buffer, isTcp: boolean, facilities: Facilities) {
   let close = () => {};
   let cancel = () => {};
   const response = await new Promise<Buffer | null>((resolve) => {
@@ -41,7 +41,7 @@ async function ask({ host, port }: Recursor, query: Buffer, isTcp: boolean, envi
     const receive = (message: Buffer) => {
       if (isResponse(message) && message.readUInt16BE() === query.readUInt16BE()) resolve(message);
     };
-    cancel = environment.after(timeoutMs, fail);
+    cancel = facilities.after(timeoutMs, fail);
     if (isTcp) {
       const socket = connect(port, host).on('error', fail);
       close = () => socket.destroy();

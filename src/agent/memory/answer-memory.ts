@@ -1,5 +1,5 @@
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { OwnCut } from '../../model/own-cut.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';
@@ -61,7 +61,7 @@ type MemberReply = Reply & { readonly member: Pick<MemberConnection, 'identity' 
 
 /** The last answer to each question, for the time in which no member gives one. */
 export class AnswerMemory {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #wallMs: () => number;
   readonly #log: Pick<AgentLog, 'warn'>;
   readonly #defaultToken: () => string | undefined;
@@ -79,14 +79,14 @@ export class AnswerMemory {
   unsaved: 'nothing' | 'answers' | 'questions' = 'nothing';
 
   constructor(
-    environment: Environment,
+    facilities: Facilities,
     wallMs: () => number,
     log: Pick<AgentLog, 'warn'>,
     defaultToken: () => string | undefined,
     latestCut: () => OwnCut | null,
   ) {
-    this.#awaited = new AwaitedParts(environment, wallMs, latestCut);
-    this.#environment = environment;
+    this.#awaited = new AwaitedParts(facilities, wallMs, latestCut);
+    this.#facilities = facilities;
     this.#wallMs = wallMs;
     this.#log = log;
     this.#defaultToken = defaultToken;
@@ -95,7 +95,7 @@ export class AnswerMemory {
   restore(answers: readonly SavedAnswer[]): void {
     for (const saved of answers) {
       const target = saved.key.slice(saved.key.indexOf(' ') + 1);
-      const refreshAtMs = this.#environment.monotonicMs() + memoryLimits.refreshMs * this.#environment.random();
+      const refreshAtMs = this.#facilities.monotonicMs() + memoryLimits.refreshMs * this.#facilities.random();
       const question = savedQuestionOf(saved.key);
       const times = { refreshAtMs, confirmedAtMs: Number.NEGATIVE_INFINITY };
       if (!this.#entries.has(saved.key))
@@ -167,7 +167,7 @@ export class AnswerMemory {
       if (await this.#isNewCluster(old, reply)) {
         const { member } = reply;
         const token = question.token ?? this.#defaultToken();
-        const again = await askAgainIfKnown({ target, token }, member, this.#environment, memoryLimits.answerBytes);
+        const again = await askAgainIfKnown({ target, token }, member, this.#facilities, memoryLimits.answerBytes);
         if (again && answerIn(target, again)) return this.#learn(question, { ...again, member }, true);
         this.#logNewCluster();
         return fromMemory({ ...completed, body: withoutLeader(completed).body, ageMs: recalled.ageMs });
@@ -183,7 +183,7 @@ export class AnswerMemory {
 
   async #learnAfterCut(cut: OwnCut, question: Question, old: Entry, first: Answer, reply: MemberReply): Promise<Reply> {
     const { key, target, token = this.#defaultToken() } = question;
-    const get = readerAt(reply.member, token, this.#environment);
+    const get = readerAt(reply.member, token, this.#facilities);
     let latest: Reply = reply;
     const askAgain = async () => {
       const again = await get(target, memoryLimits.answerBytes);
@@ -193,7 +193,7 @@ export class AnswerMemory {
     };
     const { answer, isAwaiting } = await this.#awaited.complete(cut, target, old, first, { token, get, askAgain });
     if (this.#entries.get(key) === old) this.#remember(question, answer, reply, isAwaiting);
-    return isAwaiting ? fromMemory({ ...answer, ageMs: this.#environment.monotonicMs() - cut.fromMs }) : latest;
+    return isAwaiting ? fromMemory({ ...answer, ageMs: this.#facilities.monotonicMs() - cut.fromMs }) : latest;
   }
 
   #remember(question: Question, answer: Answer, reply: MemberReply, isAwaiting: boolean): void {
@@ -207,7 +207,7 @@ export class AnswerMemory {
       identity: this.#cluster?.identity ?? null,
       isEmpty: isEmpty(target, answer),
       isAwaiting,
-      confirmedAtMs: old && isAwaiting ? old.confirmedAtMs : this.#environment.monotonicMs(),
+      confirmedAtMs: old && isAwaiting ? old.confirmedAtMs : this.#facilities.monotonicMs(),
       answeredAtMs: this.#wallMs(),
       askedAtMs: old?.askedAtMs ?? this.#wallMs(),
       refreshAtMs: this.#nextRefreshMs(),
@@ -225,7 +225,7 @@ export class AnswerMemory {
     // A member that does not tell its identity may be founding a new cluster.
     if (identity === null) return this.#wallMs() - old.answeredAtMs < memoryLimits.newClusterMs;
     const sinceMs = this.#cluster?.sinceMs ?? 0;
-    return identity !== old.identity && this.#environment.monotonicMs() - sinceMs < memoryLimits.newClusterMs;
+    return identity !== old.identity && this.#facilities.monotonicMs() - sinceMs < memoryLimits.newClusterMs;
   }
 
   #logNewCluster(): void {
@@ -240,7 +240,7 @@ export class AnswerMemory {
 
   #see(identity: string | null): string | null {
     if (identity !== null && identity !== this.#cluster?.identity) {
-      this.#cluster = { identity, sinceMs: this.#environment.monotonicMs() };
+      this.#cluster = { identity, sinceMs: this.#facilities.monotonicMs() };
     }
     return identity;
   }
@@ -251,7 +251,7 @@ export class AnswerMemory {
       const entry = this.#entries.get(key);
       if (!entry) continue;
       if (this.#wallMs() - entry.askedAtMs > memoryLimits.keepMs) this.#forget(key);
-      else if (entry.question && entry.refreshAtMs <= this.#environment.monotonicMs()) {
+      else if (entry.question && entry.refreshAtMs <= this.#facilities.monotonicMs()) {
         entry.refreshAtMs = this.#nextRefreshMs();
         yield entry.question;
       }
@@ -259,7 +259,7 @@ export class AnswerMemory {
   }
 
   #nextRefreshMs(): number {
-    return this.#environment.monotonicMs() + memoryLimits.refreshMs * (0.75 + this.#environment.random() / 2);
+    return this.#facilities.monotonicMs() + memoryLimits.refreshMs * (0.75 + this.#facilities.random() / 2);
   }
 
   #put(entry: Entry): void {

@@ -3,7 +3,7 @@
  * say why it lacks an instance, so the agent reads that in the history.
  */
 
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/mapping.ts';
 import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
@@ -37,13 +37,13 @@ export interface Reader {
 type Absent = Readonly<Record<'silent' | 'drained', readonly WatchedRecord[]>> | null;
 
 export class AwaitedParts {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #wallMs: () => number;
   readonly #latestCut: () => OwnCut | null;
   readonly #shared = new Map<string, Promise<Absent>>();
 
-  constructor(environment: Environment, wallMs: () => number, latestCut: () => OwnCut | null) {
-    this.#environment = environment;
+  constructor(facilities: Facilities, wallMs: () => number, latestCut: () => OwnCut | null) {
+    this.#facilities = facilities;
     this.#wallMs = wallMs;
     this.#latestCut = latestCut;
   }
@@ -51,7 +51,7 @@ export class AwaitedParts {
   /** Returns the cut through which an answer may have lost instances since a member last confirmed all of it. */
   cutSince(confirmedAtMs: number): OwnCut | null {
     const cut = this.#latestCut();
-    if (!cut || this.#environment.monotonicMs() >= cut.untilMs + longestWaitMs) return null;
+    if (!cut || this.#facilities.monotonicMs() >= cut.untilMs + longestWaitMs) return null;
     return confirmedAtMs < agentsDueAtMs(cut) ? cut : null;
   }
 
@@ -76,7 +76,7 @@ export class AwaitedParts {
     // drains is only the members' last resort, and gives way to the awaited instances.
     if (hasOnlyOthers && freshParts.some(({ isOf }) => !absent?.drained.some(isOf)))
       return { answer: fresh, isAwaiting: false };
-    const nowMs = this.#environment.monotonicMs();
+    const nowMs = this.#facilities.monotonicMs();
     const awaited = absent?.silent.filter((record) => nowMs < awaitedUntilMs(cut, record));
     const kept = lostOf(oldParts, freshParts).filter(({ isOf }) => awaited?.some(isOf) ?? nowMs < agentsDueAtMs(cut));
     if (kept.length === 0) return { answer: fresh, isAwaiting: false };
@@ -92,11 +92,11 @@ export class AwaitedParts {
     const key = `${search} ${reader.token ?? ''} ${lost.map((part) => part.key).sort()}`;
     const shared = this.#shared.get(key);
     if (shared) return shared;
-    const agoMs = this.#environment.monotonicMs() - cut.fromMs + clockMarginMs;
+    const agoMs = this.#facilities.monotonicMs() - cut.fromMs + clockMarginMs;
     search.set('since', new Date(this.#wallMs() - agoMs).toISOString());
     const reading = reader.get(`/v1/history?${search}`, historyBytes).then(absentIn);
     this.#shared.set(key, reading);
-    this.#environment.after(sharedMs, () => this.#shared.delete(key));
+    this.#facilities.after(sharedMs, () => this.#shared.delete(key));
     return reading;
   }
 }

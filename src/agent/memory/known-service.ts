@@ -8,7 +8,7 @@ import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
 import { parseName } from '../../api/dns/names.ts';
 import { readQuery } from '../../api/dns/packets.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/mapping.ts';
 import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
 import { isEmpty, type Question } from './questions.ts';
@@ -26,12 +26,12 @@ const servicePath = /^(?:\/v1\/(?:health\/(?:service|checks)|catalog\/service)|(
 export async function askAgainIfKnown(
   { target, token }: Pick<Question, 'target' | 'token'>,
   member: Pick<MemberConnection, 'send'>,
-  environment: Environment,
+  facilities: Facilities,
   bufferBytes: number,
 ): Promise<Reply | null> {
   const asked = serviceOf(target);
   if (!asked) return null;
-  const get = readerAt(member, token, environment);
+  const get = readerAt(member, token, facilities);
   const { service, datacenter } = asked;
   const search = new URLSearchParams({ consistency: 'stale', ...(datacenter && { datacenter }) });
   const list = `/v1/services/${encodeURIComponent(nativeName(service))}/instances?${search}`;
@@ -43,11 +43,11 @@ export async function askAgainIfKnown(
 export function readerAt(
   member: Pick<MemberConnection, 'send'>,
   token: string | undefined,
-  environment: Environment,
+  facilities: Facilities,
 ): (target: string, bufferBytes: number) => Promise<Reply | null> {
-  const endsAtMs = environment.monotonicMs() + timeoutMs;
+  const endsAtMs = facilities.monotonicMs() + timeoutMs;
   return async (target, bufferBytes) => {
-    const ending = new Ending([], Math.max(1, endsAtMs - environment.monotonicMs()), environment);
+    const ending = new Ending([], Math.max(1, endsAtMs - facilities.monotonicMs()), facilities);
     try {
       const reply = await member.send({ method: 'GET', target, headers: bearer(token), bufferBytes }, ending.signal);
       reply.rest?.destroy();

@@ -1,5 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { Failover } from '../forward/failover.ts';
 import { bearer } from '../forward/member-connection.ts';
@@ -12,7 +12,7 @@ export interface MemoryKeeperOptions {
   readonly file: string;
   readonly failover: Failover;
   readonly defaultToken: () => string | undefined;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly log: AgentLog;
 }
 
@@ -52,7 +52,7 @@ export class MemoryKeeper {
   async #repeat(work: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      await sleep(this.#options.environment, tickMs, signal);
+      await sleep(this.#options.facilities, tickMs, signal);
       if (!signal.aborted) await work();
     }
   }
@@ -87,10 +87,10 @@ export class MemoryKeeper {
   }
 
   async #save(isLast: boolean): Promise<void> {
-    const { memory, file, environment, log } = this.#options;
-    const isDue = isLast || environment.monotonicMs() - this.#savedAtMs >= saveEveryMs;
+    const { memory, file, facilities, log } = this.#options;
+    const isDue = isLast || facilities.monotonicMs() - this.#savedAtMs >= saveEveryMs;
     if (memory.unsaved === 'nothing' || (memory.unsaved === 'answers' && !isDue)) return;
-    this.#savedAtMs = environment.monotonicMs();
+    this.#savedAtMs = facilities.monotonicMs();
     try {
       await writeAnswers(file, memory.toSave());
       this.#hasFailed = false;

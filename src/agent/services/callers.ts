@@ -6,13 +6,13 @@
 import { environmentsOf, mayChange } from '../../api/access/grants.ts';
 import type { Identity } from '../../api/access/identity.ts';
 import { RecentMap } from '../../base/recent-map.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { agentService } from '../../model/nodes/nodes.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 import type { OwnedService } from './definitions.ts';
-import { type MemberCalls, Refusal } from './member-calls.ts';
+import { type MemberCalls, RefusalError } from './member-calls.ts';
 
 /** A deleted token can use the agent's own endpoints for this long. */
 export const identityMs = 10_000;
@@ -24,26 +24,26 @@ const maxRemembered = 2_000;
 const maxLookups = 64;
 
 interface Known {
-  readonly identity: IdentityRecord | Refusal;
+  readonly identity: IdentityRecord | RefusalError;
   readonly untilMs: number;
 }
 
 export class Callers {
   readonly #members: MemberCalls;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   /** Refusals have their own map, so that a program with ever new wrong tokens cannot push out the valid tokens. */
   readonly #valid = new RecentMap<string | undefined, Known>(maxRemembered);
   readonly #refused = new RecentMap<string | undefined, Known>(maxRemembered);
   readonly #lookups = new Map<string | undefined, Promise<void>>();
 
-  constructor(members: MemberCalls, environment: Environment) {
+  constructor(members: MemberCalls, facilities: Facilities) {
     this.#members = members;
-    this.#environment = environment;
+    this.#facilities = facilities;
   }
 
   /**
    * Returns `true` if the members let the token read, which every valid token may, and `false` if that is unknown.
-   * @throws Refusal if the members refuse the token
+   * @throws RefusalError if the members refuse the token
    */
   async mayReadAll(token: string | undefined): Promise<boolean> {
     return (await this.#identityOf(token)) !== null;
@@ -53,16 +53,16 @@ export class Callers {
    * Checks a token that is not the owner's.
    * @param service is `null` for the node
    * @param node the name of this agent's node
-   * @throws Refusal unless the token may change the service
+   * @throws RefusalError unless the token may change the service
    */
   async requireRight(token: string | undefined, service: OwnedService | null, node: string): Promise<void> {
     const record = await this.#identityOf(token);
     if (!record) {
       const owner = service ? 'the token that registered the service' : 'the token of the agent';
-      throw new Refusal(503, `No member can check this token now. Try again later, or use ${owner}.`);
+      throw new RefusalError(503, `No member can check this token now. Try again later, or use ${owner}.`);
     }
     if (record.node !== undefined && record.node.toLowerCase() !== node.toLowerCase())
-      throw new Refusal(
+      throw new RefusalError(
         403,
         `This token is limited to the node ${record.node}, and this is ${node}. Use another token.`,
       );
@@ -73,7 +73,7 @@ export class Callers {
     const what = service
       ? `The service ID ${JSON.stringify(service.id)} belongs to another token`
       : 'This changes the node';
-    throw new Refusal(
+    throw new RefusalError(
       403,
       `${what}. Use a token that may write the service "${name}"${environments ? ' in its environment' : ''}.`,
     );
@@ -82,12 +82,12 @@ export class Callers {
   async #identityOf(token: string | undefined): Promise<IdentityRecord | null> {
     const known = () => this.#valid.get(token) ?? this.#refused.get(token);
     const before = known();
-    if (!before || before.untilMs <= this.#environment.monotonicMs()) {
+    if (!before || before.untilMs <= this.#facilities.monotonicMs()) {
       const lookup = this.#lookUp(token);
       if (!before || !this.#members.isCutOff) await lookup;
     }
     const identity = known()?.identity ?? null;
-    if (identity instanceof Refusal) throw identity;
+    if (identity instanceof RefusalError) throw identity;
     return identity;
   }
 
@@ -101,15 +101,15 @@ export class Callers {
 
   async #ask(token: string | undefined): Promise<void> {
     const remember = (identity: Known['identity'], forMs: number) => {
-      const map = identity instanceof Refusal && !this.#valid.get(token) ? this.#refused : this.#valid;
-      map.set(token, { identity, untilMs: this.#environment.monotonicMs() + forMs });
+      const map = identity instanceof RefusalError && !this.#valid.get(token) ? this.#refused : this.#valid;
+      map.set(token, { identity, untilMs: this.#facilities.monotonicMs() + forMs });
     };
     try {
       const ask = (signal: AbortSignal) =>
         this.#members.send<IdentityRecord>({ method: 'GET', path: '/v1/whoami', token, signal });
       remember(await this.#members.forCaller(ask), identityMs);
     } catch (error) {
-      if (error instanceof Refusal && [401, 403].includes(error.status)) remember(error, refusalMs);
+      if (error instanceof RefusalError && [401, 403].includes(error.status)) remember(error, refusalMs);
     }
   }
 }

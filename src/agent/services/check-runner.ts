@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { asOutput } from '../../model/checks/checks.ts';
 import { Streak } from '../../model/checks/thresholds.ts';
 import { hashOf } from '../../model/consul/mapping.ts';
@@ -45,15 +45,15 @@ const firstProbeMs = 1_000;
 
 /** Runs the checks of a host, and keeps their results. */
 export class CheckRunner {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #probe: Probe;
   readonly #events: CheckEvents;
   readonly #running = new Map<string, Running>();
   /** The probes in progress, by the id of their check. A probe can outlive the definition that started it. */
   readonly #probing = new Map<string, Promise<unknown>>();
 
-  constructor(environment: Environment, probe: Probe, events: CheckEvents) {
-    this.#environment = environment;
+  constructor(facilities: Facilities, probe: Probe, events: CheckEvents) {
+    this.#facilities = facilities;
     this.#probe = probe;
     this.#events = events;
   }
@@ -101,7 +101,7 @@ export class CheckRunner {
 
   get saved(): readonly SavedResult[] {
     return [...this.#running.values()].flatMap(({ check, subject, result, ttlBeganAtMs }) => {
-      const ageMs = ttlBeganAtMs === undefined ? undefined : this.#environment.monotonicMs() - ttlBeganAtMs;
+      const ageMs = ttlBeganAtMs === undefined ? undefined : this.#facilities.monotonicMs() - ttlBeganAtMs;
       // The first status of a TTL check expires like a result.
       const counts = result || (check.kind === 'ttl' && check.initialStatus !== 'critical');
       return counts ? [{ subject, ageMs, ...this.resultOf(check) }] : [];
@@ -124,7 +124,7 @@ export class CheckRunner {
     const { id, options } = running.check;
     const { signal } = running.ending;
     const streak = new Streak();
-    await sleep(this.#environment, this.#environment.random() * firstProbeMs, signal);
+    await sleep(this.#facilities, this.#facilities.random() * firstProbeMs, signal);
     if (!signal.aborted) await this.#probing.get(id);
     while (!signal.aborted) {
       const probing = this.#probe(running.check, signal).finally(() => this.#probing.delete(id));
@@ -135,15 +135,15 @@ export class CheckRunner {
       const stored = { status: this.resultOf(running.check).status, output: hasResult(running) ? 'probed' : '' };
       const next = probed && streak.add(options, probed, stored);
       if (next) this.#set(running, next as Result);
-      await sleep(this.#environment, options.interval * 1_000, signal);
+      await sleep(this.#facilities, options.interval * 1_000, signal);
     }
   }
 
   #expireLater(running: Running, ageMs = 0): void {
     if (isEngineCheck(running.check)) return;
-    running.ttlBeganAtMs = this.#environment.monotonicMs() - ageMs;
+    running.ttlBeganAtMs = this.#facilities.monotonicMs() - ageMs;
     running.cancelExpiry?.();
-    running.cancelExpiry = this.#environment.after(running.check.options.timeout * 1_000 - ageMs, () => {
+    running.cancelExpiry = this.#facilities.after(running.check.options.timeout * 1_000 - ageMs, () => {
       const last = running.result?.output;
       const output = last && !last.startsWith('TTL expired') ? ` (last output before timeout follows): ${last}` : '';
       this.#set(running, { status: 'critical', output: `TTL expired${output}` });
@@ -165,7 +165,7 @@ export class CheckRunner {
       running.cancelRemoval = undefined;
     } else if (options.remove_after && serviceId !== '') {
       const remove = () => this.#events.onOverdue(running.check);
-      running.cancelRemoval ??= this.#environment.after(options.remove_after * 1_000, remove);
+      running.cancelRemoval ??= this.#facilities.after(options.remove_after * 1_000, remove);
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { MemberCalls } from './member-calls.ts';
 
 interface MemberSelf {
@@ -16,17 +16,17 @@ export class ClusterFacts {
   /** It is empty while no member responds. */
   leaderAddress = '';
   readonly #members: MemberCalls;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   #asking = Promise.resolve();
   #freshUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(members: MemberCalls, environment: Environment) {
+  constructor(members: MemberCalls, facilities: Facilities) {
     this.#members = members;
-    this.#environment = environment;
+    this.#facilities = facilities;
   }
 
   refresh(): Promise<void> {
-    if (this.#environment.monotonicMs() >= this.#freshUntilMs) this.#asking = this.#ask();
+    if (this.#facilities.monotonicMs() >= this.#freshUntilMs) this.#asking = this.#ask();
     return this.#asking;
   }
 
@@ -37,6 +37,6 @@ export class ClusterFacts {
       .catch((): MemberSelf => ({}));
     this.datacenter = Config?.Datacenter ?? this.datacenter;
     this.leaderAddress = Stats?.consul?.leader_addr ?? '';
-    this.#freshUntilMs = this.#environment.monotonicMs() + freshMs;
+    this.#freshUntilMs = this.#facilities.monotonicMs() + freshMs;
   }
 }

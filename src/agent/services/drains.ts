@@ -1,5 +1,5 @@
 import { SharedWork } from '../../base/runtime/shared-work.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { MemberCalls } from './member-calls.ts';
 import { agentParameter } from './strays.ts';
@@ -18,7 +18,7 @@ const patienceMs = 750;
 /** Knows which services of the host are drained. An operator drains at the members, so only they can tell. */
 export class Drains {
   readonly #members: MemberCalls;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #node: () => HostNode;
   readonly #asking = new SharedWork(
     () => this.#ask(),
@@ -26,9 +26,9 @@ export class Drains {
   );
   #known: readonly DrainCheck[] = [];
 
-  constructor(members: MemberCalls, environment: Environment, node: () => HostNode) {
+  constructor(members: MemberCalls, facilities: Facilities, node: () => HostNode) {
     this.#members = members;
-    this.#environment = environment;
+    this.#facilities = facilities;
     this.#node = node;
   }
 
@@ -40,7 +40,7 @@ export class Drains {
 
   async #ask(): Promise<void> {
     const patience = new AbortController();
-    const cancel = this.#environment.after(patienceMs, () => patience.abort());
+    const cancel = this.#facilities.after(patienceMs, () => patience.abort());
     const path = `/v1/agent/checks?${agentParameter(this.#node())}`;
     const checks = await this.#members
       .send<Record<string, DrainCheck>>({ method: 'GET', path, signal: patience.signal })

@@ -1,6 +1,6 @@
 /** This file has the endpoints of `/v1/agent/…` that the agent serves itself. */
 
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { agentHealthResponse, checkShape, defaultReason, serviceShape, unknown } from '../../model/consul/agent-api.ts';
 import { parseCheckUpdate } from '../../model/consul/definitions.ts';
 import { invalid } from '../../model/consul/fields.ts';
@@ -79,7 +79,7 @@ export function writeEndpoints(host: Host): Endpoint[] {
   ];
 }
 
-export function readEndpoints(host: Host, environment: Environment): Endpoint[] {
+export function readEndpoints(host: Host, facilities: Facilities): Endpoint[] {
   const read = (path: string, serve: Endpoint['serve'], rest?: string): Endpoint => ({
     method: 'GET',
     path,
@@ -101,16 +101,16 @@ export function readEndpoints(host: Host, environment: Environment): Endpoint[] 
     const { query, signal } = request;
     const seconds = secondsOf(query.get('wait') || '0');
     if (seconds === null) throw invalid('Invalid wait time. Use a duration such as 30s.');
-    const untilMs = environment.monotonicMs() + waitMsOf(seconds);
+    const untilMs = facilities.monotonicMs() + waitMsOf(seconds);
     for (;;) {
       const service = (await visible(request)).services.find((each) => each.id === id);
       if (!service) throw unknown('service', id);
       const ContentHash = hashOf(JSON.stringify(toService(service)));
-      const isOver = environment.monotonicMs() >= untilMs || signal?.aborted || !host.isRunning;
+      const isOver = facilities.monotonicMs() >= untilMs || signal?.aborted || !host.isRunning;
       if (ContentHash !== query.get('hash') || isOver) {
         return json({ ...toService(service), ContentHash }, { 'x-consul-contenthash': ContentHash });
       }
-      await sleep(environment, lookMs, signal);
+      await sleep(facilities, lookMs, signal);
     }
   };
   const health = (by: 'name' | 'id') => async (request: AgentRequest, wanted: string) => {

@@ -1,8 +1,8 @@
 import { errorText } from '../../base/text/error-text.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
 import type { HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
-import { type MemberCalls, Refusal } from './member-calls.ts';
+import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { Problems } from './problems.ts';
 
 export interface Lease {
@@ -28,16 +28,16 @@ const maxPendingBatches = 4;
 /** Renews all instances of the host, in one batch for each token. No batch waits for another batch or for other work. */
 export class Heartbeats {
   readonly #members: MemberCalls;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #problems: Problems;
   readonly #events: HeartbeatEvents;
   readonly #pending = new Map<string | undefined, number>();
   #cancel = () => {};
   #ending = new AbortController();
 
-  constructor(members: MemberCalls, environment: Environment, problems: Problems, events: HeartbeatEvents) {
+  constructor(members: MemberCalls, facilities: Facilities, problems: Problems, events: HeartbeatEvents) {
     this.#members = members;
-    this.#environment = environment;
+    this.#facilities = facilities;
     this.#problems = problems;
     this.#events = events;
   }
@@ -45,7 +45,7 @@ export class Heartbeats {
   start(): void {
     this.#ending = new AbortController();
     // The first interval is random, so that agents that started together do not stay in step.
-    this.#beat(this.#environment.random());
+    this.#beat(this.#facilities.random());
   }
 
   stop(): void {
@@ -62,7 +62,7 @@ export class Heartbeats {
   }
 
   #beat(intervals: number): void {
-    this.#cancel = this.#environment.after(intervals * nodeHeartbeatSeconds * 1_000, () => this.#beat(1));
+    this.#cancel = this.#facilities.after(intervals * nodeHeartbeatSeconds * 1_000, () => this.#beat(1));
     this.#events.onBeat();
     this.#sendAll();
   }
@@ -98,7 +98,7 @@ export class Heartbeats {
       else this.#problems.end(topic, 'the members accept the heartbeats again');
     } catch (error) {
       if (signal.aborted) return;
-      if (error instanceof Refusal) {
+      if (error instanceof RefusalError) {
         this.#noteContact();
         if (error.isOfToken) for (const target of instances) this.#events.onRefused(target);
         return refused(instances, error.message);

@@ -1,5 +1,5 @@
 import { errorText } from '../../base/text/error-text.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { textHeaders } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
 import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
@@ -8,7 +8,7 @@ import type { MemberLink } from '../member-link.ts';
 import type { Probe } from './check-runner.ts';
 import { type Endpoint, readEndpoints, write, writeEndpoints } from './endpoints.ts';
 import { Host, type HostConfig, type HostParts } from './host.ts';
-import { MemberCalls, Refusal } from './member-calls.ts';
+import { MemberCalls, RefusalError } from './member-calls.ts';
 import { systemProbe } from './probing.ts';
 import type { Log } from './problems.ts';
 import { nodeSlot } from './registrar.ts';
@@ -19,7 +19,7 @@ export type { AgentRequest, AgentResponse };
 
 export interface HostServicesOptions {
   readonly link: MemberLink;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly log: Log;
   readonly dataDirectory: string;
   /** The configuration, with the final name and address of the node. */
@@ -46,22 +46,22 @@ export class HostServices {
   readonly #endpoints: readonly Endpoint[];
 
   constructor(options: HostServicesOptions) {
-    const { link, environment, log, dataDirectory, config, token, findAddress, onReload, onLeave } = options;
-    const { store = new DiskStore(dataDirectory, log), probe = systemProbe(environment) } = options;
-    const members = new MemberCalls(link, environment);
+    const { link, facilities, log, dataDirectory, config, token, findAddress, onReload, onLeave } = options;
+    const { store = new DiskStore(dataDirectory, log), probe = systemProbe(facilities) } = options;
+    const members = new MemberCalls(link, facilities);
     const followsContainers = options.containers !== undefined;
-    const host = new Host({ members, environment, log, store, probe, token, findAddress, followsContainers }, config);
-    this.#follower = options.containers && new Follower(options.containers, host, { environment, log, probe });
+    const host = new Host({ members, facilities, log, store, probe, token, findAddress, followsContainers }, config);
+    this.#follower = options.containers && new Follower(options.containers, host, { facilities, log, probe });
     this.#host = host;
     this.#endpoints = [
       ...writeEndpoints(host),
-      ...readEndpoints(host, environment),
+      ...readEndpoints(host, facilities),
       write('reload', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
-        await onReload().catch((error) => Promise.reject(new Refusal(500, errorText(error))));
+        await onReload().catch((error) => Promise.reject(new RefusalError(500, errorText(error))));
         const refused = host.refusedFiles.join(' ');
         if (refused)
-          throw new Refusal(500, `The configuration is reloaded, but not all of it is in effect. ${refused}`);
+          throw new RefusalError(500, `The configuration is reloaded, but not all of it is in effect. ${refused}`);
       }),
       write('leave', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
@@ -80,7 +80,7 @@ export class HostServices {
   }
 
   /** Why the members refuse the node, or `null` if they do not. */
-  get nodeRefusal(): Refusal | null {
+  get nodeRefusal(): RefusalError | null {
     return this.#host.nodeRefusal;
   }
 
@@ -127,7 +127,8 @@ export class HostServices {
       return { status: 405, headers: { ...textHeaders, allow: endpoint.method }, body };
     }
     try {
-      if (!this.#host.isRunning) throw new Refusal(503, 'The agent is not running. Try again when it has started.');
+      if (!this.#host.isRunning)
+        throw new RefusalError(503, 'The agent is not running. Try again when it has started.');
       for (const name of ['ns', 'namespace', 'partition']) {
         for (const value of request.query.getAll(name)) refuseOtherNamespace(value, `?${name}`);
       }
@@ -152,5 +153,5 @@ function decoded(text: string): string {
 function storable(token: string | undefined): string | undefined {
   const given = token || undefined;
   if (given === undefined || /^[ -~]{1,16384}$/.test(given)) return given;
-  throw new Refusal(403, 'The token has a character that no token can have. Check that it was copied correctly.');
+  throw new RefusalError(403, 'The token has a character that no token can have. Check that it was copied correctly.');
 }

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { type MemberLink, type MemberRequest, NoMemberError } from '../member-link.ts';
 
 /** A caller waits this long for a member. After that, the agent acts as if no member responded. */
@@ -8,8 +8,8 @@ export const callerWaitMs = 5_000;
 const cutOffWaitMs = 1_000;
 
 /** A member's refusal, or one of the agent's own, with the HTTP status of Manifest's own API. */
-export class Refusal extends Error {
-  override readonly name = 'Refusal';
+export class RefusalError extends Error {
+  override readonly name = 'RefusalError';
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -33,21 +33,21 @@ export class MemberCalls {
   /** The heartbeats keep this up to date. */
   isCutOff = false;
   readonly #link: MemberLink;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
 
-  constructor(link: MemberLink, environment: Environment) {
+  constructor(link: MemberLink, facilities: Facilities) {
     this.#link = link;
-    this.#environment = environment;
+    this.#facilities = facilities;
   }
 
-  /** @throws Refusal, or NoMemberError */
+  /** @throws RefusalError, or NoMemberError */
   async send<T>(request: MemberRequest): Promise<T> {
     if (request.signal?.aborted) throw new NoMemberError('No member has responded in time.');
     const { status, body } = await this.#link.call(request);
     const json = jsonIn(body);
     if (status < 200 || status >= 300) {
       const { message = body.slice(0, 1_000).replace(/^Permission denied: /, '') } = Object(json);
-      throw new Refusal(status, String(message) || `A member has responded with HTTP ${status}.`);
+      throw new RefusalError(status, String(message) || `A member has responded with HTTP ${status}.`);
     }
     if (body === '' ? request.method === 'GET' : json === undefined) {
       throw new NoMemberError('The response is not JSON. Check that MANIFEST_URL names members of Manifest.');
@@ -58,7 +58,7 @@ export class MemberCalls {
   /** Runs work for which a caller waits, with a signal that is aborted when the caller has waited long enough. */
   async forCaller<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const patience = new AbortController();
-    const cancel = this.#environment.after(this.isCutOff ? cutOffWaitMs : callerWaitMs, () => patience.abort());
+    const cancel = this.#facilities.after(this.isCutOff ? cutOffWaitMs : callerWaitMs, () => patience.abort());
     try {
       return await work(patience.signal);
     } finally {

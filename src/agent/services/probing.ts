@@ -1,5 +1,5 @@
 import { runInProcessGroup } from '../../base/runtime/process-group.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { Prober } from '../../probes/prober.ts';
 import type { Probe, Result } from './check-runner.ts';
 import type { OwnedCheck } from './definitions.ts';
@@ -8,12 +8,12 @@ const anyIpv4 = /(?<=^|^https?:\/\/)0\.0\.0\.0(?=[:/]|$)/;
 const anyIpv6 = /(?<=^|^https?:\/\/)\[[0:]+\]/;
 
 /** Returns the function that probes real targets and runs real scripts. */
-export function systemProbe(environment: Environment): Probe {
+export function systemProbe(facilities: Facilities): Probe {
   // As in Consul, a check may reach any network. The prober still refuses the addresses of cloud metadata services.
   const prober = new Prober(['0.0.0.0/0', '::/0']);
   const killed = new Set<string>();
   return async (check, signal) => {
-    if (check.args) return runScript(check, environment, signal, killed);
+    if (check.args) return runScript(check, facilities, signal, killed);
     const probe = (target: string) =>
       prober.probe(
         { ...check.options, target },
@@ -36,7 +36,7 @@ export function systemProbe(environment: Environment): Probe {
 /** @param killed identifies the scripts whose last run timed out, and has not ended yet */
 async function runScript(
   check: OwnedCheck,
-  environment: Environment,
+  facilities: Facilities,
   stopped: AbortSignal,
   killed: Set<string>,
 ): Promise<Result> {
@@ -50,7 +50,7 @@ async function runScript(
   }
   const ending = new AbortController();
   const kill = () => ending.abort();
-  const cancel = environment.after(options.timeout * 1_000, kill);
+  const cancel = facilities.after(options.timeout * 1_000, kill);
   stopped.addEventListener('abort', kill);
   const { exitCode, problem, output, gone } = await runInProcessGroup(args, { signal: ending.signal });
   cancel();

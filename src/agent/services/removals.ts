@@ -4,7 +4,7 @@ import { type HostedCheck, type HostedInstance, hostedPath } from '../../model/n
 import { toHostedRegistration } from '../../model/nodes/hosted-registration.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { MemberRequest } from '../member-link.ts';
-import { type MemberCalls, Refusal } from './member-calls.ts';
+import { type MemberCalls, RefusalError } from './member-calls.ts';
 import type { Slot } from './slot.ts';
 import { agentParameter } from './strays.ts';
 
@@ -21,7 +21,7 @@ const endedCheck: HostedCheck = {
   of_node: false,
 };
 
-/** @throws Refusal or NoMemberError */
+/** @throws RefusalError or NoMemberError */
 export async function sendRemoval(members: MemberCalls, node: HostNode, slot: Slot, sender: Sender): Promise<void> {
   const { key, target } = slot;
   if (key !== '') {
@@ -36,7 +36,7 @@ export async function sendRemoval(members: MemberCalls, node: HostNode, slot: Sl
 /**
  * Removes the instance of a service once for each end, with the reason. This needs Manifest's own API, because Consul's
  * has no reasons.
- * @throws Refusal or NoMemberError
+ * @throws RefusalError or NoMemberError
  */
 export async function sendEndings(
   members: MemberCalls,
@@ -57,9 +57,9 @@ export async function sendEndings(
 
 /** An end that the members will never accept must not block the writes that follow it. */
 function unlessLasting(error: unknown): void {
-  if (!(error instanceof Refusal && error.isLasting)) throw error;
+  if (!(error instanceof RefusalError && error.isLasting)) throw error;
 }
 
 function unlessMissing(error: unknown): void {
-  if (!(error instanceof Refusal && [404, 410].includes(error.status))) throw error;
+  if (!(error instanceof RefusalError && [404, 410].includes(error.status))) throw error;
 }

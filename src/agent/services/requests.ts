@@ -4,7 +4,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { consulStatusOf, parseFlag, textHeaders } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { Refusal } from './member-calls.ts';
+import { RefusalError } from './member-calls.ts';
 
 /** A request to `/v1/agent/…` whose `Host`, `Origin` and size have been checked. */
 export interface AgentRequest {
@@ -49,6 +49,6 @@ const statusOfCode: Readonly<Record<string, number>> = { service_not_found: 404,
 
 export function errorResponse(error: unknown): AgentResponse {
   const own = error instanceof RegistryError ? (statusOfCode[error.code] ?? 400) : 500;
-  const status = error instanceof Refusal ? consulStatusOf(error.status) : own;
+  const status = error instanceof RefusalError ? consulStatusOf(error.status) : own;
   return { status, headers: textHeaders, body: `${status === 403 ? 'Permission denied: ' : ''}${errorText(error)}` };
 }

@@ -10,7 +10,7 @@ export function agentParameter({ name }: HostNode): string {
 
 /**
  * Returns the ids of the services that an agent has registered for this node, and that this agent does not know.
- * @throws Refusal or NoMemberError
+ * @throws RefusalError or NoMemberError
  */
 export async function findStrays(
   members: MemberCalls,

@@ -1,10 +1,10 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
+import type { MemberMetrics } from '../../member/context/member-metrics.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService, RegistryService } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
-import type { MemberMetrics } from '../../member/context/member-metrics.ts';
 import type { ApiMetrics, Protocol, XdsMetrics } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';

@@ -1,6 +1,6 @@
+import { upToDateMs } from '../../member/log/replicated-log.ts';
 import type { Overview } from '../../model/overview.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
-import { upToDateMs } from '../../member/log/replicated-log.ts';
 import { isFromMemberFarBehind, type View } from './member-views.ts';
 
 /** What `status` shows besides the members. */

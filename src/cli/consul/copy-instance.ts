@@ -46,7 +46,7 @@ export async function copyInstance(
     const response = await manifest.send({ method: 'PUT', path: `/v1/agent/${path}`, query: parameters, body });
     if (response.status === 403 && onForbidden) {
       onForbidden();
-      throw new Refusal(response.text.trim().slice(0, 500));
+      throw new CopyRefusedError(response.text.trim().slice(0, 500));
     }
     manifest.throwIfUnusable(response);
     return response;
@@ -60,7 +60,7 @@ export async function copyInstance(
     succeeded(await put(`service/deregister/${encodeURIComponent(Service.ID)}`));
     return without('skipped', `The check ${ofNode.CheckID} of its node fails. Any earlier copy is removed.`);
   } catch (error) {
-    if (error instanceof Refusal) return without('failed', error.message);
+    if (error instanceof CopyRefusedError) return without('failed', error.message);
     throw error;
   }
 }
@@ -124,8 +124,8 @@ function whyUnprobed({ Type }: ShownCheck): string {
 }
 
 /** The registry has rejected one instance. The import continues with the others. */
-class Refusal extends Error {}
+class CopyRefusedError extends Error {}
 
 function succeeded({ status, text }: ConsulResponse): void {
-  if (status !== 200) throw new Refusal(`The registry responded with status ${status}: ${text.slice(0, 300)}`);
+  if (status !== 200) throw new CopyRefusedError(`The registry responded with status ${status}: ${text.slice(0, 300)}`);
 }

@@ -94,7 +94,7 @@ export class InstanceTarget implements RestartTarget {
     this.#restart = restart;
     this.#recovery = new Recovery(undefined, restart.stayUpMs);
     this.leastReturnMs = restart.stayUpMs;
-    this.run = new Run(restart.environment, (update) => restart.client.setMaintenance({ ...this.#key, ...update }));
+    this.run = new Run(restart.facilities, (update) => restart.client.setMaintenance({ ...this.#key, ...update }));
   }
 
   get label(): string {
@@ -241,10 +241,10 @@ export class InstanceTarget implements RestartTarget {
       throw error;
     });
     if (own) {
-      const { environment, refuses } = this.#restart;
+      const { facilities, refuses } = this.#restart;
       await this.#drainNewcomer(own, instances);
       const refusing = this.untestedAddress ? null : await refusingAddressOf(own, refuses);
-      const missing = this.#recovery.observe(own, environment.monotonicMs(), refusing);
+      const missing = this.#recovery.observe(own, facilities.monotonicMs(), refusing);
       if (missing === null) return this.#rivalOf(own, instances);
       if (own.status === 'up') return `${this.label} ${missing}`;
       return `${this.label} ${missing}${this.#newIdText(instances)}`;
@@ -321,12 +321,12 @@ export class InstanceTarget implements RestartTarget {
 
   /** A newer id at the address of an instance in use is a peer or a successor. The next heartbeat, or its absence, tells which. */
   async #readSettled(): Promise<Look> {
-    const { environment, stopped } = this.#restart;
-    for (const startMs = environment.monotonicMs(); ; ) {
+    const { facilities, stopped } = this.#restart;
+    for (const startMs = facilities.monotonicMs(); ; ) {
       const { instances, own } = await this.#read();
       const isOpen = own && !this.#sharesAddress && successorOf(own, instances);
-      if (!isOpen || environment.monotonicMs() - startMs > proofMsOf(own)) return { instances, own };
-      await sleep(environment, heartbeatLookMs, stopped);
+      if (!isOpen || facilities.monotonicMs() - startMs > proofMsOf(own)) return { instances, own };
+      await sleep(facilities, heartbeatLookMs, stopped);
       stopped?.throwIfAborted();
     }
   }

@@ -46,7 +46,7 @@ export class NodeTarget implements RestartTarget {
     this.label = `node ${node}`;
     this.#node = node;
     this.#restart = restart;
-    this.run = new Run(restart.environment, (update) => restart.client.setNodeMaintenance({ node, ...update }));
+    this.run = new Run(restart.facilities, (update) => restart.client.setNodeMaintenance({ node, ...update }));
   }
 
   get leastReturnMs(): number {
@@ -156,7 +156,7 @@ export class NodeTarget implements RestartTarget {
   }
 
   #missingProof(awaited: readonly InstanceRecord[], upSinceMs: number | null, hasBooted: boolean): string | null {
-    const nowMs = this.#restart.environment.monotonicMs();
+    const nowMs = this.#restart.facilities.monotonicMs();
     if (upSinceMs === null) this.#recoveries.clear();
     this.#upSinceMs = upSinceMs ?? nowMs;
     const missing = awaited.flatMap((record) => {

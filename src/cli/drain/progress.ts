@@ -1,9 +1,9 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { RegistryError } from '../../model/errors.ts';
 
 /** What the steps of a drain need from their process. Tests replace the clock. */
-export interface Surroundings {
-  readonly environment: Environment;
+export interface DrainContext {
+  readonly facilities: Facilities;
   /** Prints one line of progress. */
   report(line: string): void;
   /** This signal ends every wait. Its reason is the exit code. */

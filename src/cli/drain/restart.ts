@@ -6,7 +6,7 @@ import { Ending } from '../../client/calls/ending.ts';
 import { sleep } from '../../client/calls/facilities.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
-import { type Surroundings, WaitingCause } from './progress.ts';
+import { type DrainContext, WaitingCause } from './progress.ts';
 import { isOfOtherRun } from './run.ts';
 import { type Finished, hasCode, isTemporary, type RestartTarget } from './target.ts';
 import { type Patience, takeTurn } from './turn.ts';
@@ -20,7 +20,7 @@ export const defaultReturnMs = 600_000;
 /** Heartbeats are no events of a watch, so the command reads the target this often. */
 const lookMs = 500;
 
-export interface Restart extends Surroundings {
+export interface Restart extends DrainContext {
   readonly target: RestartTarget;
   readonly patience: Patience | undefined;
   readonly isForced: boolean;
@@ -79,9 +79,9 @@ async function runSteps(steps: Restart): Promise<Finished> {
 
 /** Resolves when the target gets no more requests. */
 async function leaveUse(steps: Restart): Promise<void> {
-  const { target, patience, environment, report, stopped } = steps;
-  const endMs = environment.monotonicMs() + (patience?.waitMs ?? 0);
-  const remaining = () => patience && { ...patience, waitMs: Math.max(1, endMs - environment.monotonicMs()) };
+  const { target, patience, facilities, report, stopped } = steps;
+  const endMs = facilities.monotonicMs() + (patience?.waitMs ?? 0);
+  const remaining = () => patience && { ...patience, waitMs: Math.max(1, endMs - facilities.monotonicMs()) };
   const drain = () => {
     target.run.expectEndIn(noticeMs + returnLimitMsOf(steps));
     return target.drain();
@@ -92,10 +92,10 @@ async function leaveUse(steps: Restart): Promise<void> {
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
     report(`${target.label} is draining; waiting ${noticeMs / 1_000} s for clients to notice`);
-    await sleep(environment, noticeMs, stopped);
+    await sleep(facilities, noticeMs, stopped);
     const loss = await takeTurn(() => lossOfTurn(target), remaining(), steps);
     if (loss === null) return stopped?.throwIfAborted();
-    if (environment.monotonicMs() >= endMs)
+    if (facilities.monotonicMs() >= endMs)
       throw new CommandError(`${target.label} ${loss}, so the command was not run`, exitCodes.timedOut);
     report(`${target.label} ${loss}, so it needs a new turn`);
   }
@@ -145,13 +145,13 @@ async function takeBack({ target, report }: Restart): Promise<void> {
 }
 
 async function returnToUse(steps: Restart): Promise<Finished> {
-  const { target, patience, environment, report, stopped } = steps;
+  const { target, patience, facilities, report, stopped } = steps;
   stopped?.throwIfAborted();
   const limitMs = returnLimitMsOf(steps);
   target.run.expectEndIn(limitMs);
   const limit = limitMs === patience?.waitMs ? patience.text : renderDuration(limitMs / 1_000);
   report(`waiting at most ${limit} until ${target.label} is up again`);
-  const deadline = new Ending([stopped], limitMs, environment);
+  const deadline = new Ending([stopped], limitMs, facilities);
   const cause = new WaitingCause(report);
   try {
     do {
@@ -164,7 +164,7 @@ async function returnToUse(steps: Restart): Promise<Finished> {
         else if (hasCode(error, 'service_not_found')) cause.note(`${target.label} is not registered`);
         else throw error;
       }
-      await sleep(environment, lookMs, deadline.signal);
+      await sleep(facilities, lookMs, deadline.signal);
       stopped?.throwIfAborted();
     } while (!deadline.timedOut);
   } finally {

@@ -1,6 +1,6 @@
 /** One run of `drain -- COMMAND` owns its drain. It renews the drain, so that another run can tell whether it still lives. */
 
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import { shortfallIn } from '../../model/drains/refusal.ts';
 import { maxRunSeconds, type RestartRun, runRenewalMs } from '../../model/drains/runs.ts';
 import { hasCode } from './target.ts';
@@ -23,22 +23,22 @@ const isUnknownField = (error: unknown): boolean => hasCode(error, 'validation_e
 
 export class Run {
   readonly #id: string;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #write: Write<unknown>;
   /** It is `null` while the run has no drain. */
   #renewals: AbortController | null = null;
   #dueMs = 0;
 
   /** @param write sends the renewals to the run's instance or node */
-  constructor(environment: Environment, write: Write<unknown>) {
-    this.#id = [environment.random(), environment.random()].map((each) => each.toString(36).slice(2, 8)).join('-');
-    this.#environment = environment;
+  constructor(facilities: Facilities, write: Write<unknown>) {
+    this.#id = [facilities.random(), facilities.random()].map((each) => each.toString(36).slice(2, 8)).join('-');
+    this.#facilities = facilities;
     this.#write = write;
   }
 
   /** Sets the time after which the restart is overdue. The next write carries it. */
   expectEndIn(durationMs: number): void {
-    this.#dueMs = this.#environment.monotonicMs() + durationMs;
+    this.#dueMs = this.#facilities.monotonicMs() + durationMs;
   }
 
   /** Tries to take the turn, and then renews the drain until `end` or `abandon`. */
@@ -79,7 +79,7 @@ export class Run {
   }
 
   #due(): Pick<RestartRun, 'due_in'> {
-    const seconds = secondsOf(this.#dueMs - this.#environment.monotonicMs());
+    const seconds = secondsOf(this.#dueMs - this.#facilities.monotonicMs());
     return seconds > 0 ? { due_in: seconds } : {};
   }
 
@@ -93,7 +93,7 @@ export class Run {
   }
 
   async #keepRenewing(signal: AbortSignal): Promise<void> {
-    do await sleep(this.#environment, runRenewalMs, signal);
+    do await sleep(this.#facilities, runRenewalMs, signal);
     while (!signal.aborted && (await this.renew().catch(() => true)));
   }
 

@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import { shortfallOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -17,7 +17,7 @@ export interface DrainRequest extends DrainGuard {
 /** What the restart of an instance or a node needs from its process. */
 export interface TargetContext {
   readonly client: DrainClient;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly request: DrainRequest;
   /** The time of `--stay-up`, or 0. */
   readonly stayUpMs: number;

@@ -5,7 +5,7 @@ import { sleep } from '../../client/calls/facilities.ts';
 import type { ServiceView } from '../../client/discovery/service-view.ts';
 import { shortfallIn, shortfallText } from '../../model/drains/refusal.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { type Surroundings, WaitingCause } from './progress.ts';
+import { type DrainContext, WaitingCause } from './progress.ts';
 import { hasCode, isTemporary } from './target.ts';
 
 /** The least pause between two attempts. Each attempt is a log entry, and a large service changes all the time. */
@@ -35,16 +35,16 @@ export interface Patience {
 export async function takeTurn<Result>(
   attempt: () => Promise<Result>,
   patience: Patience | undefined,
-  { environment, report, stopped }: Surroundings,
+  { facilities, report, stopped }: DrainContext,
 ): Promise<Result> {
   stopped?.throwIfAborted();
   if (!patience) return attempt();
-  const deadline = new Ending([stopped], patience.waitMs, environment);
+  const deadline = new Ending([stopped], patience.waitMs, facilities);
   const cause = new WaitingCause(report);
   let watch: { readonly service: string; readonly changes: Changes } | undefined;
   try {
     for (;;) {
-      const round = new Ending([deadline.signal], longestPauseMs, environment);
+      const round = new Ending([deadline.signal], longestPauseMs, facilities);
       // The wait for a change begins before the attempt, so that a change during the attempt is not missed.
       let changed = watch?.changes.next(round.signal);
       try {
@@ -62,14 +62,14 @@ export async function takeTurn<Result>(
           // Time alone ends some refusals, such as that for a run that has died, and no watch reports that.
           const retryMs = Math.min(longestPauseMs, (shortfall.retry_in ?? Infinity) * 1_000);
           const woken = new AbortController();
-          const due = Promise.race([changed, sleep(environment, retryMs, woken.signal)]).finally(() => woken.abort());
-          await Promise.all([due, sleep(environment, pauseMs, deadline.signal)]);
+          const due = Promise.race([changed, sleep(facilities, retryMs, woken.signal)]).finally(() => woken.abort());
+          await Promise.all([due, sleep(facilities, pauseMs, deadline.signal)]);
         } else {
           if (isTemporary(error)) cause.noteOutage(error);
           // A registry that has lost its data knows the instance again after its next heartbeat.
           else if (watch && hasCode(error, 'service_not_found')) cause.note(error.message);
           else throw error;
-          await sleep(environment, outagePauseMs, deadline.signal);
+          await sleep(facilities, outagePauseMs, deadline.signal);
         }
         stopped?.throwIfAborted();
         if (!deadline.timedOut) continue;

@@ -11,7 +11,7 @@ import { readTokenFile } from '../../config/secret-files.ts';
 import { anonymousOf } from '../../config/security.ts';
 import { memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 
-type Environment = OptionSources['environment'];
+type Variables = OptionSources['environment'];
 
 /** Tests whether a token comes from `token create`, or is a JWT. */
 function isOfOneClient(token: string): boolean {
@@ -19,7 +19,7 @@ function isOfOneClient(token: string): boolean {
 }
 
 /** Returns the names of the variables that hold the token of a single client, or name a file with such a token. */
-export function clientTokenVariables(environment: Environment): readonly string[] {
+export function clientTokenVariables(environment: Variables): readonly string[] {
   const [ofToken, ofFile] = [variableOf('auth-token'), variableOf('auth-token-file')];
   return [
     ...(isOfOneClient(environment[ofToken]?.trim() ?? '') ? [ofToken] : []),
@@ -36,7 +36,7 @@ function tokensIn(file: string | undefined): readonly string[] {
   }
 }
 
-export function withoutClientToken(environment: Environment): Environment {
+export function withoutClientToken(environment: Variables): Variables {
   const ignored = clientTokenVariables(environment);
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !ignored.includes(name)));
 }
@@ -50,7 +50,7 @@ export function ignoredTokenText(variable: string): string {
  * without it, so that a member never loses its protection.
  * @throws CommandError
  */
-export function servingOptionsFrom(flags: ServeFlags, environment: Environment): MemberOptions {
+export function servingOptionsFrom(flags: ServeFlags, environment: Variables): MemberOptions {
   const variables = clientTokenVariables(environment);
   const own = memberOptionsFrom(flags, withoutClientToken(environment));
   const needsToken = variables.length > 0 && anonymousOf(own) === 'write';

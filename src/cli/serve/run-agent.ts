@@ -14,7 +14,7 @@ import { takeoverText } from '../../agent/takeover/takeover.ts';
 import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
-import { systemEnvironment } from '../../client/calls/facilities.ts';
+import { systemFacilities } from '../../client/calls/facilities.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { createLogger } from '../../config/logger.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';
@@ -144,7 +144,7 @@ function urlsOf({ url = '' }: AgentFlags, config: AgentConfig): readonly string[
 
 function tokenOf({ tokenFile }: AgentFlags): (() => string) | undefined {
   if (tokenFile) {
-    return usable('--token-file (or MANIFEST_AUTH_TOKEN_FILE): ', () => followTokenFile(tokenFile, systemEnvironment));
+    return usable('--token-file (or MANIFEST_AUTH_TOKEN_FILE): ', () => followTokenFile(tokenFile, systemFacilities));
   }
   const given = process.env.MANIFEST_AUTH_TOKEN?.trim();
   const token = given && usable('MANIFEST_AUTH_TOKEN: ', () => checkedToken(given));

@@ -5,7 +5,7 @@ import { RegistryError } from '../../model/errors.ts';
 import { checkFilters, isTime } from '../../model/queries/query-parameters.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
-import type { Environment } from './facilities.ts';
+import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 
 const examples = {
@@ -169,7 +169,7 @@ export function selectsNothing({ services }: InstanceFilter): boolean {
  * instance.
  * @throws RegistryError for a value that JSON cannot represent
  */
-export function withId<T>(input: T, { random }: Environment): T & { readonly id: string } {
+export function withId<T>(input: T, { random }: Facilities): T & { readonly id: string } {
   const given = jsonCopy(input) as T & { readonly id: string };
   if (typeof given !== 'object' || given === null) return given;
   const { name, id } = given as { readonly name?: unknown; readonly id?: unknown };
@@ -178,7 +178,7 @@ export function withId<T>(input: T, { random }: Environment): T & { readonly id:
 }
 
 /** All attempts of one write send the same key, so that the registry carries the write out only once. */
-export function newIdempotencyKey({ random }: Environment): string {
+export function newIdempotencyKey({ random }: Facilities): string {
   return randomDigits(random) + randomDigits(random);
 }
 

@@ -11,7 +11,7 @@ import {
   verdict,
 } from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
-import { type Environment, sleep, systemEnvironment } from './facilities.ts';
+import { type Facilities, sleep, systemFacilities } from './facilities.ts';
 import type { CaSource, Member, Transport } from './member.ts';
 import { type KnownMember, Members } from './members.ts';
 import { RequestLimit } from './request-limit.ts';
@@ -56,7 +56,8 @@ export interface CallSettings {
   readonly discover?: boolean | undefined;
   /** Milliseconds between two reads of the list of members; a minute by default. @internal */
   readonly discoverEveryMs?: number | undefined;
-  readonly environment?: Environment | undefined;
+  /** Replaces the clock, the timers and the random numbers in tests. */
+  readonly environment?: Facilities | undefined;
 }
 
 /** How one kind of call is sent and repeated. */
@@ -85,7 +86,7 @@ export const read: Rules<never> = { isWrite: false };
  */
 export class Attempts {
   readonly timeoutMs: number;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly members: Members;
   readonly #authToken: CallSettings['authToken'];
   readonly #retries: number;
@@ -100,16 +101,16 @@ export class Attempts {
   /** Connections are opened by the first call. @throws RegistryError `invalid_parameter` */
   constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
     checkOptionNames(settings);
-    this.environment = settings.environment ?? systemEnvironment;
+    this.facilities = settings.environment ?? systemFacilities;
     this.timeoutMs = atLeast(1, 'timeoutMs', settings.timeoutMs ?? defaultTimeoutMs);
     this.#retries = atLeast(0, 'retries', settings.retries ?? defaultRetries);
     this.#authToken = settings.authToken;
     const maxRequests = atLeast(1, 'maxRequests', settings.maxRequests ?? defaultMaxRequests);
-    this.#limit = new RequestLimit(maxRequests, this.environment);
+    this.#limit = new RequestLimit(maxRequests, this.facilities);
     const tokenForReads = (limitMs: number) => this.tokenFor({}, read, limitMs, this.#closing.signal);
     const discoverEveryMs = settings.discover === false ? null : (settings.discoverEveryMs ?? defaultDiscoverEveryMs);
     const trusting = { ...transport, connect: (address: string) => transport.connect(address, settings.ca) };
-    this.members = new Members(trusting, addresses, discoverEveryMs, tokenForReads, this.environment);
+    this.members = new Members(trusting, addresses, discoverEveryMs, tokenForReads, this.facilities);
     allowManyListeners(this.#closing.signal);
   }
 
@@ -260,7 +261,7 @@ export class Attempts {
     if (known.failures > 0 && last?.retryAfterSeconds !== undefined && !this.#budget.take()) return false;
     const restMs = this.members.restMs(known);
     if (this.nowMs() + restMs >= deadlineMs) return false;
-    if (restMs > 0) await sleep(this.environment, restMs, stop);
+    if (restMs > 0) await sleep(this.facilities, restMs, stop);
     return !stop.aborted;
   }
 
@@ -284,7 +285,7 @@ export class Attempts {
     limitMs: number,
     stop: AbortSignal,
   ): Promise<string | undefined> {
-    const ending = new Ending([stop], limitMs, this.environment);
+    const ending = new Ending([stop], limitMs, this.facilities);
     const tooLate = new Promise<never>((_, reject) => {
       const message = `The function authToken returned no token within ${Math.round(limitMs)} ms.`;
       const error = () => (stop.aborted ? closedError() : new RegistryError('service_unavailable', message));
@@ -302,7 +303,7 @@ export class Attempts {
   }
 
   nowMs(): number {
-    return this.environment.monotonicMs();
+    return this.facilities.monotonicMs();
   }
 }
 

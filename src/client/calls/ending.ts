@@ -1,4 +1,4 @@
-import { type Environment, systemEnvironment } from './facilities.ts';
+import { type Facilities, systemFacilities } from './facilities.ts';
 
 /**
  * A signal that is aborted when one of its sources is aborted, or when its time is up. `release` disconnects it from
@@ -18,7 +18,7 @@ export class Ending {
   constructor(
     sources: readonly (AbortSignal | undefined)[],
     timeoutMs?: number,
-    environment: Environment = systemEnvironment,
+    facilities: Facilities = systemFacilities,
   ) {
     allowManyListeners(this.#controller.signal);
     this.#sources = sources.filter((source) => source !== undefined);
@@ -26,7 +26,7 @@ export class Ending {
       allowManyListeners(source);
       source.addEventListener('abort', this.#follow);
     }
-    if (timeoutMs !== undefined) this.#cancelTimer = environment.after(timeoutMs, this.#expire);
+    if (timeoutMs !== undefined) this.#cancelTimer = facilities.after(timeoutMs, this.#expire);
     if (this.#sources.some(({ aborted }) => aborted)) this.#follow();
   }
 

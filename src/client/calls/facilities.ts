@@ -1,5 +1,5 @@
 /** The clock, the timers and the random numbers of a client. Tests and the simulator replace them. */
-export interface Environment {
+export interface Facilities {
   /** Milliseconds on a clock that never goes back. */
   monotonicMs(): number;
   /** Calls `callback` once after `delayMs`; returns a function that cancels it. */
@@ -17,7 +17,7 @@ export const longestTimerMs = 2 ** 31 - 1;
  */
 const lateMs = 50;
 
-export const systemEnvironment: Environment = {
+export const systemFacilities: Facilities = {
   monotonicMs: () => performance.now(),
   after(delayMs, callback) {
     const waitMs = Math.max(0, Math.min(longestTimerMs, Math.ceil(delayMs)));
@@ -33,7 +33,7 @@ export const systemEnvironment: Environment = {
 };
 
 /** Resolves after `delayMs`, or when the signal is aborted. */
-export function sleep(environment: Environment, delayMs: number, signal?: AbortSignal): Promise<void> {
+export function sleep(facilities: Facilities, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();
     const done = () => {
@@ -41,7 +41,7 @@ export function sleep(environment: Environment, delayMs: number, signal?: AbortS
       signal?.removeEventListener('abort', done);
       resolve();
     };
-    const cancel = environment.after(delayMs, done);
+    const cancel = facilities.after(delayMs, done);
     signal?.addEventListener('abort', done);
   });
 }

@@ -59,7 +59,7 @@ export class LockCalls implements LockService {
   /** All attempts have one idempotency key, because a second revocation would hit the next holder. */
   async revoke(key: unknown, options: CallOptions = {}): Promise<LockRecord> {
     const lock = checkRevocation(key);
-    const { idempotencyKey = newIdempotencyKey(this.#attempts.environment) } = options;
+    const { idempotencyKey = newIdempotencyKey(this.#attempts.facilities) } = options;
     return this.#attempts.call(options, { isWrite: true, expectsNotFound: true }, ({ locks }, attempt) =>
       locks.revoke(lock, { ...attempt, idempotencyKey }),
     );

@@ -1,6 +1,6 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
-import type { Environment } from './facilities.ts';
+import type { Facilities } from './facilities.ts';
 import { type Introduction, introductionOf, statusOfFound } from './introduction.ts';
 import type { Member, Reachable, Transport } from './member.ts';
 import { warnFirst } from './warnings.ts';
@@ -65,7 +65,7 @@ export interface FoundMembers {
  */
 export class Members<M extends Reachable = Member> {
   readonly #transport: Transport<M>;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #discoverEveryMs: number | null;
   readonly #token: (limitMs: number) => Promise<string | undefined>;
   #members: readonly KnownMember<M>[] = [];
@@ -88,10 +88,10 @@ export class Members<M extends Reachable = Member> {
     addresses: readonly string[],
     discoverEveryMs: number | null,
     token: (limitMs: number) => Promise<string | undefined>,
-    environment: Environment,
+    facilities: Facilities,
   ) {
     this.#transport = transport;
-    this.#environment = environment;
+    this.#facilities = facilities;
     this.#discoverEveryMs = discoverEveryMs;
     this.#token = token;
     for (const address of new Set(addresses)) this.#add(address, transport.connect(address), true, null);
@@ -158,7 +158,7 @@ export class Members<M extends Reachable = Member> {
 
   /** Returns how long the client should still avoid this member. */
   restMs({ failures, restsUntilMs }: KnownMember<M>): number {
-    return failures === 0 ? 0 : Math.max(0, restsUntilMs - this.#environment.monotonicMs());
+    return failures === 0 ? 0 : Math.max(0, restsUntilMs - this.#facilities.monotonicMs());
   }
 
   worked(known: KnownMember<M>): void {
@@ -169,7 +169,7 @@ export class Members<M extends Reachable = Member> {
 
   /** Whether a deregistration has recently reached no member, and no member has responded since. */
   get isOutage(): boolean {
-    return this.#environment.monotonicMs() < this.#outageEndsAtMs;
+    return this.#facilities.monotonicMs() < this.#outageEndsAtMs;
   }
 
   /**
@@ -177,7 +177,7 @@ export class Members<M extends Reachable = Member> {
    * time.
    */
   noteOutage(): void {
-    if (!this.isOutage) this.#outageEndsAtMs = this.#environment.monotonicMs() + outageMs;
+    if (!this.isOutage) this.#outageEndsAtMs = this.#facilities.monotonicMs() + outageMs;
   }
 
   /**
@@ -186,7 +186,7 @@ export class Members<M extends Reachable = Member> {
    * @param error its `Retry-After` is added to the pause
    */
   failed(known: KnownMember<M>, sentAtMs: number, error?: RegistryError): void {
-    const now = this.#environment.monotonicMs();
+    const now = this.#facilities.monotonicMs();
     // After a first failure, all discovered addresses must prove themselves again: idle members may have moved
     // unnoticed.
     for (const each of known.failures === 0 ? this.#members : [known]) each.isProven = each.isGiven;
@@ -198,7 +198,7 @@ export class Members<M extends Reachable = Member> {
     }
     const restMs = Math.min(longestRestMs, firstRestMs * 2 ** Math.min(10, known.failures - 1));
     // The pause is random, so that the clients of a member do not return to it all at once.
-    const spreadMs = restMs * (0.5 + this.#environment.random() / 2);
+    const spreadMs = restMs * (0.5 + this.#facilities.random() / 2);
     known.restsUntilMs = Math.max(known.restsUntilMs, now + askedMs(error) + spreadMs);
   }
 
@@ -208,7 +208,7 @@ export class Members<M extends Reachable = Member> {
    * @throws RegistryError `service_unavailable` unless it is still the same member of the same cluster
    */
   async prove(known: KnownMember<M>, { timeoutMs, signal }: CallOptions): Promise<number> {
-    const sentAtMs = this.#environment.monotonicMs();
+    const sentAtMs = this.#facilities.monotonicMs();
     const status = await introductionOf(known.member, { timeoutMs, signal }).catch((error: Error) => {
       throw new RegistryError('service_unavailable', error.message);
     });
@@ -216,7 +216,7 @@ export class Members<M extends Reachable = Member> {
       throw new RegistryError('service_unavailable', `${known.address} is no longer a member of this cluster.`);
     }
     known.isProven = true;
-    return Math.round(this.#environment.monotonicMs() - sentAtMs);
+    return Math.round(this.#facilities.monotonicMs() - sentAtMs);
   }
 
   #isForeign(known: KnownMember<M>, { cluster_identity, node }: Introduction): boolean {
@@ -227,7 +227,7 @@ export class Members<M extends Reachable = Member> {
   async #check(known: KnownMember<M>): Promise<void> {
     if (known.isChecked || this.restMs(known) > 0) return;
     known.isChecked = true;
-    const sentAtMs = this.#environment.monotonicMs();
+    const sentAtMs = this.#facilities.monotonicMs();
     try {
       const asking = known.isGiven
         ? this.#statusOf(known)
@@ -248,7 +248,7 @@ export class Members<M extends Reachable = Member> {
 
   /** Finds the other members of the cluster in the background, unless it did so recently. Never fails. */
   async discover(through: KnownMember<M>): Promise<void> {
-    const now = this.#environment.monotonicMs();
+    const now = this.#facilities.monotonicMs();
     if (this.#discoverEveryMs === null || now < this.#discoverAtMs) return;
     this.#discoverAtMs = now + this.#discoverEveryMs;
     try {
@@ -271,7 +271,7 @@ export class Members<M extends Reachable = Member> {
   async #discover(through: KnownMember<M>): Promise<void> {
     const status = await this.#statusOf(through);
     // Only a given address can lead to another cluster.
-    if (this.#isForeign(through, status)) return this.failed(through, this.#environment.monotonicMs());
+    if (this.#isForeign(through, status)) return this.failed(through, this.#facilities.monotonicMs());
     const { cluster_identity: identity, node, members } = status;
     if (identity === null || this.#isClosed) return;
     if (this.#identity !== null && this.#identity !== identity) this.clusterChanges++;
@@ -351,7 +351,7 @@ export class Members<M extends Reachable = Member> {
       restsUntilMs: 0,
       isChecked: false,
     };
-    const position = Math.floor(this.#environment.random() * (this.#members.length + 1));
+    const position = Math.floor(this.#facilities.random() * (this.#members.length + 1));
     this.#members = this.#members.toSpliced(position, 0, known);
   }
 

@@ -51,7 +51,7 @@ import {
 } from './arguments.ts';
 import { Attempts, type CallSettings, leastAttemptMs, type Rules, read } from './attempts.ts';
 import { isMembersNotFound, isWorthAnother } from './call-errors.ts';
-import type { Environment } from './facilities.ts';
+import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 import { LockCalls } from './lock-calls.ts';
 import type { Member, Transport } from './member.ts';
@@ -98,8 +98,13 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#attempts;
   }
 
-  get environment(): Environment {
-    return this.#attempts.environment;
+  get facilities(): Facilities {
+    return this.#attempts.facilities;
+  }
+
+  /** @deprecated Use `facilities`. */
+  get environment(): Facilities {
+    return this.facilities;
   }
 
   get timeoutMs(): number {
@@ -141,7 +146,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
 
   /** @throws RegistryError `outcome_unknown` has the id in `details.instance_id`: the caller may not know it yet */
   async register(input: unknown, options: CallOptions = {}): Promise<RegistrationResult> {
-    const registration = withId(input, this.environment);
+    const registration = withId(input, this.facilities);
     checkLeaseId(registration);
     try {
       return await this.#write(options, write, (member, attempt) => member.register(registration, attempt));
@@ -158,7 +163,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
     rules: Rules<Result>,
     send: (member: Member, attempt: CallOptions) => Promise<Result>,
   ): Promise<Result> {
-    const { idempotencyKey = newIdempotencyKey(this.environment) } = options;
+    const { idempotencyKey = newIdempotencyKey(this.facilities) } = options;
     return this.#attempts.call(options, rules, (member, attempt) => send(member, { ...attempt, idempotencyKey }));
   }
 

@@ -1,15 +1,15 @@
 import { Ending, onAbort } from './ending.ts';
-import type { Environment } from './facilities.ts';
+import type { Facilities } from './facilities.ts';
 
 /** Lets a number of requests run at the same time. The others wait, and start in order. */
 export class RequestLimit {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #waiting = new Set<() => void>();
   #free: number;
 
-  constructor(count: number, environment: Environment) {
+  constructor(count: number, facilities: Facilities) {
     this.#free = count;
-    this.#environment = environment;
+    this.#facilities = facilities;
   }
 
   /**
@@ -21,7 +21,7 @@ export class RequestLimit {
       this.#free--;
       return true;
     }
-    const ending = new Ending([stop], limitMs, this.#environment);
+    const ending = new Ending([stop], limitMs, this.#facilities);
     const mayStart = await new Promise<boolean>((resolve) => {
       const start = () => resolve(true);
       this.#waiting.add(start);

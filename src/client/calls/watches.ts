@@ -13,7 +13,7 @@ import {
   verdict,
 } from './call-errors.ts';
 import { onAbort } from './ending.ts';
-import { type Environment, sleep } from './facilities.ts';
+import { type Facilities, sleep } from './facilities.ts';
 import type { KnownMember, Members } from './members.ts';
 import { WatchPosition } from './watch-position.ts';
 
@@ -34,12 +34,12 @@ export interface WatchCallOptions extends WatchOptions {
 export class Watches {
   readonly #attempts: Attempts;
   readonly #members: Members;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
 
   constructor(attempts: Attempts) {
     this.#attempts = attempts;
     this.#members = attempts.members;
-    this.#environment = attempts.environment;
+    this.#facilities = attempts.facilities;
   }
 
   /**
@@ -70,7 +70,7 @@ export class Watches {
   ): AsyncGenerator<AnyWatchEvent, void> {
     yield { type: initial ? 'synced' : 'progress', revision: from };
     for (;;) {
-      await sleep(this.#environment, progressMs, stop);
+      await sleep(this.#facilities, progressMs, stop);
       if (stop.aborted) return;
       yield { type: 'progress', revision: from };
     }
@@ -94,7 +94,7 @@ export class Watches {
       if (last !== null) {
         const leftMs = hasBegun || isPatient ? Number.POSITIVE_INFINITY : deadlineMs - this.#attempts.nowMs();
         const restMs = this.#members.restMs(this.#members.choose());
-        if (leftMs > 0) await sleep(this.#environment, Math.min(leftMs, restMs), stop);
+        if (leftMs > 0) await sleep(this.#facilities, Math.min(leftMs, restMs), stop);
         if (stop.aborted) return;
         if (leftMs <= restMs) throw verdict(last, reasons, false);
       }
@@ -146,7 +146,7 @@ export class Watches {
     const end = new AbortController();
     const abort = () => end.abort();
     const release = onAbort(stop, abort);
-    let cancelTimer = this.#environment.after(attemptMs, abort);
+    let cancelTimer = this.#facilities.after(attemptMs, abort);
     let isFirst = true;
     try {
       if (!known.isProven) await this.#members.prove(known, { timeoutMs: attemptMs, signal: end.signal });
@@ -159,7 +159,7 @@ export class Watches {
         const delivered = position.take(event, isFirst);
         isFirst = false;
         yield* delivered;
-        cancelTimer = this.#environment.after(silenceMs, abort);
+        cancelTimer = this.#facilities.after(silenceMs, abort);
       }
     } finally {
       cancelTimer();

@@ -1,13 +1,13 @@
 import { awaitedUntilMs, isSilentAfter, type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import type { Environment } from '../calls/facilities.ts';
+import type { Facilities } from '../calls/facilities.ts';
 
 type Named = Pick<InstanceRecord, 'name' | 'id'>;
 
 /** Puts off the changes by which a view would lose silent instances after its own cut (see `model/own-cut.ts`). */
 export class AwaitedInstances {
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #keepMs: number;
   readonly #onDue: () => void;
   /** What the registry says about each instance that the view still shows as up, and since when the view may be wrong. */
@@ -17,8 +17,8 @@ export class AwaitedInstances {
   #cancelTimer: (() => void) | undefined;
 
   /** @param onDue is called when `takeDue` may have a result */
-  constructor(environment: Environment, keepMs: number, onDue: () => void) {
-    this.#environment = environment;
+  constructor(facilities: Facilities, keepMs: number, onDue: () => void) {
+    this.#facilities = facilities;
     this.#keepMs = keepMs;
     this.#onDue = onDue;
   }
@@ -43,7 +43,7 @@ export class AwaitedInstances {
     const { record } = change;
     const sinceMs = this.sinceMsOf(record) ?? this.#cut.fromMs;
     const untilMs = this.#untilMs(record, sinceMs);
-    if (!before || !isTakenAsUp(before) || !(untilMs > this.#environment.monotonicMs()) || !isSilentAfter(change)) {
+    if (!before || !isTakenAsUp(before) || !(untilMs > this.#facilities.monotonicMs()) || !isSilentAfter(change)) {
       this.forget(record);
       return null;
     }
@@ -58,7 +58,7 @@ export class AwaitedInstances {
   /** A whole state does not say why it lacks an instance. The instance counts as expired if the cut was long enough. */
   standInForMissing(before: InstanceRecord): InstanceRecord | null {
     const { remove_after, heartbeat_interval } = before.ttl;
-    const silentMs = this.#environment.monotonicMs() - (this.sinceMsOf(before) ?? this.#cut.fromMs);
+    const silentMs = this.#facilities.monotonicMs() - (this.sinceMsOf(before) ?? this.#cut.fromMs);
     const canExpire = !before.permanent && silentMs >= (remove_after - heartbeat_interval) * 1_000;
     return this.standIn(before, {
       type: canExpire ? 'expired' : 'deregistered',
@@ -72,7 +72,7 @@ export class AwaitedInstances {
 
   /** Returns the changes that have been put off long enough. */
   takeDue(): readonly WatchedRecord[] {
-    const nowMs = this.#environment.monotonicMs();
+    const nowMs = this.#facilities.monotonicMs();
     if (nowMs < this.#dueAtMs) return [];
     this.stopTimer();
     const due: WatchedRecord[] = [];
@@ -98,7 +98,7 @@ export class AwaitedInstances {
     if (atMs >= this.#dueAtMs) return;
     this.#cancelTimer?.();
     this.#dueAtMs = atMs;
-    this.#cancelTimer = this.#environment.after(Math.ceil(atMs - this.#environment.monotonicMs()), () => {
+    this.#cancelTimer = this.#facilities.after(Math.ceil(atMs - this.#facilities.monotonicMs()), () => {
       // A timer can fire a little early. `takeDue` then sets another one.
       this.#dueAtMs = Number.NEGATIVE_INFINITY;
       this.#onDue();

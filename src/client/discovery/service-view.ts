@@ -120,12 +120,12 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
       });
     }
     this.#calls = calls;
-    this.#rotation = new Rotation(calls.environment.random);
+    this.#rotation = new Rotation(calls.facilities.random);
     const own = environment && ownFilterOf(filter, environment);
     const unfiltered = own ? new ServiceView(calls, own, { ...options, signal: this.#end.signal }) : undefined;
     const hasHidden = (name: string) => (unfiltered ? unfiltered.#contents.held.has(name) : false);
     const scope = environment && { environment, hasHidden };
-    this.#awaited = new AwaitedInstances(calls.environment, keepMs, () => this.#dropOutdated());
+    this.#awaited = new AwaitedInstances(calls.facilities, keepMs, () => this.#dropOutdated());
     const report = (difference: Difference) => this.#report(difference);
     this.#contents = new ViewContents(filter, options.exceptSource, report, this.#awaited, scope);
     this.#unfiltered = unfiltered;
@@ -182,7 +182,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#dropOutdated();
     const records = this.#contents.shown.get(name);
     const ownMs = this.#msSince(this.#contents.unconfirmedSinceMsOf(records) ?? this.#outdatedSinceMs);
-    const nowMs = this.#calls.environment.monotonicMs();
+    const nowMs = this.#calls.facilities.monotonicMs();
     const copyMs = this.#copyTimes.ageMs(records, this.#contents.watched.datacenter, nowMs);
     return ownMs === null || copyMs === null ? null : Math.max(ownMs, copyMs);
   }
@@ -193,12 +193,12 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
    */
   get #outdatedSinceMs(): number | null {
     if (this.#staleSinceMs !== null || this.#state !== 'live') return this.#staleSinceMs;
-    return this.#calls.environment.monotonicMs() - this.#lastEventAtMs > silenceMs ? this.#lastEventAtMs : null;
+    return this.#calls.facilities.monotonicMs() - this.#lastEventAtMs > silenceMs ? this.#lastEventAtMs : null;
   }
 
   #msSince(sinceMs: number | null): number | null {
     if (this.#revision === null) return null;
-    return sinceMs === null ? 0 : this.#calls.environment.monotonicMs() - sinceMs;
+    return sinceMs === null ? 0 : this.#calls.facilities.monotonicMs() - sinceMs;
   }
 
   /** The revision of the registry that the view shows; `null` until the first state has arrived. */
@@ -338,7 +338,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #finish(state: 'failed' | 'closed', failure: unknown): void {
     this.#state = state;
     this.#failure = failure;
-    this.#staleSinceMs ??= this.#calls.environment.monotonicMs();
+    this.#staleSinceMs ??= this.#calls.facilities.monotonicMs();
     this.#end.abort();
     this.#awaited.stopTimer();
     for (const each of this.#signals) each.removeEventListener('abort', this.#close);
@@ -390,7 +390,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
           this.#notify();
         }
       }
-      await sleep(this.#calls.environment, againMs, signal);
+      await sleep(this.#calls.facilities, againMs, signal);
     }
   }
 
@@ -401,7 +401,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
 
   #broken(error?: unknown): void {
     if (error !== undefined) this.#lastError = error;
-    const now = this.#calls.environment.monotonicMs();
+    const now = this.#calls.facilities.monotonicMs();
     if (isRefusal(error)) this.#refusal ??= { error, atMs: now };
     // If the watch missed its regular progress event, the connection was probably lost as early as the last event.
     this.#staleSinceMs ??= now - this.#lastEventAtMs > progressMs ? this.#lastEventAtMs : now;
@@ -412,7 +412,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     // After a long silence, the view first becomes `stale`, so that waiting callers are notified when it becomes `live`
     // again.
     if (this.#outdatedSinceMs !== null) this.#broken();
-    this.#lastEventAtMs = this.#calls.environment.monotonicMs();
+    this.#lastEventAtMs = this.#calls.facilities.monotonicMs();
     if (this.#state === 'stale' && this.#staleSinceMs !== null)
       this.#awaited.returned({ fromMs: this.#staleSinceMs, untilMs: this.#lastEventAtMs });
     switch (event.type) {
@@ -451,7 +451,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     if (this.#contents.unconfirmedSinceMs === null) return;
     // A view that is cut off again cannot know whether the instances have returned.
     if (this.#outdatedSinceMs === null) this.#contents.dropOverdue();
-    this.#contents.dropExpired(this.#calls.environment.monotonicMs());
+    this.#contents.dropExpired(this.#calls.facilities.monotonicMs());
   }
 
   #report({ before, after }: Difference): void {

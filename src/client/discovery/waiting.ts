@@ -145,8 +145,8 @@ export async function waitForServices<Name extends string>(
   const watched = services.length <= maxWatched ? { ...filter, services } : filter;
   // With `keepMs: 0`, instances from before a loss of the registry's data do not count as ready.
   const view = new ServiceView(calls, watched, { keepMs: 0, waitMs: timeoutMs }, environment);
-  const ending = new Ending([signal], timeoutMs, calls.environment);
-  const response = new Ending([signal], Math.max(leastResponseMs, timeoutMs), calls.environment);
+  const ending = new Ending([signal], timeoutMs, calls.facilities);
+  const response = new Ending([signal], Math.max(leastResponseMs, timeoutMs), calls.facilities);
   try {
     for (;;) {
       if (view.state === 'failed') throw view.lastError;

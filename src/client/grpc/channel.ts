@@ -18,7 +18,7 @@ import { schema } from '../../wire/schema.ts';
 import { sourcesServiceName } from '../../wire/sources.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
-import { longestTimerMs, systemEnvironment } from '../calls/facilities.ts';
+import { longestTimerMs, systemFacilities } from '../calls/facilities.ts';
 import { type CaSource, caIn } from '../calls/member.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
@@ -127,7 +127,7 @@ export class Channel {
     }
     const reading = this.#schema.fields;
     // Other calls share the request, so this call only stops waiting for it.
-    const ending = new Ending([signal], timeoutMs, systemEnvironment);
+    const ending = new Ending([signal], timeoutMs, systemFacilities);
     const known = await new Promise<KnownFields>((resolve, reject) => {
       reading.then(resolve, reject);
       onAbort(ending.signal, () => reject(new RegistryError('service_unavailable', `${this.#address}: No response.`)));

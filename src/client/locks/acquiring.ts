@@ -86,12 +86,12 @@ export class ClientLocks {
     const calls = this.#calls;
     const cancelled = new Ending([signal, calls.closing]);
     const limitMs = waitMs && waitMs <= longestTimerMs ? waitMs : undefined;
-    const waiting = new Ending([cancelled.signal], limitMs, calls.environment);
+    const waiting = new Ending([cancelled.signal], limitMs, calls.facilities);
     const wait = new LockWait(calls, wanted, options.onWaiting);
     try {
       const record = await wait.untilGranted(cancelled.signal, waiting.signal);
       cancelled.signal.throwIfAborted();
-      const lock = new HeldLock(wait.claim, record, calls.environment, () => {
+      const lock = new HeldLock(wait.claim, record, calls.facilities, () => {
         this.#held.delete(lock);
         done();
       });
@@ -147,7 +147,7 @@ class LockWait {
     if (this.claim.record?.state === 'waiting') this.#onWaiting?.(this.claim.record);
     for (;;) {
       const { record, hasEnded, failure, renewedAtMs } = this.claim;
-      const ageMs = this.#calls.environment.monotonicMs() - renewedAtMs;
+      const ageMs = this.#calls.facilities.monotonicMs() - renewedAtMs;
       if (record?.state === 'held' && !hasEnded && ageMs < record.ttl * 1_000 * freshShare) return record;
       if (failure && (this.#wanted.queue === false || !mayPass(failure))) throw failure;
       if (record?.state === 'refused' || waiting.aborted) {
@@ -177,7 +177,7 @@ class LockWait {
       } catch (error) {
         if (waiting.aborted) return;
         if (this.#wanted.queue === false || !mayPass(error)) throw error;
-        await sleep(this.#calls.environment, claimAgainMs + askedMs(error as RegistryError), waiting);
+        await sleep(this.#calls.facilities, claimAgainMs + askedMs(error as RegistryError), waiting);
       }
     }
   }

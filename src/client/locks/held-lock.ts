@@ -1,7 +1,7 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { ClaimRecord } from '../../model/locks/locks.ts';
-import type { Environment } from '../calls/facilities.ts';
+import type { Facilities } from '../calls/facilities.ts';
 import type { KeptClaim } from './kept-claim.ts';
 import { Tenure } from './tenure.ts';
 
@@ -21,12 +21,12 @@ export class HeldLock implements AsyncDisposable {
   #releasing: Promise<boolean> | null = null;
 
   /** @internal */
-  constructor(claim: KeptClaim, record: ClaimRecord, environment: Environment, released: () => void) {
+  constructor(claim: KeptClaim, record: ClaimRecord, facilities: Facilities, released: () => void) {
     this.name = record.name;
     this.fencingToken = Number(record.fencing_token);
     this.#claim = claim;
     this.#released = released;
-    this.#tenure = new Tenure(`The lock "${record.name}"`, record.ttl * 1_000, claim.renewedAtMs, environment);
+    this.#tenure = new Tenure(`The lock "${record.name}"`, record.ttl * 1_000, claim.renewedAtMs, facilities);
     this.#tenure.signal.addEventListener('abort', () => claim.stop());
     claim.onNews = () => this.#takeNews();
   }

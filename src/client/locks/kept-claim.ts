@@ -3,7 +3,7 @@ import type { ClaimKey, ClaimRecord, ClaimRequest } from '../../model/locks/lock
 import { newIdempotencyKey } from '../calls/arguments.ts';
 import { isMembersNotFound } from '../calls/call-errors.ts';
 import { Ending } from '../calls/ending.ts';
-import { type Environment, sleep } from '../calls/facilities.ts';
+import { type Facilities, sleep } from '../calls/facilities.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { renewalShare, renewalTimeoutMs, retryMs } from './tenure.ts';
 
@@ -23,7 +23,7 @@ export class KeptClaim {
   /** This function is called after each response about the claim, and after each renewal that failed. */
   onNews: () => void = () => {};
   readonly #calls: RegistryCalls;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #key: ClaimKey;
   readonly #request: ClaimRequest;
   readonly #stopping = new AbortController();
@@ -37,8 +37,8 @@ export class KeptClaim {
 
   constructor(calls: RegistryCalls, wanted: WantedLock) {
     this.#calls = calls;
-    this.#environment = calls.environment;
-    const claim_id = newIdempotencyKey(calls.environment) + newIdempotencyKey(calls.environment);
+    this.#facilities = calls.facilities;
+    const claim_id = newIdempotencyKey(calls.facilities) + newIdempotencyKey(calls.facilities);
     this.#key = { name: wanted.name, claim_id };
     this.#request = { ...wanted, claim_id };
   }
@@ -65,7 +65,7 @@ export class KeptClaim {
 
   /** Adds the claim to the lock's queue. @throws RegistryError, or the reason of the signal */
   async send(signal: AbortSignal): Promise<void> {
-    const sentAtMs = this.#environment.monotonicMs();
+    const sentAtMs = this.#facilities.monotonicMs();
     const record = await this.#calls.locks.claim(this.#request, { signal }).catch((error: unknown) => {
       this.#mayExist = !(error instanceof RegistryError) || ['outcome_unknown', 'client_closed'].includes(error.code);
       throw error;
@@ -104,13 +104,13 @@ export class KeptClaim {
     const { signal } = this.#stopping;
     const timeoutMs = renewalTimeoutMs(ttlMs, this.#calls.timeoutMs);
     while (this.#isActive) {
-      const dueInMs = this.#renewedAtMs + ttlMs * renewalShare - this.#environment.monotonicMs();
+      const dueInMs = this.#renewedAtMs + ttlMs * renewalShare - this.#facilities.monotonicMs();
       const waiting = new Ending([signal, this.#renewNow.signal]);
-      await sleep(this.#environment, this.#failure ? retryMs(ttlMs, this.#environment) : dueInMs, waiting.signal);
+      await sleep(this.#facilities, this.#failure ? retryMs(ttlMs, this.#facilities) : dueInMs, waiting.signal);
       waiting.release();
       this.#renewNow = new AbortController();
       const tokenBefore = this.#record?.fencing_token;
-      const sentAtMs = this.#environment.monotonicMs();
+      const sentAtMs = this.#facilities.monotonicMs();
       try {
         const record = await this.#calls.locks.renew(this.#key, { timeoutMs, signal });
         this.#failure = null;
@@ -133,7 +133,7 @@ export class KeptClaim {
     const wait_seconds = Math.min(longestPollSeconds, Math.ceil(ttl));
     while (this.#isActive) {
       const state = this.#record?.state;
-      const sentAtMs = this.#environment.monotonicMs();
+      const sentAtMs = this.#facilities.monotonicMs();
       try {
         this.#take(await this.#calls.locks.awaitClaim({ ...this.#key, state, wait_seconds }, { signal }));
       } catch (error) {
@@ -141,7 +141,7 @@ export class KeptClaim {
         if (isMembersNotFound(error)) this.#renewNow.abort();
       }
       if (this.#record?.state !== state) continue;
-      await sleep(this.#environment, sentAtMs + pollPauseMs - this.#environment.monotonicMs(), signal);
+      await sleep(this.#facilities, sentAtMs + pollPauseMs - this.#facilities.monotonicMs(), signal);
     }
   }
 

@@ -1,5 +1,5 @@
 import { allowManyListeners } from '../calls/ending.ts';
-import type { Environment } from '../calls/facilities.ts';
+import type { Facilities } from '../calls/facilities.ts';
 import { LockLostError } from './lock-errors.ts';
 
 /** A holder gives up after this share of the ttl. The rest is for stopping its work, and for clocks that differ in speed. */
@@ -19,7 +19,7 @@ export function renewalTimeoutMs(ttlMs: number, clientTimeoutMs: number): number
 }
 
 /** Returns the pause after a renewal that failed. */
-export function retryMs(ttlMs: number, { random }: Environment): number {
+export function retryMs(ttlMs: number, { random }: Facilities): number {
   return Math.min(longestRetryMs, ttlMs / 20) * (1 + random());
 }
 
@@ -30,17 +30,17 @@ export function retryMs(ttlMs: number, { random }: Environment): number {
 export class Tenure {
   readonly ttlMs: number;
   readonly #subject: string;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #ending = new AbortController();
   #renewedAtMs: number;
   #cancelTimer = () => {};
 
   /** @param subject what is held, such as `The lock "report"` */
-  constructor(subject: string, ttlMs: number, sentAtMs: number, environment: Environment) {
+  constructor(subject: string, ttlMs: number, sentAtMs: number, facilities: Facilities) {
     this.#subject = subject;
     this.ttlMs = ttlMs;
     this.#renewedAtMs = sentAtMs;
-    this.#environment = environment;
+    this.#facilities = facilities;
     allowManyListeners(this.#ending.signal);
     this.#check();
   }
@@ -58,7 +58,7 @@ export class Tenure {
 
   /** The milliseconds since the last acknowledged renewal was sent. */
   get ageMs(): number {
-    return this.#environment.monotonicMs() - this.#renewedAtMs;
+    return this.#facilities.monotonicMs() - this.#renewedAtMs;
   }
 
   get #leftMs(): number {
@@ -81,6 +81,6 @@ export class Tenure {
   }
 
   #check(): void {
-    if (this.isHeld) this.#cancelTimer = this.#environment.after(this.#leftMs, () => this.#check());
+    if (this.isHeld) this.#cancelTimer = this.#facilities.after(this.#leftMs, () => this.#check());
   }
 }

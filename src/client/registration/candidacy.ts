@@ -86,7 +86,7 @@ export class Candidacy {
     if (this.#isBeatDue) return 0;
     if (this.#term === null) return Number.POSITIVE_INFINITY;
     const { ttlMs, ageMs } = this.#term.tenure;
-    return hasFailed ? retryMs(ttlMs, this.#calls.environment) : Math.max(0, ttlMs * renewalShare - ageMs);
+    return hasFailed ? retryMs(ttlMs, this.#calls.facilities) : Math.max(0, ttlMs * renewalShare - ageMs);
   }
 
   /** Sends a single heartbeat, because the response to a batch has no tokens. @throws RegistryError */
@@ -97,7 +97,7 @@ export class Candidacy {
     return this.#inTurn(async () => {
       // The response says nothing about a grant that the watch reports while the heartbeat is on its way.
       const granted = [...this.#unused];
-      const sentAtMs = this.#calls.environment.monotonicMs();
+      const sentAtMs = this.#calls.facilities.monotonicMs();
       try {
         const { leader_token: token } = await this.#calls.leaderHeartbeat(target, options);
         this.#giveUpOthers(token, granted);
@@ -132,7 +132,7 @@ export class Candidacy {
     if (this.#work === null) return;
     const returned = new AbortController();
     void this.#work.then(() => returned.abort());
-    await sleep(this.#calls.environment, this.#candidate.ttlMs(), returned.signal);
+    await sleep(this.#calls.facilities, this.#candidate.ttlMs(), returned.signal);
     if (returned.signal.aborted) return;
     const advice = 'It must return when its signal is aborted, and must not await stop, resign or deregister.';
     warn(`"lead" of ${labelOf(this.#candidate)} still runs after its term. ${advice}`, 'ManifestHookWarning');
@@ -190,7 +190,7 @@ export class Candidacy {
     this.#unused.add(token);
     if (this.#isSuspended || this.#work) return;
     const subject = `The leadership of ${labelOf(this.#candidate)}`;
-    const tenure = new Tenure(subject, ttlMs, sentAtMs, this.#calls.environment);
+    const tenure = new Tenure(subject, ttlMs, sentAtMs, this.#calls.facilities);
     if (tenure.isHeld) this.#begin(token, tenure);
     else this.askForBeat();
   }
@@ -224,7 +224,7 @@ export class Candidacy {
       warn(`"lead" of ${labelOf(this.#candidate)} failed, so it steps down: ${reason}`, 'ManifestHookWarning');
       if (signal.aborted) return;
       tenure.end();
-      await sleep(this.#calls.environment, failurePauseMs, this.#closing.signal);
+      await sleep(this.#calls.facilities, failurePauseMs, this.#closing.signal);
     }
   }
 
@@ -263,7 +263,7 @@ export class Candidacy {
       } catch {
         // The heartbeats report a registry that cannot be reached.
       }
-      await sleep(this.#calls.environment, watchAgainMs, signal);
+      await sleep(this.#calls.facilities, watchAgainMs, signal);
     }
   }
 

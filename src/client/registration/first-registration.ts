@@ -34,10 +34,10 @@ export async function keepRegistered(
     });
   }
   const { calls } = keeping;
-  const body = confirmingHandover(withId(registration, calls.environment));
+  const body = confirmingHandover(withId(registration, calls.facilities));
   checkLead(Object(body), options);
-  const schedule = new HeartbeatSchedule(calls.environment.random);
-  const idempotencyKey = newIdempotencyKey(calls.environment);
+  const schedule = new HeartbeatSchedule(calls.facilities.random);
+  const idempotencyKey = newIdempotencyKey(calls.facilities);
   /** The instance to deregister if the signal is aborted. A registration without a response may have listed it. */
   let listed: OwnInstance | null = null;
   for (let failures = 1; ; failures++) {
@@ -66,7 +66,7 @@ export async function keepRegistered(
       if (!keepTrying || !mayPass) throw error;
       reportFailure(body, options, error, failures);
       const ending = new Ending([signal, calls.closing]);
-      await sleep(calls.environment, askedMs(error) + schedule.nextMs(maxTryMs, failures), ending.signal);
+      await sleep(calls.facilities, askedMs(error) + schedule.nextMs(maxTryMs, failures), ending.signal);
       ending.release();
     }
   }

@@ -23,11 +23,11 @@ interface Beat {
  * the next batch.
  */
 export class HeartbeatBatches {
-  readonly #calls: Pick<RegistryCalls, 'heartbeats' | 'environment'>;
+  readonly #calls: Pick<RegistryCalls, 'heartbeats' | 'facilities'>;
   #waiting: Beat[] = [];
   #isSending = false;
 
-  constructor(calls: Pick<RegistryCalls, 'heartbeats' | 'environment'>) {
+  constructor(calls: Pick<RegistryCalls, 'heartbeats' | 'facilities'>) {
     this.#calls = calls;
   }
 
@@ -49,7 +49,7 @@ export class HeartbeatBatches {
 
   #responseOrDelay(sent: Promise<void>): Promise<void> {
     return new Promise((resolve) => {
-      const cancelTimer = this.#calls.environment.after(longestWaitMs, resolve);
+      const cancelTimer = this.#calls.facilities.after(longestWaitMs, resolve);
       void sent.then(() => {
         cancelTimer();
         resolve();

@@ -89,7 +89,7 @@ export class KeptRegistration implements AsyncDisposable {
   constructor(keeping: Keeping, body: Body, result: RegistrationResult, options: KeepOptions) {
     this.#keeping = keeping;
     this.#options = options;
-    this.#schedule = new HeartbeatSchedule(keeping.calls.environment.random);
+    this.#schedule = new HeartbeatSchedule(keeping.calls.facilities.random);
     this.#tally = new HeartbeatTally(this, options);
     this.#needsHandover = options.lead !== undefined && body.confirms_handover === true;
     this.#body = body;
@@ -114,11 +114,11 @@ export class KeptRegistration implements AsyncDisposable {
 
   #beatAfter(delayMs: number): void {
     this.#cancelTimer();
-    this.#cancelTimer = this.#environment.after(delayMs, () => void this.#beat());
+    this.#cancelTimer = this.#facilities.after(delayMs, () => void this.#beat());
   }
 
-  get #environment() {
-    return this.#keeping.calls.environment;
+  get #facilities() {
+    return this.#keeping.calls.facilities;
   }
 
   get name(): string {
@@ -234,7 +234,7 @@ export class KeptRegistration implements AsyncDisposable {
    * @internal
    */
   async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
-    const body = confirmingHandover(withId(registration, this.#environment), this.#needsHandover);
+    const body = confirmingHandover(withId(registration, this.#facilities), this.#needsHandover);
     return this.#inTurn(async () => {
       // Nothing is sent then, so it must not count as a registration without response.
       options?.signal?.throwIfAborted();
@@ -258,7 +258,7 @@ export class KeptRegistration implements AsyncDisposable {
   ): Promise<RegistrationResult> {
     const earlier = this.#unconfirmed;
     const isRepeated = earlier !== null && JSON.stringify(earlier.body) === JSON.stringify(body);
-    const sent = isRepeated ? earlier : { body, idempotencyKey: newIdempotencyKey(this.#environment) };
+    const sent = isRepeated ? earlier : { body, idempotencyKey: newIdempotencyKey(this.#facilities) };
     const { idempotencyKey } = sent;
     try {
       this.#result = await this.#keeping.calls.register({ ...body, ...last }, { ...options, idempotencyKey });

@@ -48,10 +48,10 @@ export async function deregisterOwn(
   options: CallOptions = {},
   maxMs = Infinity,
 ): Promise<DeregistrationResult> {
-  const deadlineMs = calls.environment.monotonicMs() + (options.timeoutMs ?? Math.min(calls.timeoutMs, maxMs));
+  const deadlineMs = calls.facilities.monotonicMs() + (options.timeoutMs ?? Math.min(calls.timeoutMs, maxMs));
   const inTime = () => ({
     ...options,
-    timeoutMs: Math.max(leastAttemptMs, deadlineMs - calls.environment.monotonicMs()),
+    timeoutMs: Math.max(leastAttemptMs, deadlineMs - calls.facilities.monotonicMs()),
   });
   const target = reason === undefined ? { name, id } : { name, id, reason };
   const first = calls.deregister({ ...target, lease_id: leaseId }, options, maxMs);
@@ -85,7 +85,7 @@ export async function deregisterAtStop(
       return await deregisterOwn(calls, own, { timeoutMs: Math.min(calls.timeoutMs, maxStopMs) });
     } catch (error) {
       if (!(error instanceof RegistryError && isWorthAnother(error))) throw error;
-      await sleep(calls.environment, Math.max(pauseMs, askedMs(error)), calls.closing);
+      await sleep(calls.facilities, Math.max(pauseMs, askedMs(error)), calls.closing);
       if (calls.closing.aborted) throw error;
     }
   }

@@ -1,6 +1,6 @@
 import type { ClusterStatus } from '../../model/service.ts';
 import { Ending } from '../calls/ending.ts';
-import { systemEnvironment } from '../calls/facilities.ts';
+import { systemFacilities } from '../calls/facilities.ts';
 import { request } from './requests.ts';
 
 const searchMs = 2_000;
@@ -24,7 +24,7 @@ export class MemberUrl {
   }
 
   get current(): string {
-    return this.#direct && systemEnvironment.monotonicMs() < this.#direct.untilMs ? this.#direct.url : this.#given;
+    return this.#direct && systemFacilities.monotonicMs() < this.#direct.untilMs ? this.#direct.url : this.#given;
   }
 
   /**
@@ -48,7 +48,7 @@ export class MemberUrl {
       const hosts = await hostsOf(given);
       if (hosts.length < 2) return;
       const url = await Promise.any(hosts.map((host) => memberAt(host, signal)));
-      this.#direct = { url, untilMs: systemEnvironment.monotonicMs() + keepMs };
+      this.#direct = { url, untilMs: systemFacilities.monotonicMs() + keepMs };
     } catch {
       // The next failure begins another search.
     } finally {

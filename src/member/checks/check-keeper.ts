@@ -119,7 +119,7 @@ export class CheckKeeper {
    * @throws RegistryError `validation_error` for a target that no probe may reach
    */
   vet(registration: Registration, options: ServedOptions): Promise<Registration> {
-    this.#context.environment.probes?.avoid(this.#cluster.memberPorts);
+    this.#context.facilities.probes?.avoid(this.#cluster.memberPorts);
     return withOrigin(this.#context, registration, options);
   }
 
@@ -171,7 +171,7 @@ export class CheckKeeper {
   }
 
   #lookAtMembers(): void {
-    this.#context.environment.probes?.avoid(this.#cluster.memberPorts);
+    this.#context.facilities.probes?.avoid(this.#cluster.memberPorts);
     const probers = this.#probersOf(this.#cluster.workingMembers);
     if (probers.key !== this.#probers.key) this.#share(probers);
   }
@@ -339,7 +339,7 @@ export class CheckKeeper {
 
   /** Returns a random time from 0 to the limit. */
   #upTo(limitMs: number): number {
-    return this.#context.environment.random.integer(Math.ceil(limitMs) + 1);
+    return this.#context.facilities.random.integer(Math.ceil(limitMs) + 1);
   }
 }
 

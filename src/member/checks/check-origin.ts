@@ -18,7 +18,7 @@ const ownProcess = { address: '127.0.0.1', isProxy: false, hasToken: false };
  * @throws RegistryError `validation_error` for a target that no probe may reach
  */
 export async function withOrigin(
-  { environment, settings }: MemberContext,
+  { facilities, settings }: MemberContext,
   registration: Registration,
   { source = ownProcess }: ServedOptions,
 ): Promise<Registration> {
@@ -36,7 +36,7 @@ export async function withOrigin(
   const endpoints = [...endpointsOf(registration.interfaces), ...ofNode];
   const hosts = hasToken ? [...new Set(endpoints.map(({ host }) => host))] : undefined;
   const verdicts = await Promise.all(
-    checks.map((check) => (isProbed(check) ? environment.probes?.vet(check, { address, hosts, isLocal }) : 'allowed')),
+    checks.map((check) => (isProbed(check) ? facilities.probes?.vet(check, { address, hosts, isLocal }) : 'allowed')),
   );
   for (const [position, verdict] of verdicts.entries()) {
     if (!verdict) {

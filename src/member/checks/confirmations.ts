@@ -35,7 +35,7 @@ export class Confirmations {
 
   /** @returns the status `unknown` if the member has no result, and `null` if it does not respond in time */
   ask(member: NodeId, { leaseId, position }: CheckPlace, timeoutMs: number): Promise<CheckResult | null> {
-    this.#nextId ||= this.#context.environment.random.integer(2 ** 20) * 2 ** 32 + 1;
+    this.#nextId ||= this.#context.facilities.random.integer(2 ** 20) * 2 ** 32 + 1;
     const id = this.#nextId++;
     addTo(this.#questions, member, { id, leaseId, position });
     return new Promise((end) => this.#waiting.set(id, { untilMs: this.#context.nowMs() + timeoutMs + travelMs, end }));

@@ -80,7 +80,7 @@ export class ProbeRunner {
   async #probeTimed(duty: Duty, onOverdue: () => void): Promise<ProbeResult | null> {
     const startMs = this.#context.nowMs();
     const patienceMs = duty.responseMs + Math.min(overdueMs, (duty.check.timeout * 1_000) / 2);
-    const cancel = this.#context.environment.clock.after(patienceMs, onOverdue);
+    const cancel = this.#context.facilities.clock.after(patienceMs, onOverdue);
     const result = await this.#probeHere(duty).finally(cancel);
     if (hasResult(result) && result.status !== 'critical') duty.responseMs = this.#context.nowMs() - startMs;
     return result;
@@ -91,7 +91,7 @@ export class ProbeRunner {
     const check = checks?.[position];
     if (!origin || !check || !isProbed(check) || !this.#probers().canProbe(origin)) return null;
     const { address, hosts, member } = origin;
-    return (await this.#context.environment.probes?.probe(check, { address, hosts, isLocal: !!member })) ?? null;
+    return (await this.#context.facilities.probes?.probe(check, { address, hosts, isLocal: !!member })) ?? null;
   }
 
   /** Returns the other members that can probe the check. Each call begins the list with the next member. */

@@ -12,7 +12,7 @@ import type { MemberMetrics } from './member-metrics.ts';
  * Everything outside the process that a member uses. The simulator injects fakes, and production injects the real
  * system.
  */
-export interface MemberEnvironment {
+export interface MemberFacilities {
   readonly clock: Clock;
   readonly random: Random;
   readonly storage: Storage;

@@ -3,13 +3,13 @@ import type { Command } from '../../model/machine.ts';
 import type { NodeId, RaftCore, RaftStanding } from '../../raft/types.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { PeerMessage } from '../../transport/transport.ts';
-import type { MemberEnvironment } from './facilities.ts';
+import type { MemberFacilities } from './facilities.ts';
 import type { MemberSettings } from './settings.ts';
 
 /** What all parts of a member share. A part that needs another part gets that object too: see `Parts`. */
 export interface MemberContext {
   readonly settings: MemberSettings;
-  readonly environment: MemberEnvironment;
+  readonly facilities: MemberFacilities;
   readonly raft: RaftCore;
   readonly scheduler: Scheduler;
   /** The registry's state. Do not keep a reference to it, because a snapshot from the leader replaces the object. */

@@ -149,7 +149,7 @@ export class LeaseKeeper {
     // If the log has no room for the largest command, heartbeats may be rejected, so the clock must stop.
     const cannotServe = contactAgeTicks > this.#maxContactAgeTicks || !moves || raft.roomBytes < maxCommandBytes;
     const servedMs = this.#served.take(cannotServe ? 0 : Math.min(Math.max(0, elapsedMs), maxTickCreditMs));
-    const wallMs = this.#context.environment.clock.wallMs();
+    const wallMs = this.#context.facilities.clock.wallMs();
     leadership.clockMonitor.ticked(elapsedMs, servedMs, this.#served.slowest, wallMs);
     const slowClock = leadership.slowPeriods.ticked(elapsedMs, servedMs, this.#served.slowest, wallMs);
     if (slowClock && state.position.featureLevel >= causesLevel) this.#propose({ type: 'note-cluster', slowClock });
@@ -227,7 +227,7 @@ export class LeaseKeeper {
         // A lost heartbeat may have come from this instance. So it expires only after a whole lease period without any
         // loss.
         if (next.isFinal || cleanMs >= next.leastMs) to = fateOf(leadership, state, leaseId, next);
-        else leadership.clockMonitor.held(secondLookMs, this.#context.environment.clock.wallMs());
+        else leadership.clockMonitor.held(secondLookMs, this.#context.facilities.clock.wallMs());
         if (to !== 'kept' && to !== 'undecided') items.push({ leaseId, heartbeatIndex, to });
         leadership.wheel.add(leaseId, leadership.nowMs + (to === 'undecided' ? 0 : secondLookMs));
       } else schedule(leadership, leaseId, next);

@@ -121,8 +121,8 @@ export class Proposals {
   }
 
   #stamp(): Stamp {
-    const { environment, state } = this.#context;
-    return { wallMs: Math.floor(environment.clock.wallMs()), leaseMs: Math.floor(this.#parts.leases.stampMs(state)) };
+    const { facilities, state } = this.#context;
+    return { wallMs: Math.floor(facilities.clock.wallMs()), leaseMs: Math.floor(this.#parts.leases.stampMs(state)) };
   }
 
   /**

@@ -54,13 +54,13 @@ export class Replica implements ReplicatedLog, Position {
   #isClosed = false;
 
   constructor(context: MemberContext, parts: ReplicaParts) {
-    const { settings, environment, raft, scheduler } = context;
+    const { settings, facilities, raft, scheduler } = context;
     this.#context = context;
     this.#parts = parts;
     this.#raft = raft;
     this.#machine = parts.machine;
     const limits = { ...settings, maxPendingBytes: memoryBudget(settings.heapLimitBytes).pendingWrites };
-    this.calls = new PendingCalls(this, limits, environment.clock, environment.random, scheduler.backlog, () =>
+    this.calls = new PendingCalls(this, limits, facilities.clock, facilities.random, scheduler.backlog, () =>
       this.wake(),
     );
     this.stored = new StoredState(context, parts.founding);
@@ -92,7 +92,7 @@ export class Replica implements ReplicatedLog, Position {
   wake(): void {
     if (this.#isTurnPlanned || this.#isClosed) return;
     this.#isTurnPlanned = true;
-    this.#context.environment.clock.after(0, () => {
+    this.#context.facilities.clock.after(0, () => {
       this.#isTurnPlanned = false;
       this.#guarded(() => this.turn());
     });
@@ -149,14 +149,14 @@ export class Replica implements ReplicatedLog, Position {
       this.#raft.writeCompleted(id);
       return;
     }
-    const { environment } = this.#context;
+    const { facilities } = this.#context;
     this.#diskWriteBeganMs = this.#context.nowMs();
-    this.#diskWrite = this.#whenDone(environment.storage.write(write), () => {
+    this.#diskWrite = this.#whenDone(facilities.storage.write(write), () => {
       const durationMs = this.writeAgeMs;
       this.#diskWrite = null;
       this.#lastWriteMs = durationMs;
       this.#parts.load.synced(durationMs);
-      environment.metrics.writeCompleted(durationMs, entries.length, payloadBytes(entries));
+      facilities.metrics.writeCompleted(durationMs, entries.length, payloadBytes(entries));
       this.#raft.writeCompleted(id);
     });
   }

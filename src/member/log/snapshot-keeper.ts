@@ -62,10 +62,10 @@ export class SnapshotKeeper {
 
   constructor(context: MemberContext) {
     this.#context = context;
-    this.#storage = context.environment.storage;
+    this.#storage = context.facilities.storage;
     this.#currentWallMs = context.state.position.wallMs;
     this.#replayedIndex = context.raft.status().lastIndex;
-    this.#trigger = new SnapshotTrigger(context.settings, context.state.storedInstances, context.environment.random);
+    this.#trigger = new SnapshotTrigger(context.settings, context.state.storedInstances, context.facilities.random);
   }
 
   /** The snapshot that a restart would begin with. */
@@ -76,10 +76,10 @@ export class SnapshotKeeper {
 
   /** Counts an applied entry towards the next snapshot. */
   applied(entry: Entry): void {
-    const { environment, state } = this.#context;
+    const { facilities, state } = this.#context;
     this.#trigger.applied(entry.data.length, state.storedInstances);
     if (entry.index <= this.#replayedIndex)
-      this.#trigger.replayed(environment.clock.monotonicMs(), state.storedInstances);
+      this.#trigger.replayed(facilities.clock.monotonicMs(), state.storedInstances);
   }
 
   /** Counts the heartbeats of an applied entry towards the next snapshot. */
@@ -92,7 +92,7 @@ export class SnapshotKeeper {
     if (this.#waiting.size > 0) this.#serveWaiting();
     if (this.#waiting.size === 0 && !this.#mayBegin()) return;
     if (this.#transfers.size > 0 && this.#unreadableIndex !== this.current?.index) {
-      this.#context.environment.logger.warn(
+      this.#context.facilities.logger.warn(
         { peers: [...this.#transfers.keys()] },
         'the log grew too long during a snapshot transfer, which has to be repeated; if this continues, use a faster link, or raise snapshot-every-entries and snapshot-every-bytes',
       );
@@ -117,7 +117,7 @@ export class SnapshotKeeper {
   }
 
   #mayBegin(): boolean {
-    const { environment, raft } = this.#context;
+    const { facilities, raft } = this.#context;
     const index = this.#unreadableIndex;
     if (index !== null && index === this.current?.index) return this.#context.state.appliedIndex > index;
     const now = () => ({
@@ -125,7 +125,7 @@ export class SnapshotKeeper {
       instances: this.#context.state.storedInstances,
     });
     const snapshotBytes = () => this.#storage.currentSnapshot()?.sizeBytes ?? 0;
-    if (!this.#trigger.mayBegin(environment.clock.monotonicMs(), now, snapshotBytes)) return false;
+    if (!this.#trigger.mayBegin(facilities.clock.monotonicMs(), now, snapshotBytes)) return false;
     return !this.#isNeeded() || this.#trigger.isOverdue(snapshotBytes);
   }
 
@@ -157,15 +157,15 @@ export class SnapshotKeeper {
   }
 
   async #take(): Promise<void> {
-    const { environment, raft, settings } = this.#context;
+    const { facilities, raft, settings } = this.#context;
     // A transfer may have begun since this snapshot was due.
     if (this.#isReceiving()) return;
-    const { clock, logger, metrics } = environment;
+    const { clock, logger, metrics } = facilities;
     const state = await this.#context.wholeState();
     const startedMs = clock.monotonicMs();
     const capture = await this.#context.scheduler.inSlices(state.capturing());
     // The history is synced first, because the events before the snapshot can no longer be rebuilt from the log.
-    await environment.archive?.store({ sync: true });
+    await facilities.archive?.store({ sync: true });
     const index = capture.header.appliedIndex;
     // A follower can apply entries before it has stored them, but a snapshot must end within the log on disk.
     while (raft.status().stableIndex < index) {
@@ -220,7 +220,7 @@ export class SnapshotKeeper {
       });
       this.#endTransfer(peer);
       this.#transfers.set(peer, { reader, meta, sender, term: this.#context.standing.term });
-      this.#context.environment.logger.info({ peer, index, chunks: chunkCount }, 'sending a snapshot');
+      this.#context.facilities.logger.info({ peer, index, chunks: chunkCount }, 'sending a snapshot');
       this.#pump(peer);
     }
   }
@@ -241,7 +241,7 @@ export class SnapshotKeeper {
     if (!this.#taking && this.#transfers.size === 0) raft.evict(state.appliedIndex - settings.keepEntries);
     for (const [peer, { sender }] of this.#transfers) {
       // Chunks that still wait for a slow link are not lost. Further copies would delay the next ones even more.
-      if (this.#context.environment.transport.queuedBytes(peer, 'snapshots') === 0) sender.tick();
+      if (this.#context.facilities.transport.queuedBytes(peer, 'snapshots') === 0) sender.tick();
       this.#pump(peer);
     }
   }
@@ -261,7 +261,7 @@ export class SnapshotKeeper {
     this.#endTransfer(peer);
     const { index } = reader.snapshot.meta;
     const outcome = sender.outcome === 'done' ? 'completed' : 'failed';
-    this.#context.environment.logger.info({ peer, index, outcome }, 'sent a snapshot');
+    this.#context.facilities.logger.info({ peer, index, outcome }, 'sent a snapshot');
     this.#context.raft.snapshotFinished(peer, outcome, index);
     this.#context.wake();
   }
@@ -298,7 +298,7 @@ export class SnapshotKeeper {
   #unreadable(index: number, error: unknown): void {
     if (this.#unreadableIndex === null) {
       this.#unreadableIndex = index;
-      this.#context.environment.logger.error(
+      this.#context.facilities.logger.error(
         { index },
         'the snapshot cannot be read, so a new one is taken; check the disk',
       );
@@ -393,7 +393,7 @@ export class SnapshotKeeper {
    * what this member needs.
    */
   async #installed(index: number): Promise<void> {
-    const { clock } = this.#context.environment;
+    const { clock } = this.#context.facilities;
     while (!this.#closed && (this.#storage.currentSnapshot()?.meta.index ?? 0) < index && this.#isInstalling(index)) {
       await new Promise<void>((resolve) => clock.after(this.#context.settings.tickMs, resolve));
     }

@@ -42,7 +42,7 @@ export class StoredState {
 
   /** Call this until the member has caught up. */
   tick(): void {
-    const { settings, environment, raft, standing, state, nowMs } = this.#context;
+    const { settings, facilities, raft, standing, state, nowMs } = this.#context;
     if (!settings.maxDiskAgeMs) return;
     if (standing.leaderId !== null) this.#leaderlessSinceMs = nowMs();
     if (!this.#hasWaited) {
@@ -54,7 +54,7 @@ export class StoredState {
     }
     this.#exclusion ??= exclusionIn(this.#founding.findings, settings.nodeId);
     const found = this.finding;
-    if (found && found.code !== this.#loggedCode) environment.logger.warn({ code: found.code }, found.message);
+    if (found && found.code !== this.#loggedCode) facilities.logger.warn({ code: found.code }, found.message);
     this.#loggedCode = found?.code;
   }
 
@@ -86,7 +86,7 @@ export class StoredState {
   }
 
   get #ageMs(): number {
-    return Math.ceil(this.#context.environment.clock.wallMs() - this.#context.state.position.wallMs);
+    return Math.ceil(this.#context.facilities.clock.wallMs() - this.#context.state.position.wallMs);
   }
 
   get #isTooOld(): boolean {

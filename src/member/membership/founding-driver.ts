@@ -74,7 +74,7 @@ export class FoundingDriver {
         joins: settings.joins || opened.damage !== undefined,
         role: settings.role === 'voter' ? undefined : settings.role,
         rejoins: settings.rejoins,
-        isInMemory: context.environment.storage.backend === 'memory',
+        isInMemory: context.facilities.storage.backend === 'memory',
         recentMs: Math.max(recentMs, recentIntervals * settings.raftHeartbeatMs),
         listensUntilMs: context.nowMs() + (settings.listenMs ?? 0),
         // The real election timeout is up to twice the setting, and a member that resumes after a pause may be slow.
@@ -142,7 +142,7 @@ export class FoundingDriver {
   get findings(): readonly Finding[] {
     const nowMs = this.#context.nowMs();
     const unconnected = this.#founding.peers.flatMap((id) => {
-      const problem = this.#context.environment.transport.problemWith(id);
+      const problem = this.#context.facilities.transport.problemWith(id);
       const isMisaddressed = nowMs - (this.#oneWaySinceMs.get(id) ?? nowMs) >= misaddressedAfterMs;
       return problem === null ? [] : [[id, { ...problem, isMisaddressed }] as const];
     });
@@ -184,11 +184,11 @@ export class FoundingDriver {
       if (this.#founding.knows(id)) continue;
       this.#connectedTo.delete(id);
       this.#introducedAtMs.delete(id);
-      this.#context.environment.transport.disconnect(id);
+      this.#context.facilities.transport.disconnect(id);
     }
     for (const { id, address } of this.#founding.unconfigured(this.#context.nowMs())) {
       this.#connectedTo.add(id);
-      this.#context.environment.transport.connect(id, address);
+      this.#context.facilities.transport.connect(id, address);
     }
   }
 
@@ -210,7 +210,7 @@ export class FoundingDriver {
     this.#founding.heard(from, incarnation, introduction, this.#context.nowMs(), machine);
     const { displacedBy } = this.#founding;
     if (!wasDisplaced && displacedBy.length > 0)
-      this.#context.environment.storage.displace(displacedBy).catch(this.#context.fail);
+      this.#context.facilities.storage.displace(displacedBy).catch(this.#context.fail);
     this.#connectToUnconfigured();
     if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))
       this.#askToAdd(from, incarnation, introduction);
@@ -237,7 +237,7 @@ export class FoundingDriver {
       for (const peer of this.#founding.peers) this.#introduceTo(peer);
     }
     for (const peer of this.#founding.peers) {
-      const isConnected = this.#context.environment.transport.problemWith(peer) === null;
+      const isConnected = this.#context.facilities.transport.problemWith(peer) === null;
       const isHeard = this.#reports.hears(peer);
       noteSince(this.#oneWaySinceMs, peer, !isConnected && isHeard, nowMs);
       noteSince(this.#silentSinceMs, peer, isConnected && !isHeard, nowMs);
@@ -249,7 +249,7 @@ export class FoundingDriver {
   #advance(): void {
     if (this.isFounded) {
       const message = this.#founding.isFounderDirectory ? 'the cluster is founded' : 'joining an existing cluster';
-      this.#context.environment.logger.info({ identity: this.clusterIdentity }, message);
+      this.#context.facilities.logger.info({ identity: this.clusterIdentity }, message);
       this.#introduceToAll();
       this.#silentSinceMs.clear();
       this.#context.wake();
@@ -259,9 +259,9 @@ export class FoundingDriver {
     if (!founders) return;
     this.#isStoring = true;
     this.#generation = this.#founding.grantedGeneration;
-    this.#context.environment.storage.found(founders, this.#generation).then(() => {
+    this.#context.facilities.storage.found(founders, this.#generation).then(() => {
       if (this.#damage !== undefined)
-        this.#context.environment.logger.warn('moved the damaged data to a folder damaged-… in the data directory');
+        this.#context.facilities.logger.warn('moved the damaged data to a folder damaged-… in the data directory');
       this.#founding.stored(founders);
       this.#context.raft.begin(founders.map(({ id }) => id));
       this.applied(this.#context.raft.status());

@@ -57,7 +57,7 @@ export class MembershipKeeper {
   constructor(context: MemberContext, parts: MembershipParts) {
     this.#context = context;
     this.#parts = parts;
-    this.#logger = context.environment.logger;
+    this.#logger = context.facilities.logger;
   }
 
   /** Whether all members understand roles and generations. */

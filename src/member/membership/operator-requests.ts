@@ -114,7 +114,7 @@ export class OperatorRequests {
   }
 
   #sleep(durationMs: number): Promise<void> {
-    return new Promise((resolve) => this.#context.environment.clock.after(durationMs, resolve));
+    return new Promise((resolve) => this.#context.facilities.clock.after(durationMs, resolve));
   }
 }
 

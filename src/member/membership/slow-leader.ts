@@ -89,7 +89,7 @@ export class SlowLeader {
     const faster = raft.progress.filter(({ matchIndex }) => matchIndex >= index);
     const successor = successorOf({ ...raft, progress: faster }, this.#reports);
     if (successor === null) return;
-    this.#context.environment.logger.warn(
+    this.#context.facilities.logger.warn(
       { successor },
       'handing over the leadership, because the disk of this member is much slower than the others; check the disk',
     );

@@ -35,7 +35,7 @@ export class Followers {
     const options: ServedOptions = { ...given, consistency: 'stale' };
     await this.#readiness.ready(options);
     const { client, signal, keep } = options;
-    const { clock } = this.#context.environment;
+    const { clock } = this.#context.facilities;
     let followed: ReadonlySet<string> = new Set();
     let isOpen = true;
     const follow = (services: ReadonlySet<string>) => {

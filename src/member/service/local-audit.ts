@@ -72,7 +72,7 @@ export class LocalAudit implements AuditService {
     if (this.#isStopped) return;
     // Earlier releases would let such entries displace those of admins. The log of this member has the operation.
     if (isOfClient(note) && this.#context.state.position.featureLevel < clientAuditLevel) return;
-    const report = reportOf(note, isRead, Math.floor(this.#context.environment.clock.wallMs()));
+    const report = reportOf(note, isRead, Math.floor(this.#context.facilities.clock.wallMs()));
     this.#queue.add(report);
     if (isCombinable(report) && !this.#isPrompt(report)) return;
     await this.#briefly(this.#write());
@@ -110,7 +110,7 @@ export class LocalAudit implements AuditService {
 
   /** Decides whether a report that can be combined is written at once. Otherwise it is written at the end of the period. */
   #isPrompt(report: AuditReport): boolean {
-    this.#cancelGathering ??= this.#context.environment.clock.after(gatherMs, () => {
+    this.#cancelGathering ??= this.#context.facilities.clock.after(gatherMs, () => {
       this.#cancelGathering = null;
       for (const keys of Object.values(this.#prompt)) keys.clear();
       void this.#write();
@@ -136,7 +136,7 @@ export class LocalAudit implements AuditService {
   }
 
   async #writeQueued(): Promise<void> {
-    const { settings, environment } = this.#context;
+    const { settings, facilities } = this.#context;
     try {
       // The loop ends although reports keep arriving, or a flood of refusals would write without a pause.
       for (let left = this.#queue.size; this.#command || (left > 0 && this.#queue.size > 0); ) {
@@ -146,7 +146,7 @@ export class LocalAudit implements AuditService {
         if (!this.#command) {
           const reports = this.#queue.take();
           left -= reports.length;
-          this.#command = { type: 'record-audit', member: settings.nodeId, batch: environment.random.hex(16), reports };
+          this.#command = { type: 'record-audit', member: settings.nodeId, batch: facilities.random.hex(16), reports };
         }
         await this.#log.write(this.#command, this.#readiness.timeoutMs({}), this.#command.batch);
         this.#command = null;
@@ -154,14 +154,14 @@ export class LocalAudit implements AuditService {
       const dropped = this.#queue.takeDropped();
       if (dropped > 0) this.#warnOfLoss(dropped);
     } catch (error) {
-      environment.logger.debug({ err: error }, 'could not write the audit yet');
+      facilities.logger.debug({ err: error }, 'could not write the audit yet');
       this.#retryLater();
     }
   }
 
   #retryLater(): void {
     if (this.#isStopped) return;
-    this.#cancelRetry ??= this.#context.environment.clock.after(retryMs, () => {
+    this.#cancelRetry ??= this.#context.facilities.clock.after(retryMs, () => {
       this.#cancelRetry = null;
       void this.#write();
     });
@@ -169,7 +169,7 @@ export class LocalAudit implements AuditService {
 
   #briefly(work: Promise<void>): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.#context.environment.clock.after(patienceMs, resolve);
+      const cancel = this.#context.facilities.clock.after(patienceMs, resolve);
       void work.finally(() => {
         cancel();
         resolve();
@@ -178,7 +178,7 @@ export class LocalAudit implements AuditService {
   }
 
   #warnOfLoss(entries: number): void {
-    this.#context.environment.logger.warn(
+    this.#context.facilities.logger.warn(
       { entries },
       'some admin operations may be missing from the audit of the cluster; the log of this member has them',
     );

@@ -135,7 +135,7 @@ export class LocalKeys implements KeyService {
 
   async #untilChanged(query: KeysQuery, { after, waitMs, signal }: LongPoll, options: ServedOptions): Promise<void> {
     await this.#readiness.ready(options);
-    const { clock, random } = this.#context.environment;
+    const { clock, random } = this.#context.facilities;
     const untilMs = clock.monotonicMs() + waitWithJitter(waitMs, random);
     const acceptsStale = options.consistency === 'stale';
     await this.waiters.until({ query, acceptsStale, clock, untilMs, signal }, async () => {

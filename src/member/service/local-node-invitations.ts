@@ -48,10 +48,10 @@ export class LocalNodeInvitations implements NodeInvitationService {
 
   async list(secrets: readonly string[]): Promise<readonly NodeInvitationRecord[]> {
     await this.#writes.readiness.catchUp({});
-    const { state, environment } = this.#context;
+    const { state, facilities } = this.#context;
     return state.nodeInvitations
       .all()
-      .filter((each) => !endOfInvitation(each, environment.clock.wallMs()) && !isOfReplacedSecret(each, secrets))
+      .filter((each) => !endOfInvitation(each, facilities.clock.wallMs()) && !isOfReplacedSecret(each, secrets))
       .map(toRecord);
   }
 
@@ -68,13 +68,13 @@ export class LocalNodeInvitations implements NodeInvitationService {
   async enrol(enrolment: Enrolment, secrets: readonly string[], actor: string): Promise<TokenRecord> {
     const invitation = await this.find(invitationIdOf(enrolment.invitation));
     if (!invitation) throw new RegistryError('unauthorized', unknownInvitationText);
-    const { state, environment } = this.#context;
+    const { state, facilities } = this.#context;
     const earlier = state.nodeInvitations.tokenOf(enrolment);
     if (earlier) return toTokenRecord(earlier);
     // The state machine decides. This member judges first, so that an invitation that has ended cannot fill the log.
     const verdict = isOfReplacedSecret(invitation, secrets)
       ? 'orphaned'
-      : state.nodeInvitations.judge(enrolment, environment.clock.wallMs());
+      : state.nodeInvitations.judge(enrolment, facilities.clock.wallMs());
     if (typeof verdict === 'string') throw errorOf(verdict, invitation, enrolment.node);
     const result = await this.#writes.send(
       { type: 'enrol-node', ...enrolment, actor },

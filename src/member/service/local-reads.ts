@@ -80,7 +80,7 @@ export class LocalReads {
   readonly #tasks: SharedRead<TaskIndex>;
 
   constructor(context: MemberContext, readiness: Readiness, watches: WatchHub, quotas: Quotas) {
-    const { clock } = context.environment;
+    const { clock } = context.facilities;
     const currentState = () => context.state;
     this.#context = context;
     this.#readiness = readiness;
@@ -280,11 +280,11 @@ export class LocalReads {
   }
 
   noteRefusedHeartbeat(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void {
-    const { state, environment } = this.#context;
+    const { state, facilities } = this.#context;
     // Any caller can invent names, so only those of listed instances are kept. They are taken from the catalog, because
     // a part of a URL keeps the whole URL in memory.
     const named = refusal.name === '' ? { name: '', id: '' } : state.catalog.registrationOf(refusal.name, refusal.id);
-    if (named) this.refusals.add({ ...refusal, name: named.name, id: named.id }, environment.clock.wallMs());
+    if (named) this.refusals.add({ ...refusal, name: named.name, id: named.id }, facilities.clock.wallMs());
   }
 
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {

@@ -200,7 +200,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
       // A registration with an unknown outcome keeps counting against the quota for a while. Otherwise a client that
       // never waits for responses could fill the registry.
       if (error instanceof RegistryError && error.code === 'outcome_unknown')
-        this.#context.environment.clock.after(this.#context.settings.requestTimeoutMs, endWithLease);
+        this.#context.facilities.clock.after(this.#context.settings.requestTimeoutMs, endWithLease);
       else end();
       throw error;
     }
@@ -244,7 +244,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     const state = this.#context.state;
     let id = '';
     for (let draw = 0; draw < maxIdDraws; draw++) {
-      id = `${name}-${this.#context.environment.random.hex(8)}`;
+      id = `${name}-${this.#context.facilities.random.hex(8)}`;
       if (!state.catalog.find(name, id) && !state.tombstone(name, id)) break;
     }
     return id;

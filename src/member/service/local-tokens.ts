@@ -56,7 +56,7 @@ export class LocalTokens implements TokenService {
     if (this.#used.size < maxHashesPerCommand) this.#used.add(hash);
     if (this.#isNoting) return;
     this.#isNoting = true;
-    this.#context.environment.clock.after(gatherUsesMs, async () => {
+    this.#context.facilities.clock.after(gatherUsesMs, async () => {
       // A failure is ignored, because the next use of the token is noted again.
       await this.#writes.send({ type: 'note-token-use', hashes: [...this.#used] }, ['done'], {}).catch(() => {});
       this.#used.clear();
@@ -69,7 +69,7 @@ export class LocalTokens implements TokenService {
     const rights = rightsOf(request);
     const validMs = valid_seconds === undefined ? null : valid_seconds * 1_000;
     const token = tokenIn(await this.#submit({ type: 'create-token', name, hash, ...rights, validMs, actor }), name);
-    this.#context.environment.logger.info({ name, ...rights, actor }, 'created a token');
+    this.#context.facilities.logger.info({ name, ...rights, actor }, 'created a token');
     return toTokenRecord(token);
   }
 
@@ -85,14 +85,14 @@ export class LocalTokens implements TokenService {
       const result = await this.#submit({ type: 'update-token', name, hash, updates, ...rights, actor });
       if (result.outcome === 'changed' && attempt < updateAttempts) continue;
       const token = tokenIn(result, name);
-      this.#context.environment.logger.info({ name, ...rights, actor }, 'updated a token');
+      this.#context.facilities.logger.info({ name, ...rights, actor }, 'updated a token');
       return toTokenRecord(token);
     }
   }
 
   async delete(name: string, actor: string): Promise<void> {
     tokenIn(await this.#submit({ type: 'delete-token', name, actor }), name);
-    this.#context.environment.logger.info({ name, actor }, 'deleted a token');
+    this.#context.facilities.logger.info({ name, actor }, 'deleted a token');
   }
 
   async list(): Promise<readonly TokenRecord[]> {

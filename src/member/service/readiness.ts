@@ -26,7 +26,7 @@ export class Readiness {
     this.#founding = founding;
     this.#settings = context.settings;
     this.#log = log;
-    this.#clock = context.environment.clock;
+    this.#clock = context.facilities.clock;
   }
 
   get isServing(): boolean {

@@ -93,7 +93,7 @@ export class Watching {
     // A watch that does not begin with the state gets a progress event at once, which tells its client the revision.
     let isProgressDue = !withState;
     const ages = new CopyAgeReports(this.#context, filter, progress * 1_000);
-    const waiter = new WatchWaiter(watch, this.#context.environment.clock, options.signal);
+    const waiter = new WatchWaiter(watch, this.#context.facilities.clock, options.signal);
     try {
       if (withState) yield* this.#deliverState(filter, consul, ages, options);
       let quietSinceMs = this.#context.nowMs();
@@ -225,7 +225,7 @@ export class Watching {
   #add(filter: InstanceFilter, from: number, { client, consistency, keep }: ServedOptions, isLongPoll = false): Watch {
     const topics = filter.services?.length ?? 1;
     if (topics > 1) keep?.(bytesPerTopic * (topics - 1));
-    const sinceMs = this.#context.environment.clock.wallMs();
+    const sinceMs = this.#context.facilities.clock.wallMs();
     const watcher = { client, sinceMs, acceptsStale: consistency === 'stale', isLongPoll };
     return this.#hub.add(filter, from || this.#context.state.position.foundingRevision, watcher);
   }
@@ -245,12 +245,12 @@ export class Watching {
     // A revision that this registry has not reached comes from another cluster, so the client's data is outdated
     // already.
     if (after > this.#context.state.position.revision) return;
-    const jitterMs = this.#context.environment.random.integer(Math.ceil(waitMs * jitterShare) + 1);
+    const jitterMs = this.#context.facilities.random.integer(Math.ceil(waitMs * jitterShare) + 1);
     const untilMs = this.#context.nowMs() + waitMs + jitterMs;
     const watch = this.#add(filter, after, options, true);
     // The client may already have the events with the revision `after`. Returning for them would make it poll in a loop.
     const cluster = withClusterEvents ? this.#followCluster(watch, after + 1) : null;
-    const waiter = new WatchWaiter(watch, this.#context.environment.clock, signal);
+    const waiter = new WatchWaiter(watch, this.#context.facilities.clock, signal);
     const { client } = options;
     try {
       for (;;) {

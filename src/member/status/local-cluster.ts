@@ -120,7 +120,7 @@ export class LocalCluster implements ClusterService, Reports {
     this.#startedMs = context.nowMs();
     this.#reports = new MemberReports(context.settings.nodeId, {
       nowMs: () => context.nowMs(),
-      wallMs: () => context.environment.clock.wallMs(),
+      wallMs: () => context.facilities.clock.wallMs(),
       report: () => this.ownReport(),
     });
     this.#hashing = new SharedWork(() => this.#hashState(), this.#pause);
@@ -161,13 +161,13 @@ export class LocalCluster implements ClusterService, Reports {
     const load: Load = {
       ...meter.take(nowMs),
       watchers: watches.watchers,
-      memory_bytes: this.#context.environment.memoryBytes?.() ?? null,
+      memory_bytes: this.#context.facilities.memoryBytes?.() ?? null,
       log_entries: lastIndex - logStart.index,
     };
     this.#load = loadFigures.map((name) => load[name] ?? Number.NaN);
     const reports = memberIds(membership).map((id) => [id, this.#reports.of(id)] as const);
     const loads = reports.map(([id, heard]) => [id, heard?.reachable ? heard.report.load : []] as const);
-    this.#figures.add(nowMs, this.#context.environment.clock.wallMs(), new Map(loads));
+    this.#figures.add(nowMs, this.#context.facilities.clock.wallMs(), new Map(loads));
   }
 
   hears(id: NodeId): boolean {
@@ -195,12 +195,12 @@ export class LocalCluster implements ClusterService, Reports {
 
   /** The expiry times of the tokens in use that expire soon or have just expired. */
   get tokenExpiriesMs(): readonly number[] {
-    return expiriesOfUsedTokens(this.#context.state.tokens.all(), this.#context.environment.clock.wallMs());
+    return expiriesOfUsedTokens(this.#context.state.tokens.all(), this.#context.facilities.clock.wallMs());
   }
 
   /** Returns the report about this member that it sends to the other members. */
   ownReport(): MemberReport {
-    const { settings, environment, state, leadsSinceMs } = this.#context;
+    const { settings, facilities, state, leadsSinceMs } = this.#context;
     const { replica, snapshots, leases, quotas } = this.#parts;
     const raft = this.#context.raft.status();
     const snapshot = snapshots.current;
@@ -211,7 +211,7 @@ export class LocalCluster implements ClusterService, Reports {
     return {
       type: 'member-report',
       busiestClient: this.#context.scheduler.backlog.busiestClient,
-      refusedHeartbeats: this.#parts.local.refusals.news(environment.clock.wallMs()),
+      refusedHeartbeats: this.#parts.local.refusals.news(facilities.clock.wallMs()),
       role: raft.role,
       leaderId: raft.leaderId,
       term: raft.term,
@@ -224,7 +224,7 @@ export class LocalCluster implements ClusterService, Reports {
       restAddress: settings.restAddress,
       grpcAddress: settings.grpcAddress,
       heapLimitBytes: settings.heapLimitBytes,
-      wallMs: environment.clock.wallMs(),
+      wallMs: facilities.clock.wallMs(),
       leadsSinceMs: leadsSinceMs ?? 0,
       load: this.#load,
       snapshotIndex: snapshot?.index ?? 0,
@@ -232,8 +232,8 @@ export class LocalCluster implements ClusterService, Reports {
       snapshotWallMs: snapshot?.wallMs ?? 0,
       diskStalled: replica.isDiskStalled,
       cutOff: !isUpToDate(replica.caughtUpAtMs ?? this.#startedMs, this.#context.nowMs()),
-      unconnected: memberIds(raft.membership).filter((id) => environment.transport.problemWith(id) !== null),
-      diskAlmostFull: (environment.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < neededBytes,
+      unconnected: memberIds(raft.membership).filter((id) => facilities.transport.problemWith(id) !== null),
+      diskAlmostFull: (facilities.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < neededBytes,
       featureLevel: settings.featureLevel ?? latestLevel,
       optionDigests: settings.optionDigests ?? [],
       failovers: this.#recent(this.#failoversAtMs).length,
@@ -259,17 +259,17 @@ export class LocalCluster implements ClusterService, Reports {
    * report: an operator may ask any member for the status.
    */
   #diagnoseData(): readonly Finding[] {
-    const { settings, environment } = this.#context;
+    const { settings, facilities } = this.#context;
     const self = [settings.nodeId];
     const findings: Finding[] = [];
     // A member with missing files keeps running. A cleanup job may have deleted them on all machines, and then the only
     // copy of the data is in memory.
-    const missing = environment.missingFiles?.() ?? [];
-    const historyFailure = environment.archive?.failure ?? null;
+    const missing = facilities.missingFiles?.() ?? [];
+    const historyFailure = facilities.archive?.failure ?? null;
     if (missing.length > 0) findings.push(finding('missing-files', self, missing));
     // A failed history is reported only if no files are missing, because its advice is to restart the member.
     else if (historyFailure !== null) findings.push(finding('history-failed', self, historyFailure));
-    if (environment.areBackupsFailing?.()) findings.push(finding('backups-failing', self));
+    if (facilities.areBackupsFailing?.()) findings.push(finding('backups-failing', self));
     const { probeProblem } = this.#parts.checks;
     if (probeProblem !== null) findings.push(finding('probes-failing', self, probeProblem));
     return findings;
@@ -337,21 +337,21 @@ export class LocalCluster implements ClusterService, Reports {
   }
 
   async status(options: StatusOptions = {}): Promise<ClusterStatus> {
-    const { settings, environment, state } = this.#context;
+    const { settings, facilities, state } = this.#context;
     const { founding, replica } = this.#parts;
     const situation = this.#situation();
     const { raft, reports, members } = situation;
     const leader = reports.get(raft.leaderId ?? '')?.report;
-    const ofTokens = tokenFindings(this.tokenExpiriesMs, environment.clock.wallMs());
+    const ofTokens = tokenFindings(this.tokenExpiriesMs, facilities.clock.wallMs());
     const ofPause = state.isGrantingPaused ? [finding('granting-paused', [], restorePauseMs / 1_000)] : [];
     const ofSources = sourceFindings(state.sources.records());
     const ofDisk = replica.caughtUpAtMs === null ? (replica.stored.finding ?? []) : [];
-    const ofIds = this.#parts.replacements.findingsAt(environment.clock.wallMs());
+    const ofIds = this.#parts.replacements.findingsAt(facilities.clock.wallMs());
     const ofState = [ofTokens, ofIds, quotaFindings(this.#parts), ofSources, ofPause, ofDisk].flat();
     const findings = diagnose(situation, ofState);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
-      at: this.#byLeader(environment.clock.wallMs()),
+      at: this.#byLeader(facilities.clock.wallMs()),
       cluster_id: settings.clusterId,
       cluster_identity: founding.clusterIdentity,
       datacenter: settings.datacenter,
@@ -390,7 +390,7 @@ export class LocalCluster implements ClusterService, Reports {
       services_healthy: counts.up,
       services_unhealthy: counts.unhealthy,
       services_unknown: counts.unknown,
-      storage_backend: this.#context.environment.storage.backend,
+      storage_backend: this.#context.facilities.storage.backend,
       storage_healthy: storageFailure === null,
       node: self,
       leader: raft.leaderId,
@@ -399,7 +399,7 @@ export class LocalCluster implements ClusterService, Reports {
   }
 
   #situation(): Situation {
-    const { settings, environment, state, failure } = this.#context;
+    const { settings, facilities, state, failure } = this.#context;
     const { founding, replica } = this.#parts;
     const nowMs = this.#context.nowMs();
     const raft = this.#context.raft.status();
@@ -409,7 +409,7 @@ export class LocalCluster implements ClusterService, Reports {
     const members = ids.map((id) => this.#memberStatus(id, raft, reports));
     const able = ableVoters(members, raft.leaderId, reports);
     const problems = ids.flatMap((id) => {
-      const problem = environment.transport.problemWith(id);
+      const problem = facilities.transport.problemWith(id);
       return problem ? [[id, problem.message] as const] : [];
     });
     const slow = (figure: LoadFigure, ms: number) =>
@@ -495,5 +495,5 @@ export class LocalCluster implements ClusterService, Reports {
   }
 
   /** Yields to the event loop. */
-  readonly #pause = () => new Promise<void>((resolve) => this.#context.environment.clock.after(0, resolve));
+  readonly #pause = () => new Promise<void>((resolve) => this.#context.facilities.clock.after(0, resolve));
 }

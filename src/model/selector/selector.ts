@@ -109,7 +109,7 @@ function environmentsWithCandidates(instances: readonly Instance[]): Map<string,
 }
 
 /** What a selector means also depends on the other instances of the service, and on the member's options. */
-export interface Surroundings {
+export interface SelectorContext {
   readonly elections: Elections;
   /** If a selector names no environment, it omits the instances of all environments except this one. */
   readonly defaultEnvironment?: Environment | undefined;
@@ -118,7 +118,7 @@ export interface Surroundings {
 export type Matcher = (instance: Instance) => boolean;
 
 /** Returns the test for the instances that a selector means. The caller checks the name of the service and the health. */
-export function matcherOf(selector: Selector, { elections, defaultEnvironment }: Surroundings): Matcher {
+export function matcherOf(selector: Selector, { elections, defaultEnvironment }: SelectorContext): Matcher {
   const { isForLeader, readings, hasVersions } = selector;
   const wanted = selector.environments.length > 0 || !defaultEnvironment ? selector.environments : [defaultEnvironment];
   if (wanted.length === 0 && readings[0]?.length === 0) return () => true;

@@ -15,9 +15,9 @@ import type {
   NextMembership,
   NodeId,
   PeerProgress,
+  ProposalRefusal,
   ProposeResult,
   RaftConfig,
-  Refusal,
 } from '../types.ts';
 import { Progress } from './progress.ts';
 import { LeaderReads, type ReadRequest } from './reads.ts';
@@ -96,7 +96,7 @@ export class Leader {
     return Math.max(0, this.#config.maxUncommittedBytes * share - this.#uncommittedBytes);
   }
 
-  refusalOf(sizeBytes: number, share: number): Refusal | null {
+  refusalOf(sizeBytes: number, share: number): ProposalRefusal | null {
     if (this.#transfer !== null) return 'transferring';
     return sizeBytes > this.roomBytes(share) ? 'too-much-uncommitted' : null;
   }

@@ -4,9 +4,9 @@ import { isPartOfNode, keyOfNode } from '../../model/compat.ts';
 import type { Shortfall } from '../../model/drains/guard.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import type {
+  CommandRefusal,
   CommandResult,
   Instance,
-  Refusal,
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
 } from '../../model/machine.ts';
@@ -136,7 +136,7 @@ function begins({ draining, run }: Pick<SetMaintenanceCommand, 'draining' | 'run
   return draining === true && !isLaterStep(run);
 }
 
-function refusalFor(details: Shortfall): Refusal {
+function refusalFor(details: Shortfall): CommandRefusal {
   return { type: 'refused', code: 'too_few_instances', details };
 }
 

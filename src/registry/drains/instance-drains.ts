@@ -1,7 +1,7 @@
 import { crossingOf } from '../../model/access/environments.ts';
 import { sharesAddress } from '../../model/drains/addresses.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
-import type { CommandResult, Instance, Refusal, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
+import type { CommandRefusal, CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
 import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
 import type { Registration } from '../../model/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
@@ -133,7 +133,7 @@ export class InstanceDrains {
   }
 
   /** Returns the refusal of a registration whose id is not listed, and has a drain in another environment. */
-  refusalOf({ name, id }: Registration, within: readonly string[] | undefined): Refusal | null {
+  refusalOf({ name, id }: Registration, within: readonly string[] | undefined): CommandRefusal | null {
     if (!within) return null;
     const tombstone = this.#tombstones.find(name, id);
     const crossing = crossingOf(within, protectedRemainsOf(tombstone, this.#host.featureLevel));

@@ -25,7 +25,7 @@
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
-import type { Command, ExpiryItem, Instance, Refusal } from '../../model/machine.ts';
+import type { Command, CommandRefusal, ExpiryItem, Instance } from '../../model/machine.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import type {
   ChangeSourceCommand,
@@ -100,7 +100,7 @@ export class SourceTable {
   }
 
   /** Refuses a command with which another writer would replace or remove the instance of a source, or create one. */
-  refusalOf(command: Command): Refusal | null {
+  refusalOf(command: Command): CommandRefusal | null {
     if (command.type === 'set-maintenance') return this.#refusalForCopy(command);
     if (command.type !== 'register' && command.type !== 'deregister') return null;
     const { name, id } = command.type === 'register' ? command.registration : command;
@@ -111,7 +111,7 @@ export class SourceTable {
   }
 
   /** A command with another lease id is not meant for the copy, but for a local instance that had the same id. */
-  #refusalForCopy({ name, id, leaseId }: InstanceKey & { readonly leaseId?: number | null }): Refusal | null {
+  #refusalForCopy({ name, id, leaseId }: InstanceKey & { readonly leaseId?: number | null }): CommandRefusal | null {
     const copy = this.#host.copies.find(name, id);
     const datacenter = copy?.registration.datacenter;
     if (!copy || datacenter === undefined || (leaseId ?? copy.leaseId) !== copy.leaseId) return null;

@@ -5,6 +5,7 @@ import { systemClock } from '../../base/runtime/system-facilities.ts';
 import type { CallSettings } from '../../client/calls/attempts.ts';
 import { isLost, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
+import { PauseDetector } from '../../member/leases/pause-detector.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -36,7 +37,6 @@ import {
   parseResignation,
   parseUpdate,
 } from '../../model/validation/validation.ts';
-import { PauseDetector } from '../../member/leases/pause-detector.ts';
 import type { ServiceLookupResult } from '../../wire/gateway-messages.ts';
 import { fromQueryResponse } from '../../wire/query-messages.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';

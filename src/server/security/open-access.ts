@@ -5,9 +5,9 @@
 
 import type { MemberOptions } from '../../config/member-options.ts';
 import { anonymousOf } from '../../config/security.ts';
-import { type AnonymousRight, anonymousRights } from '../../model/tokens.ts';
 import { forRestoreIn } from '../../member/backup/restore-file.ts';
 import { differingOptions } from '../../member/context/shared-options.ts';
+import { type AnonymousRight, anonymousRights } from '../../model/tokens.ts';
 import type { NodeId } from '../../raft/types.ts';
 import type { PeerMessage } from '../../transport/transport.ts';
 import { optionDigestsOf } from '../option-records.ts';
@@ -53,7 +53,7 @@ function anonymousIn(digests: readonly number[], options: MemberOptions): Anonym
 }
 
 /**
- * Returns `MemberEnvironment.admitsWhileEmpty`. The member takes data only from a peer whose report it has checked, and a
+ * Returns `MemberFacilities.admitsWhileEmpty`. The member takes data only from a peer whose report it has checked, and a
  * leader repeats what was not taken. So a refused member has nothing to show, and has not become a voter.
  */
 export function peerCheckOf(options: MemberOptions): ((from: NodeId, message: PeerMessage) => boolean) | undefined {

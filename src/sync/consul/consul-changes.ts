@@ -75,12 +75,12 @@ export class ConsulChanges {
 
   /** Resolves when a query has reported something since the last call of `take`, or after `longestMs`. */
   async next(longestMs: number): Promise<void> {
-    const { environment, signal } = this.#context;
-    if (!signal.aborted) await sleep(environment, longestMs, this.#wakeUp.signal);
+    const { facilities, signal } = this.#context;
+    if (!signal.aborted) await sleep(facilities, longestMs, this.#wakeUp.signal);
   }
 
   #watch<T>(path: string, schema: z.ZodType<T>, onChange: (value: T) => void) {
-    const { environment, readings, signal } = this.#context;
+    const { facilities, readings, signal } = this.#context;
     const reading = readings.add();
     let index = 0;
     let onResponse = () => {};
@@ -104,7 +104,7 @@ export class ConsulChanges {
         onResponse();
         this.#wakeUp.abort();
       }
-      await sleep(environment, pauseMs, signal);
+      await sleep(facilities, pauseMs, signal);
     };
     return { started, ended: reading.repeat(query, { signal, longestPauseMs }) };
   }

@@ -59,29 +59,29 @@ export class ConsulFollower implements Origin {
   }
 
   async follow(context: OriginContext): Promise<void> {
-    const { environment, readings, signal } = context;
+    const { facilities, readings, signal } = context;
     const reading = readings.add();
     const reads = new ConsulReads(this.#api, signal);
     const changes = new ConsulChanges(reads, context);
     const attempt = async () => {
       await changes.started;
-      const startMs = environment.monotonicMs();
+      const startMs = facilities.monotonicMs();
       // A round that has failed may have taken changes that it has not read.
       if (!reading.isCurrent) this.#readAllAtMs = -Infinity;
       await this.#round(reads, changes, context);
       reading.succeeded();
       // This pause leaves a large and busy Consul alone for at least half of the time.
-      await sleep(environment, Math.min(environment.monotonicMs() - startMs, probeEveryMs), signal);
+      await sleep(facilities, Math.min(facilities.monotonicMs() - startMs, probeEveryMs), signal);
       await changes.next(probeEveryMs);
     };
     await Promise.all([changes.ended, reading.repeat(attempt, { signal, longestPauseMs })]);
   }
 
-  async #round(reads: ConsulReads, watched: ConsulChanges, { environment, report }: OriginContext): Promise<void> {
+  async #round(reads: ConsulReads, watched: ConsulChanges, { facilities, report }: OriginContext): Promise<void> {
     const changes = watched.take();
-    if (environment.monotonicMs() >= this.#readAllAtMs) changes.everything = true;
+    if (facilities.monotonicMs() >= this.#readAllAtMs) changes.everything = true;
     if (changes.everything) {
-      this.#readAllAtMs = environment.monotonicMs() + readAllEveryMs;
+      this.#readAllAtMs = facilities.monotonicMs() + readAllEveryMs;
       await this.#checkDatacenter(reads);
     }
     const shown = await reads.serviceNames();

@@ -10,7 +10,7 @@ import {
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { keyOf, type WantedInstance, type WantedState } from './wanted-state.ts';
 
-export type Refusal = SourceChangeResult['refused'][number];
+export type RefusedInstance = SourceChangeResult['refused'][number];
 
 /** The items of one change. */
 export interface Batch {
@@ -26,7 +26,7 @@ export interface Batch {
 /** What a change has achieved. */
 export interface Outcome {
   /** The refusals that have not been reported yet. */
-  readonly news: readonly Refusal[];
+  readonly news: readonly RefusedInstance[];
   readonly put: number;
   readonly removed: number;
   /** The number of items that took effect after an earlier refusal. */
@@ -49,7 +49,7 @@ interface Listed extends InstanceKey {
 /** A put that was refused. */
 interface RefusedPut {
   readonly json: string;
-  readonly refusal: Refusal;
+  readonly refusal: RefusedInstance;
 }
 
 /** Tracks how the instances in the registry differ from the wanted state. */
@@ -83,7 +83,7 @@ export class Differences {
     return this.#refusedPuts.size;
   }
 
-  get firstRefusal(): Refusal | undefined {
+  get firstRefusal(): RefusedInstance | undefined {
     return this.#refusedPuts.values().next().value?.refusal;
   }
 
@@ -192,9 +192,9 @@ export class Differences {
   /**
    * Records that the registry has applied a batch. The wanted state may have changed since the batch was built.
    */
-  applied({ put, remove, doubt, oversized }: Batch, refused: readonly Refusal[]): Outcome {
+  applied({ put, remove, doubt, oversized }: Batch, refused: readonly RefusedInstance[]): Outcome {
     const refusals = new Map([...refused, ...oversized.map(tooLarge)].map((each) => [keyOf(each), each]));
-    const outcome = { news: [] as Refusal[], put: 0, removed: 0, readmitted: 0 };
+    const outcome = { news: [] as RefusedInstance[], put: 0, removed: 0, readmitted: 0 };
     const refusalOf = (key: string) => {
       const refusal = refusals.get(key);
       if (refusal && this.#reported.get(key) !== refusal.error) outcome.news.push(refusal);
@@ -243,7 +243,7 @@ function bytesOf(json: string): number {
   return encoder.encode(json).length + 1;
 }
 
-function tooLarge({ instance: { name, id } }: WantedInstance): Refusal {
+function tooLarge({ instance: { name, id } }: WantedInstance): RefusedInstance {
   const message = `The instance has more than ${maxItemBytes} bytes. Reduce its metadata.`;
   return { name, id, error: 'payload_too_large', message };
 }

@@ -1,7 +1,7 @@
 import { shortLine } from '../../base/text/printable.ts';
 import { newIdempotencyKey } from '../../client/calls/arguments.ts';
 import { asRegistryError, isMismatch, isUnknown } from '../../client/calls/call-errors.ts';
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceKey, RegistryService } from '../../model/service.ts';
@@ -17,13 +17,13 @@ import {
   type SourceService,
   type SourceTimes,
 } from '../../model/sources/sources.ts';
-import { Differences, type Refusal } from './differences.ts';
+import { Differences, type RefusedInstance } from './differences.ts';
 import { keyOf, WantedState } from './wanted-state.ts';
 
 /** The part of `client.calls` that a holder uses. */
 export interface HolderCalls extends Pick<RegistryService, 'list'> {
   readonly sources: Pick<SourceService, 'open' | 'change'>;
-  readonly environment: Environment;
+  readonly facilities: Facilities;
 }
 
 export interface SourceHolderOptions extends Partial<SourceTimes>, Pick<OpenSourceRequest, 'remote' | 'distance'> {
@@ -51,7 +51,7 @@ export type SourceHolderEvent =
   | { readonly type: 'synced'; readonly instances: number; readonly refused: number }
   | { readonly type: 'changed'; readonly put: number; readonly removed: number }
   /** The registry has refused a put or a removal. The holder reports it once, and tries it again later. */
-  | { readonly type: 'refused'; readonly refusal: Refusal }
+  | { readonly type: 'refused'; readonly refusal: RefusedInstance }
   /** The holder has begun to withhold removals, or has stopped doing so. */
   | { readonly type: 'withholding'; readonly withholds: boolean }
   /** A request has failed, and the holder tries again. The event is repeated only for another error code. */
@@ -123,7 +123,7 @@ export class SourceHolder {
     this.#calls = calls;
     this.#options = options;
     this.#differences = new Differences(this.#wanted);
-    this.#holderId = newIdempotencyKey(calls.environment);
+    this.#holderId = newIdempotencyKey(calls.facilities);
     this.#takeoverMs = (options.takeover_after ?? defaultSourceTimes.takeover_after) * 1_000;
     this.ended = this.#run();
     this.ended.catch(() => {});
@@ -191,7 +191,7 @@ export class SourceHolder {
   withholdRemovals(): void {
     if (this.#stopping.signal.aborted) return;
     this.#cancelWithholding?.();
-    this.#cancelWithholding = this.#calls.environment.after(withholdMs, () => {
+    this.#cancelWithholding = this.#calls.facilities.after(withholdMs, () => {
       this.#cancelWithholding = null;
       this.#setWithholding(false);
     });
@@ -278,7 +278,7 @@ export class SourceHolder {
     this.#setHolder(false);
     if (this.#rival !== (source.holder ?? '')) this.#emit({ type: 'standby', source });
     this.#rival = source.holder ?? '';
-    await sleep(this.#calls.environment, this.#renewalMs, this.#stopping.signal);
+    await sleep(this.#calls.facilities, this.#renewalMs, this.#stopping.signal);
   }
 
   async #compare(): Promise<void> {
@@ -384,7 +384,7 @@ export class SourceHolder {
     this.#renewAtMs = sentMs + this.#renewalMs;
     this.#setHolder(true);
     const leftMs = sentMs + this.#takeoverMs - this.#nowMs();
-    this.#cancelLapse = this.#calls.environment.after(Math.max(0, leftMs), () => this.#setHolder(false));
+    this.#cancelLapse = this.#calls.facilities.after(Math.max(0, leftMs), () => this.#setHolder(false));
   }
 
   #setHolder(isHolder: boolean): void {
@@ -403,14 +403,14 @@ export class SourceHolder {
   #backOff(error: RegistryError): Promise<void> {
     if (error.code !== this.#failureCode) this.#emit({ type: 'failed', error });
     this.#failureCode = error.code;
-    const { environment } = this.#calls;
+    const { facilities } = this.#calls;
     const longestMs = Math.min(this.#renewalMs / 2, firstBackoffMs * 2 ** this.#failures++);
-    return sleep(environment, longestMs * (0.5 + environment.random() / 2), this.#stopping.signal);
+    return sleep(facilities, longestMs * (0.5 + facilities.random() / 2), this.#stopping.signal);
   }
 
   #idle(delayMs: number): Promise<void> {
     this.#wakeUp = new AbortController();
-    return sleep(this.#calls.environment, Math.ceil(delayMs), this.#wakeUp.signal);
+    return sleep(this.#calls.facilities, Math.ceil(delayMs), this.#wakeUp.signal);
   }
 
   #emit(event: SourceHolderEvent): void {
@@ -426,6 +426,6 @@ export class SourceHolder {
   }
 
   #nowMs(): number {
-    return this.#calls.environment.monotonicMs();
+    return this.#calls.facilities.monotonicMs();
   }
 }

@@ -12,14 +12,14 @@ export interface AccessFlags {
   readonly context?: string | undefined;
 }
 
-export interface Surroundings {
+export interface AccessSources {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly home: string;
   /** Kubernetes mounts the token and the CA of a pod's service account in this directory. */
   readonly accountDirectory: string;
 }
 
-const ofProcess = (): Surroundings => ({
+const ofProcess = (): AccessSources => ({
   env: process.env,
   home: homedir(),
   accountDirectory: '/var/run/secrets/kubernetes.io/serviceaccount',
@@ -29,7 +29,7 @@ const ofProcess = (): Surroundings => ({
  * Finds the cluster as kubectl does: in `--kubeconfig`, `KUBECONFIG`, `~/.kube/config`, or the pod's service account.
  * @throws OriginError with the cause and the fix
  */
-export function findCluster(flags: AccessFlags, surroundings: Surroundings = ofProcess()): ClusterAccess {
+export function findCluster(flags: AccessFlags, surroundings: AccessSources = ofProcess()): ClusterAccess {
   const files = kubeconfigFiles(flags, surroundings);
   const access = files.length > 0 ? accessInKubeconfig(files, flags.context) : accessOfPod(flags, surroundings);
   const { token = '', cert, key } = access.credentials();
@@ -57,7 +57,7 @@ export function originOf({ ca, server }: ClusterAccess): string {
   return `sha256:${new X509Certificate(ca).fingerprint256.replaceAll(':', '').toLowerCase()}`;
 }
 
-function kubeconfigFiles({ kubeconfig }: AccessFlags, { env, home }: Surroundings): string[] {
+function kubeconfigFiles({ kubeconfig }: AccessFlags, { env, home }: AccessSources): string[] {
   if (kubeconfig !== undefined) return [kubeconfig];
   const listed = (env.KUBECONFIG ?? '').split(delimiter).filter((file) => file !== '');
   if (listed.length === 0) return [join(home, '.kube', 'config')].filter((file) => existsSync(file));
@@ -66,7 +66,7 @@ function kubeconfigFiles({ kubeconfig }: AccessFlags, { env, home }: Surrounding
   return existing.length > 0 ? existing : listed;
 }
 
-function accessOfPod({ context }: AccessFlags, { env, accountDirectory }: Surroundings): ClusterAccess {
+function accessOfPod({ context }: AccessFlags, { env, accountDirectory }: AccessSources): ClusterAccess {
   const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = env;
   if (!host || context !== undefined) {
     throw invalid(

@@ -5,7 +5,7 @@ import { createSecureContext } from 'node:tls';
 import { z } from 'zod';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { OriginError } from '../origin-error.ts';
 import type { Credentials, PluginSettings } from './kubeconfig.ts';
 
@@ -37,7 +37,7 @@ interface Issued {
 export class CredentialPlugin implements Disposable {
   readonly #settings: PluginSettings;
   readonly #name: string;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #disposed = new AbortController();
   #issued: Issued | null = null;
   #running: Promise<Credentials> | null = null;
@@ -45,10 +45,10 @@ export class CredentialPlugin implements Disposable {
   #ignoresRejectionsUntilMs = -Infinity;
 
   /** @param description says where the settings come from */
-  constructor(settings: PluginSettings, description: string, environment: Environment) {
+  constructor(settings: PluginSettings, description: string, facilities: Facilities) {
     this.#settings = settings;
     this.#name = `the credential plugin "${settings.command}" of ${description}`;
-    this.#environment = environment;
+    this.#facilities = facilities;
   }
 
   /**
@@ -57,7 +57,7 @@ export class CredentialPlugin implements Disposable {
    */
   async credentials(): Promise<Credentials> {
     if (this.#issued && Date.now() < this.#issued.expiresAtMs) return this.#issued.credentials;
-    if (this.#failure && this.#environment.monotonicMs() < this.#failure.untilMs) throw this.#failure.error;
+    if (this.#failure && this.#facilities.monotonicMs() < this.#failure.untilMs) throw this.#failure.error;
     this.#running ??= this.#renew();
     return this.#running;
   }
@@ -68,7 +68,7 @@ export class CredentialPlugin implements Disposable {
    */
   reject(credentials: Credentials): boolean {
     if (this.#issued?.credentials !== credentials) return true;
-    const nowMs = this.#environment.monotonicMs();
+    const nowMs = this.#facilities.monotonicMs();
     if (nowMs < this.#ignoresRejectionsUntilMs) return false;
     this.#ignoresRejectionsUntilMs = nowMs + restMs;
     this.#issued = null;
@@ -85,7 +85,7 @@ export class CredentialPlugin implements Disposable {
       this.#issued = this.#parse(await this.#run());
       return this.#issued.credentials;
     } catch (error) {
-      this.#failure = { error, untilMs: this.#environment.monotonicMs() + restMs };
+      this.#failure = { error, untilMs: this.#facilities.monotonicMs() + restMs };
       throw error;
     } finally {
       this.#running = null;
@@ -116,7 +116,7 @@ export class CredentialPlugin implements Disposable {
         child.stderr?.destroy();
         child.kill('SIGKILL');
       };
-      const cancelTimeout = this.#environment.after(timeoutMs, () => {
+      const cancelTimeout = this.#facilities.after(timeoutMs, () => {
         isLate = true;
         end();
       });

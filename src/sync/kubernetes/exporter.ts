@@ -66,7 +66,7 @@ export class Exporter {
       },
       onState: () => this.#report(),
     });
-    this.#lost = new LostNamespaces(this.#namespaces, lists.environment, removeAfterMs, () => this.#report(true));
+    this.#lost = new LostNamespaces(this.#namespaces, lists.facilities, removeAfterMs, () => this.#report(true));
   }
 
   /** @throws OriginError if the first lists fail for a reason that only the user can remove */
@@ -93,7 +93,7 @@ export class Exporter {
         if (signal.aborted) return;
         if (error instanceof RegistryError && !error.retryable) throw error;
         this.#problems.set('the source', [`cannot read the source, and will try again: ${errorText(error)}`]);
-        await sleep(lists.environment, retryMs, signal);
+        await sleep(lists.facilities, retryMs, signal);
       }
     }
     if (signal.aborted) return;
@@ -105,7 +105,7 @@ export class Exporter {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#options.lists.environment.after(0, () => {
+    this.#options.lists.facilities.after(0, () => {
       this.#isScheduled = false;
       this.#report();
     });

@@ -70,9 +70,9 @@ export class Importer {
       for (const namespace of this.#namespaces) {
         if (holder.isHolder && namespace.isCurrent) await this.#compare(namespace, signal);
       }
-      await sleep(lists.environment, betweenComparisonsMs, signal);
+      await sleep(lists.facilities, betweenComparisonsMs, signal);
       // A comparison without a difference sends no request, so the timer costs nothing unless a write has failed.
-      await sleep(lists.environment, retryMs, this.#changed.signal);
+      await sleep(lists.facilities, retryMs, this.#changed.signal);
     }
   }
 
@@ -113,7 +113,7 @@ export class Importer {
     for (const slice of wanted) if (!isUpToDate(present.get(keyOf(slice)), slice)) await write(slice, 'apply');
     for (const slice of surplus.filter(isOwn)) await write(slice, 'delete');
     if (!signal.aborted) this.#problems.set(`writes to ${namespace.name}`, [...failures.values()]);
-    if (retryAfterMs > 0) await sleep(lists.environment, retryAfterMs, signal);
+    if (retryAfterMs > 0) await sleep(lists.facilities, retryAfterMs, signal);
   }
 
   /** Returns `null` if the view has no state yet, or only an outdated one. */

@@ -2,7 +2,7 @@ import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { errorText } from '../../base/text/error-text.ts';
-import { type Environment, systemEnvironment } from '../../client/calls/facilities.ts';
+import { type Facilities, systemFacilities } from '../../client/calls/facilities.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 import { CredentialPlugin } from './credential-plugin.ts';
 import type { ClusterAccess, Credentials } from './kubeconfig.ts';
@@ -58,11 +58,11 @@ export class KubernetesApi implements Disposable {
   readonly #agent: http.Agent;
   readonly #plugin: CredentialPlugin | undefined;
 
-  constructor(access: ClusterAccess, environment: Environment = systemEnvironment) {
+  constructor(access: ClusterAccess, facilities: Facilities = systemFacilities) {
     this.#access = access;
     this.#protocol = access.server.startsWith('https:') ? https : http;
     this.#agent = new this.#protocol.Agent({ keepAlive: true });
-    this.#plugin = access.plugin && new CredentialPlugin(access.plugin, access.description, environment);
+    this.#plugin = access.plugin && new CredentialPlugin(access.plugin, access.description, facilities);
   }
 
   /** Reads all pages of a list, and returns them with the version at which a watch continues. */

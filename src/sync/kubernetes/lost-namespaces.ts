@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { RegistryService } from '../../model/service.ts';
@@ -20,7 +20,7 @@ const namespaceOf = ({ metadata }: Pick<SourceInstance, 'metadata'>): unknown =>
  */
 export class LostNamespaces {
   readonly #namespaces: readonly WatchedNamespace[];
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #removeAfterMs: number;
   readonly #onChange: () => void;
   /** A namespace is absent while it is current, and during its grace time. */
@@ -30,12 +30,12 @@ export class LostNamespaces {
   /** @param onChange is called when a timer has changed the stage of a namespace */
   constructor(
     namespaces: readonly WatchedNamespace[],
-    environment: Environment,
+    facilities: Facilities,
     removeAfterMs: number,
     onChange: () => void,
   ) {
     this.#namespaces = namespaces;
-    this.#environment = environment;
+    this.#facilities = facilities;
     this.#removeAfterMs = removeAfterMs;
     this.#onChange = onChange;
   }
@@ -111,7 +111,7 @@ export class LostNamespaces {
 
   #after(namespace: WatchedNamespace, delayMs: number, change: () => void): void {
     this.#cancel(namespace);
-    const cancel = this.#environment.after(delayMs, () => {
+    const cancel = this.#facilities.after(delayMs, () => {
       change();
       this.#onChange();
     });

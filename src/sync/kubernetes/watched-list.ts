@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import type { OriginContext } from '../origin.ts';
 import type { OriginError } from '../origin-error.ts';
 import type { Reading } from '../readings.ts';
@@ -22,7 +22,7 @@ export class WatchedList<Item extends KubernetesObject> {
   readonly #api: Pick<KubernetesApi, 'list' | 'watch'>;
   readonly #selection: Selection;
   readonly #listener: ListListener<Item>;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #items = new Map<string, Item>();
   readonly #reading: Reading;
   /** The next watch continues at this version. Without one, the objects are listed first. */
@@ -32,10 +32,10 @@ export class WatchedList<Item extends KubernetesObject> {
     api: Pick<KubernetesApi, 'list' | 'watch'>,
     selection: Selection,
     listener: ListListener<Item>,
-    { environment, readings }: Pick<OriginContext, 'environment' | 'readings'>,
+    { facilities, readings }: Pick<OriginContext, 'facilities' | 'readings'>,
   ) {
     this.#reading = readings.addPart(() => listener.onState());
-    this.#environment = environment;
+    this.#facilities = facilities;
     this.#api = api;
     this.#selection = selection;
     this.#listener = listener;
@@ -74,7 +74,7 @@ export class WatchedList<Item extends KubernetesObject> {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const environment = this.#environment;
+    const facilities = this.#facilities;
     this.#version ??= await this.#list(signal);
     const onEvent = ({ type, object }: ObjectEvent<Item>) => {
       this.#version = object.metadata.resourceVersion ?? this.#version;
@@ -82,10 +82,10 @@ export class WatchedList<Item extends KubernetesObject> {
     };
     const onOpen = () => this.#reading.succeeded();
     while (!signal.aborted) {
-      const beganMs = environment.monotonicMs();
+      const beganMs = facilities.monotonicMs();
       await this.#api.watch(this.#selection, this.#version, { onOpen, onEvent }, signal);
       // A server that shuts down ends each watch at once.
-      if (environment.monotonicMs() - beganMs < shortestWatchMs) await sleep(environment, shortestWatchMs, signal);
+      if (facilities.monotonicMs() - beganMs < shortestWatchMs) await sleep(facilities, shortestWatchMs, signal);
     }
   }
 

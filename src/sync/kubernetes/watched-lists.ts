@@ -1,4 +1,4 @@
-import type { Environment } from '../../client/calls/facilities.ts';
+import type { Facilities } from '../../client/calls/facilities.ts';
 import type { OriginContext } from '../origin.ts';
 import type { OriginError } from '../origin-error.ts';
 import type { Reading } from '../readings.ts';
@@ -47,14 +47,14 @@ export class WatchedNamespace {
   }
 }
 
-type Context = Pick<OriginContext, 'environment' | 'readings' | 'log'>;
+type Context = Pick<OriginContext, 'facilities' | 'readings' | 'log'>;
 
 /**
  * Holds the watches of the export and of the import, and decides whether the cluster responds. Each namespace fails on its own, because
  * a deleted namespace takes its Role with it, and Kubernetes then refuses all its requests.
  */
 export class WatchedLists {
-  readonly environment: Environment;
+  readonly facilities: Facilities;
   readonly #api: Pick<KubernetesApi, 'list' | 'watch'>;
   readonly #context: Context;
   /** This reading stands for the whole cluster. Each list is only a part. */
@@ -67,7 +67,7 @@ export class WatchedLists {
     this.#api = api;
     this.#context = context;
     this.#cluster = context.readings.add();
-    this.environment = context.environment;
+    this.facilities = context.facilities;
   }
 
   /** Whether the sync can work: at least one namespace is current, and so is a watch of all namespaces. */

@@ -116,11 +116,11 @@ export class RegionFollower implements Origin {
   }
 
   async follow(context: OriginContext): Promise<void> {
-    const { environment, readings, signal } = context;
+    const { facilities, readings, signal } = context;
     const probing = readings.add();
     this.#context = context;
     this.#watching = readings.add();
-    this.#probe = new RegionProbe(environment, (this.#options.unknown_after ?? defaultUnknownAfter) * 1_000, {
+    this.#probe = new RegionProbe(facilities, (this.#options.unknown_after ?? defaultUnknownAfter) * 1_000, {
       revision: (call) => this.#readRevision(call),
       onConfirmed: () => {
         probing.succeeded();
@@ -234,7 +234,7 @@ export class RegionFollower implements Origin {
       this.#context.report.dataLoss();
     }
     this.#budget = budget;
-    this.#refillAtMs = this.#context.environment.monotonicMs() + refillMs;
+    this.#refillAtMs = this.#context.facilities.monotonicMs() + refillMs;
     const groups = new Map<string, Report>([[omittedGroup, omissionsOf(budget)]]);
     for (const [name, instances] of services) groups.set(name, { instances, skipped: undefined, problems: [] });
     this.#context.report.all(groups);
@@ -252,7 +252,7 @@ export class RegionFollower implements Origin {
   }
 
   #isRefillDue(): boolean {
-    return this.#budget?.hasNewRoom === true && this.#context.environment.monotonicMs() >= this.#refillAtMs;
+    return this.#budget?.hasNewRoom === true && this.#context.facilities.monotonicMs() >= this.#refillAtMs;
   }
 
   async #readRevision(call: CallOptions): Promise<number> {

@@ -1,5 +1,5 @@
 import { onAbort } from '../../client/calls/ending.ts';
-import { type Environment, sleep } from '../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import type { CallOptions } from '../../model/service.ts';
 
 export interface ProbeHost {
@@ -32,7 +32,7 @@ const trustedIntervals = 3;
  */
 export class RegionProbe {
   readonly intervalMs: number;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #host: ProbeHost;
   /** The revision of the watch, or `null` while the sync has no whole state. */
   #reached: number | null = null;
@@ -43,8 +43,8 @@ export class RegionProbe {
   #wakeUp = new AbortController();
   #cancelLapse: () => void = () => {};
 
-  constructor(environment: Environment, unknownAfterMs: number, host: ProbeHost) {
-    this.#environment = environment;
+  constructor(facilities: Facilities, unknownAfterMs: number, host: ProbeHost) {
+    this.#facilities = facilities;
     this.#host = host;
     this.intervalMs = Math.min(longestIntervalMs, Math.ceil(unknownAfterMs / 2 / trustedIntervals));
   }
@@ -66,9 +66,9 @@ export class RegionProbe {
   async run(signal: AbortSignal): Promise<void> {
     const release = onAbort(signal, () => this.#wakeUp.abort());
     while (!signal.aborted) {
-      const sentMs = this.#environment.monotonicMs();
+      const sentMs = this.#facilities.monotonicMs();
       const isRepeatedAtOnce = this.#reached !== null && (await this.#probe(sentMs, signal));
-      const leftMs = sentMs + this.intervalMs - this.#environment.monotonicMs();
+      const leftMs = sentMs + this.intervalMs - this.#facilities.monotonicMs();
       if (!isRepeatedAtOnce && !signal.aborted) await this.#sleep(Math.max(0, leftMs));
     }
     release();
@@ -84,10 +84,10 @@ export class RegionProbe {
       // A lower revision comes from another cluster. The next watch then gets the event `compacted`.
       if (revision < before && states === this.#states) this.#host.onStalled();
       else if (await this.#waitFor(revision, states, signal)) {
-        const leftMs = sentMs + trustMs - this.#environment.monotonicMs();
+        const leftMs = sentMs + trustMs - this.#facilities.monotonicMs();
         if (leftMs <= 0) return false;
         this.#cancelLapse();
-        this.#cancelLapse = this.#environment.after(leftMs, () => this.#host.onLapsed());
+        this.#cancelLapse = this.#facilities.after(leftMs, () => this.#host.onLapsed());
         this.#host.onConfirmed();
       }
     } catch (error) {
@@ -115,6 +115,6 @@ export class RegionProbe {
 
   #sleep(delayMs: number): Promise<void> {
     this.#wakeUp = new AbortController();
-    return sleep(this.#environment, Math.ceil(delayMs), this.#wakeUp.signal);
+    return sleep(this.#facilities, Math.ceil(delayMs), this.#wakeUp.signal);
   }
 }

@@ -1,6 +1,6 @@
 import { batch, computed, signal } from '@preact/signals';
 import type { IdentityRecord } from '../../model/tokens.ts';
-import type { Refusal } from '../live/refusal.ts';
+import type { AccessRefusal } from '../live/refusal.ts';
 import { registryUrl } from '../registry-url.ts';
 import { recall, remember } from '../storage.ts';
 
@@ -37,7 +37,7 @@ export const session = signal(recalled());
 export const token = computed(() => session.value?.token ?? null);
 
 type Gate =
-  | Refusal
+  | AccessRefusal
   | { readonly needs: 'choice'; readonly reason: string | null }
   | { readonly needs: 'exchange'; readonly response: string };
 
@@ -67,7 +67,7 @@ export function changeSession(next: Session | null, nextGate: Gate | null = null
  * Signs out and shows the sign-in form or the TLS notice. If the registry rejected a token, it may still allow
  * anonymous reads, so the form then offers to continue without a token.
  */
-export function refuse(refusal: Refusal): void {
+export function refuse(refusal: AccessRefusal): void {
   const hasLostToken = refusal.needs === 'token' && token.value !== null;
   // A person who signed in at a provider never saw a token, so the member's advice to use a new token would not help.
   const hasExpired = session.value?.isFromProvider && refusal.hasExpired;

@@ -1,7 +1,7 @@
 import { addressFrom } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
-import { sleep, systemEnvironment } from '../../client/calls/facilities.ts';
+import { sleep, systemFacilities } from '../../client/calls/facilities.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -204,7 +204,7 @@ export class Feed {
         else if (!isSlow) this.#connected({ state: 'lost', reason: errorText(error), needsLogin: isFromLogin(error) });
         else if (this.#readAtMs <= beganAtMs) this.#connected({ state: 'connecting' });
       }
-      await sleep(systemEnvironment, monitorEveryMs, this.#retry.signal);
+      await sleep(systemFacilities, monitorEveryMs, this.#retry.signal);
       this.#forgetSilent();
     }
     this.#isMonitoring = false;
@@ -275,10 +275,10 @@ export class Feed {
         // Refresh the overview even without a change, because some problems end with time alone. An expired instance,
         // for example, stops being a problem after an hour.
         else if (revision === longPoll.after) this.#readAgain(({ view }) => view.method === 'overview');
-        await sleep(systemEnvironment, refreshEveryMs);
+        await sleep(systemFacilities, refreshEveryMs);
       } catch {
         // The status monitor reports the failure to the pages, and detects changes until the long poll works again.
-        await sleep(systemEnvironment, monitorEveryMs, signal);
+        await sleep(systemFacilities, monitorEveryMs, signal);
       }
     }
     this.#isPolling = false;
@@ -346,7 +346,7 @@ export class Feed {
         shared.isSlow = true;
         const hasNothing = shared.last === null && hadNoLeader && !this.#hasServices;
         if (hasNothing && (await this.#respondsWithoutLeader())) this.#connected({ isStatusOnly: true });
-        await sleep(systemEnvironment, monitorEveryMs, this.#retry.signal);
+        await sleep(systemFacilities, monitorEveryMs, this.#retry.signal);
       }
     }
     shared.isBusy = false;

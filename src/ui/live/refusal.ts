@@ -3,7 +3,7 @@ import { isExpiredToken } from '../../client/older-errors.ts';
 import { RegistryError } from '../../model/errors.ts';
 
 /** Describes why a member rejects all reads of this page: it requires a token, or TLS. */
-export interface Refusal {
+export interface AccessRefusal {
   readonly needs: 'token' | 'tls';
   /** The message that says what is wrong with the token, or `null` if no token was sent. */
   readonly reason: string | null;
@@ -14,7 +14,7 @@ export interface Refusal {
  * Recognises an error that asks for a token or for TLS. Returns `null` for all other errors, including those of a proxy
  * with its own login.
  */
-export function refusalIn(error: unknown, hasToken: boolean): Refusal | null {
+export function refusalIn(error: unknown, hasToken: boolean): AccessRefusal | null {
   if (!(error instanceof RegistryError) || isForeign(error)) return null;
   if (error.details?.required === 'tls') return { needs: 'tls', reason: null };
   // A caller that only lacks the admin right may still read, so the page needs no sign-in form.

@@ -1,6 +1,6 @@
 /** The state that the feed keeps for each view, and the messages with which it sends a view to the pages. */
 
-import { sleep, systemEnvironment } from '../../client/calls/facilities.ts';
+import { sleep, systemFacilities } from '../../client/calls/facilities.ts';
 import { Packer, type Portion } from './packing.ts';
 import type { Update, View, ViewUpdate } from './view.ts';
 
@@ -53,7 +53,7 @@ export function isOutdated({ outdated }: SharedView): boolean {
 }
 
 export function pauseAfter({ readAtMs }: SharedView, pauseMs: number, signal?: AbortSignal): Promise<void> {
-  return sleep(systemEnvironment, readAtMs + pauseMs - performance.now(), signal);
+  return sleep(systemFacilities, readAtMs + pauseMs - performance.now(), signal);
 }
 
 export function packedUpdate(update: ViewUpdate, packer: Packer) {

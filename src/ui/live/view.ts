@@ -18,7 +18,7 @@ import type {
 } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
 import type { Portion } from './packing.ts';
-import type { Refusal } from './refusal.ts';
+import type { AccessRefusal } from './refusal.ts';
 
 /** The client calls whose results a page can show, with the types of their arguments and results. */
 export interface Views {
@@ -87,7 +87,7 @@ export interface Connection {
   readonly reason: string | null;
   /** This is true if a proxy responds instead of the members, probably because the login at the proxy has expired. */
   readonly needsLogin: boolean;
-  readonly refusal: Refusal | null;
+  readonly refusal: AccessRefusal | null;
   /**
    * This is true if the member has no leader and can report only its status, for example because it has not joined a
    * cluster.

@@ -30,7 +30,7 @@ import { type Abroad, stateOf } from './states.ts';
 import { emptyTally, hasUnready, type Tallies, tallying } from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
-export interface Surroundings {
+export interface VerdictContext {
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
   readonly refusals?: Refusals | undefined;
   readonly clusterEvents?: readonly ClusterEvent[] | undefined;
@@ -38,7 +38,7 @@ export interface Surroundings {
 }
 
 /** Everything that a verdict rests on. */
-export interface Records extends Surroundings {
+export interface Records extends VerdictContext {
   readonly catalog: ReadonlyCatalog;
   readonly history: LocalEvents;
   /** The leader's wall clock at the last applied entry. */

@@ -19,7 +19,7 @@ import {
   timeOf,
 } from './sentences.ts';
 import { fellInMassSilence, silenceSentenceOf } from './shared-silence.ts';
-import type { Surroundings } from './surroundings.ts';
+import type { OutageSurroundings } from './surroundings.ts';
 
 export interface Story extends RegistryFacts {
   readonly service: string;
@@ -31,9 +31,9 @@ export interface Story extends RegistryFacts {
   /** The time of the oldest event that was searched. */
   readonly searchedMs: number;
   readonly chain: readonly FailedDependency[];
-  readonly region: Surroundings['region'];
+  readonly region: OutageSurroundings['region'];
   readonly node: NodeCause | undefined;
-  readonly silence: Surroundings['silence'];
+  readonly silence: OutageSurroundings['silence'];
 }
 
 /**

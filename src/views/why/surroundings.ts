@@ -29,7 +29,7 @@ const togetherMs = 60_000;
 const leastServicesOfRegion = 3;
 
 /** What happened to other services during an outage. */
-export interface Surroundings {
+export interface OutageSurroundings {
   /** The first failure of each dependent that failed during the outage, oldest first. */
   readonly affected: readonly Loss[];
   /** It is set if the instances of several services failed together, and mostly in the region of the outage. */
@@ -37,7 +37,7 @@ export interface Surroundings {
   readonly silence?: SharedSilence | undefined;
 }
 
-export async function findSurroundings(sources: Sources, outage: Outage, budget: Budget): Promise<Surroundings> {
+export async function findSurroundings(sources: Sources, outage: Outage, budget: Budget): Promise<OutageSurroundings> {
   const { reader, catalog } = sources;
   const { loss } = outage;
   const event = outage.begin ?? loss.event;
@@ -163,7 +163,7 @@ function* findingRegion(
   loss: Loss,
   failures: readonly Loss[],
   affected: ReadonlyMap<string, Loss>,
-): Sliced<Surroundings['region']> {
+): Sliced<OutageSurroundings['region']> {
   const regionOf = ({ instance }: Loss) => instance.registration.metadata.region;
   const name = regionOf(loss);
   if (name === undefined || (loss.kind !== 'heartbeats' && loss.kind !== 'check')) return undefined;

@@ -12,14 +12,14 @@ import { HttpFront } from '../../../src/agent/forward/http-front.ts';
 import { type AgentLimits, agentLimits } from '../../../src/agent/forward/limits.ts';
 import type { Recursor } from '../../../src/agent/forward/recursors.ts';
 import { createForwarding, type ForwardingOptions } from '../../../src/agent/forwarding.ts';
-import type { Environment } from '../../../src/client/calls/facilities.ts';
+import type { Facilities } from '../../../src/client/calls/facilities.ts';
 import { decode } from '../../api/dns/dns-member.ts';
 import { freePorts } from '../../harness/cluster.ts';
 
 const host = '127.0.0.1';
 
 /** Time passes only when the test says so. All sockets are in this process, so a few turns deliver what was sent. */
-export class SteppedTime implements Environment {
+export class SteppedTime implements Facilities {
   nowMs = 0;
   readonly #timers = new Set<{ readonly atMs: number; readonly callback: () => void }>();
 
@@ -132,7 +132,7 @@ export async function startForwarder(members: readonly { readonly url: string }[
     defaultToken: () => undefined,
     agentToken: () => undefined,
     dnsSettings: () => ({ domain, recursors }),
-    environment: time,
+    facilities: time,
     wallMs: () => 1e12 + time.nowMs,
     log,
     ...options,

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { MemberConnection } from '../../../src/agent/forward/member-connection.ts';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 
 test("the agent's heartbeats keep a connection that carries nothing else, until the agent closes it", async () => {
   const carried = new Map<Socket, unknown[]>();
@@ -14,7 +14,7 @@ test("the agent's heartbeats keep a connection that carries nothing else, until 
   onTestFinished(() => void server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const member = new MemberConnection(`http://127.0.0.1:${port}`, undefined, systemEnvironment);
+  const member = new MemberConnection(`http://127.0.0.1:${port}`, undefined, systemFacilities);
   const [hosted, heartbeats] = ['/v1/agent/hosted', '/v1/heartbeats'];
   for (const target of [hosted, heartbeats, hosted, heartbeats]) {
     await member.send({ method: 'POST', target, isOwn: true, bufferBytes: 1_024 }, new AbortController().signal);

@@ -9,12 +9,12 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { CheckRunner, type Probe, type Result } from '../../../src/agent/services/check-runner.ts';
 import { readCheck } from '../../../src/agent/services/definitions.ts';
 import { systemProbe } from '../../../src/agent/services/probing.ts';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { directoryWith } from '../config/directories.ts';
 import { ManualTime } from './manual-time.ts';
 
 const checkOf = (body: object) => readCheck({ Name: 'a', Interval: '1s', ...body }, { isFromFile: true });
-const probed = (body: object) => systemProbe(systemEnvironment)(checkOf(body), new AbortController().signal);
+const probed = (body: object) => systemProbe(systemFacilities)(checkOf(body), new AbortController().signal);
 
 async function portOf(server: Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -47,7 +47,7 @@ test('shows the URL and the response of a failed HTTP check only if a local file
   const url = `http://127.0.0.1:${port}/health`;
   expect((await probed({ HTTP: `${url}?key=secret` }))?.output).toBe(`HTTP 503 from GET ${url}: pool exhausted`);
   const overHttp = { ...checkOf({ HTTP: url }), isFromFile: false };
-  expect((await systemProbe(systemEnvironment)(overHttp, new AbortController().signal))?.output).toBe('HTTP 503');
+  expect((await systemProbe(systemFacilities)(overHttp, new AbortController().signal))?.output).toBe('HTTP 503');
 });
 
 test('sends the name of a gRPC service as protobuf does, also a long one', async () => {

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
-import type { Environment } from '../../../src/client/calls/facilities.ts';
+import type { Facilities } from '../../../src/client/calls/facilities.ts';
 
 /** Time passes only when the test says so. */
-export class ManualTime implements Environment {
+export class ManualTime implements Facilities {
   readonly #timers = new Set<{ readonly atMs: number; readonly callback: () => void }>();
   #nowMs = 0;
 

@@ -60,7 +60,7 @@ export class TestHost {
     const log = { info() {}, warn: (_: object, message: string) => void this.warnings.push(message) };
     const disk = new DiskStore(this.directory.path, log);
     this.services = new HostServices({
-      ...{ link: this.#link, environment: this.time, log, dataDirectory: this.directory.path, config: this.config },
+      ...{ link: this.#link, facilities: this.time, log, dataDirectory: this.directory.path, config: this.config },
       onReload: () => this.services.reload(this.config),
       onLeave() {},
       ...(this.probe && { probe: this.probe }),

@@ -14,14 +14,14 @@ test("an HTTPS check trusts the CAs of the system's store, and no others", async
   vi.resetModules();
   const { systemProbe } = await import('../../../src/agent/services/probing.ts');
   const { readCheck } = await import('../../../src/agent/services/definitions.ts');
-  const { systemEnvironment } = await import('../../../src/client/calls/facilities.ts');
+  const { systemFacilities } = await import('../../../src/client/calls/facilities.ts');
   const statusWith = async (secret: string) => {
     const server = createServer(issueClientPortCertificate(secret, ['localhost']), (_, response) => response.end());
     await once(server.listen(0, '127.0.0.1'), 'listening');
     onTestFinished(() => void server.close());
     const HTTP = `https://localhost:${(server.address() as AddressInfo).port}`;
     const check = readCheck({ Name: 'a', Interval: '10s', HTTP }, { isFromFile: true });
-    return (await systemProbe(systemEnvironment)(check, new AbortController().signal))?.status;
+    return (await systemProbe(systemFacilities)(check, new AbortController().signal))?.status;
   };
   expect([await statusWith(trusted), await statusWith(other)]).toEqual(['passing', 'critical']);
 });

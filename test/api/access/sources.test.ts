@@ -2,13 +2,13 @@ import { randomUUID } from 'node:crypto';
 import { status } from '@grpc/grpc-js';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { PrometheusMetrics } from '../../../src/api/metrics/metrics.ts';
+import { sourceFindings } from '../../../src/member/status/source-findings.ts';
 import {
   defaultSourceTimes,
   maxItemsPerChange,
   type SourceChange,
   type SourceRecord,
 } from '../../../src/model/sources/sources.ts';
-import { sourceFindings } from '../../../src/member/status/source-findings.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { bearer, type MemberApis, startMemberApis } from './member-apis.ts';
 

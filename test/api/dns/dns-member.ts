@@ -7,15 +7,15 @@ import { DnsServer } from '../../../src/api/dns/server.ts';
 import { createRestServer } from '../../../src/api/rest/server.ts';
 import { systemRandom } from '../../../src/base/runtime/system-facilities.ts';
 import { readOptions } from '../../../src/config/options.ts';
-import type { Probes } from '../../../src/model/checks/probes.ts';
 import { Member } from '../../../src/member/member.ts';
+import type { Probes } from '../../../src/model/checks/probes.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
 import { MemoryFiles, memoryStorage } from '../../../src/storage/memory-files.ts';
 import { MovableClock } from '../../../src/testing/movable-clock.ts';
 import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
-import { silentMetrics } from '../../harness/silent-metrics.ts';
 import { freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
+import { silentMetrics } from '../../harness/silent-metrics.ts';
 
 const host = '127.0.0.1';
 const logger = pino({ level: 'silent' });

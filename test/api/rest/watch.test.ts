@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { retryText } from '../../../src/api/http/event-text.ts';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { ManifestClient } from '../../../src/client/grpc/index.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { ChangeEvent, InstanceRecord, WatchEvent } from '../../../src/model/records.ts';
@@ -188,7 +188,7 @@ test('a watch over REST ends with the reason right behind its last event', async
 });
 
 /** Asks the members in the order in which they are given. */
-const inOrder = { ...systemEnvironment, random: () => 0.999 };
+const inOrder = { ...systemFacilities, random: () => 0.999 };
 
 describe('a watch over gRPC', () => {
   const begin = async (fake: FakeRegistry): Promise<GrpcTestServer> => {

@@ -1,8 +1,8 @@
 /** The ways in which a program can ask for instances. Each interface of the traffic table must have at least one. */
 
 import { onTestFinished } from 'vitest';
-import type { TrafficInterface } from '../../../src/model/traffic.ts';
 import type { Member } from '../../../src/member/member.ts';
+import type { TrafficInterface } from '../../../src/model/traffic.ts';
 import { call } from '../../harness/rest.ts';
 import { serveDns } from '../dns/dns-member.ts';
 import { connectAgent } from '../mcp/agent.ts';

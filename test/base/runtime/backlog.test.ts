@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { Backlog } from '../../../src/base/runtime/backlog.ts';
+import { diagnoseLeaseClock } from '../../../src/member/status/diagnosis.ts';
 import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { harmlessDelayMs } from '../../../src/model/leases/heartbeat-delays.ts';
-import { diagnoseLeaseClock } from '../../../src/member/status/diagnosis.ts';
 import { LeaseWorld, tickMs } from '../../member/leases/lease-world.ts';
 import { CallsWorld } from '../../member/log/calls-world.ts';
 

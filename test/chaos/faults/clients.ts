@@ -1,8 +1,8 @@
 import { request } from 'node:http';
 import { ManifestClient } from '../../../src/client/grpc/index.ts';
+import type { LinkCondition } from '../../harness/link.ts';
 import { registration } from '../../harness/rest.ts';
 import { type ActiveFault, type Fault, fault, type Scene } from '../fault.ts';
-import type { LinkCondition } from '../../harness/link.ts';
 
 /** Clients that come, ask once, and may leave before the answer. */
 const comeEveryMs = 40;

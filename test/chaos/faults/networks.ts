@@ -1,5 +1,5 @@
-import { type ActiveFault, type Fault, fault, nameOf, namesOf, type Scene } from '../fault.ts';
 import type { Link, LinkCondition } from '../../harness/link.ts';
+import { type ActiveFault, type Fault, fault, nameOf, namesOf, type Scene } from '../fault.ts';
 
 const flapMs = { least: 100, most: 500 };
 

@@ -4,10 +4,10 @@ import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts'
 import { type KeptRegistration, ManifestClient as RestClient, type ServiceView } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
+import { Link } from '../../harness/link.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import type { ChaosCluster } from '../chaos-cluster.ts';
-import { Link } from '../../harness/link.ts';
 import { Churn } from './churn.ts';
 import { type Change, Log, type Part, toChange } from './log.ts';
 import { keepWithCommand, PythonObserver } from './programs.ts';

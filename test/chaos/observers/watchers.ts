@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
-import { openEvents } from '../../harness/event-source.ts';
 import { fastProgram } from '../../harness/cluster.ts';
+import { openEvents } from '../../harness/event-source.ts';
 import type { Received } from './received.ts';
 
 /** One watch that goes on for the whole run. */

@@ -7,7 +7,7 @@ import { parse } from 'yaml';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { call } from '../../harness/rest.ts';
-import { run, type Surroundings } from '../command-line.ts';
+import { type CommandSurroundings, run } from '../command-line.ts';
 
 const page = readFileSync(new URL('../../../docs/restart.md', import.meta.url), 'utf8');
 const blocks = (language: string) =>
@@ -26,7 +26,7 @@ afterAll(async () => {
   await registry.close();
 });
 
-const drain = (args: readonly string[], surroundings?: Surroundings) =>
+const drain = (args: readonly string[], surroundings?: CommandSurroundings) =>
   run(['drain', '--url', registry.url, ...args], surroundings);
 const draining = async (name: string) =>
   (await client.getInstances(name)).flatMap(({ id, draining }) => (draining ? id : []));

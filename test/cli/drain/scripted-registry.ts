@@ -178,7 +178,7 @@ export class ScriptedRegistry {
     const run = { lines: [] as string[], commands: 0, end: null as unknown, stop: () => stopping.abort(143) };
     const shared = {
       client: this.client,
-      environment: this.time,
+      facilities: this.time,
       request,
       stayUpMs: 0,
       undoLine: () => 'UNDO',

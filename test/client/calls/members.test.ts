@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Attempts } from '../../../src/client/calls/attempts.ts';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import type { Transport } from '../../../src/client/calls/member.ts';
 import { Members } from '../../../src/client/calls/members.ts';
 import { RegistryCalls } from '../../../src/client/calls/registry-calls.ts';
@@ -41,8 +41,8 @@ class StatusOnly {
       connect: connect as unknown as Transport['connect'],
       isAsSafe: () => true,
     };
-    const environment = { ...systemEnvironment, monotonicMs: () => this.nowMs, random: () => 0.999 };
-    this.members = new Members(transport, addresses, 60_000, async () => 'secret', environment);
+    const facilities = { ...systemFacilities, monotonicMs: () => this.nowMs, random: () => 0.999 };
+    this.members = new Members(transport, addresses, 60_000, async () => 'secret', facilities);
   }
 
   /** Lets one member fail, and checks it after its rest. @returns whether it is used again */
@@ -181,7 +181,7 @@ test('a call that waits for a retry goes to another member if discovery removes 
   });
   let nowMs = 0;
   const timers = new Set<() => void>();
-  const environment = {
+  const facilities = {
     monotonicMs: () => nowMs,
     random: () => 0.999,
     after(_delayMs: number, callback: () => void) {
@@ -190,7 +190,7 @@ test('a call that waits for a retry goes to another member if discovery removes 
     },
   };
   const transport = { ...restTransport, connect: connect as unknown as Transport['connect'], isAsSafe: () => true };
-  const calls = new RegistryCalls(transport, ['a'], { environment });
+  const calls = new RegistryCalls(transport, ['a'], { environment: facilities });
   const othersRun = () => new Promise(setImmediate);
   await calls.list();
   await calls.list();
@@ -235,8 +235,8 @@ test('a program that only watches looks for new members once a minute', async ()
     close: () => {},
   });
   const transport = { ...restTransport, connect: connect as unknown as Transport['connect'] };
-  const environment = { ...systemEnvironment, monotonicMs: () => nowMs };
-  const calls = new RegistryCalls(transport, ['a'], { environment });
+  const facilities = { ...systemFacilities, monotonicMs: () => nowMs };
+  const calls = new RegistryCalls(transport, ['a'], { environment: facilities });
   for await (const _ of calls.watch({})) {
     await new Promise(setImmediate);
     if (nowMs >= 150_000) break;

@@ -1,7 +1,7 @@
 /** `clients/python/tests/test_long_outage.py` has the same cases for the Python client. */
 
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError } from '../../../src/client/index.ts';
 import type { InstanceRecord, WatchEvent } from '../../../src/model/records.ts';
 import type { InstanceFilter } from '../../../src/model/service.ts';
@@ -40,8 +40,8 @@ async function follow(state: readonly WatchEvent[], filter: InstanceFilter = {},
   const registry = new ScriptedWatch();
   registry.greeting = () => state;
   const clock = { skippedMs: 0 };
-  const environment = { ...systemEnvironment, monotonicMs: () => performance.now() + clock.skippedMs };
-  const view = await clientOf([await member(registry)], { environment })
+  const facilities = { ...systemFacilities, monotonicMs: () => performance.now() + clock.skippedMs };
+  const view = await clientOf([await member(registry)], { environment: facilities })
     .follow(filter, options)
     .ready();
   return {

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { type Environment, systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { type Facilities, systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError, type ServiceView } from '../../../src/client/index.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { InstanceFilter, WatchQuery } from '../../../src/model/service.ts';
@@ -237,15 +237,15 @@ describe.each(protocols)('over %s', (protocol) => {
       registry.greeting = stateOf(1, one);
       let laterMs = 0;
       let silence = () => {};
-      const environment: Environment = {
-        ...systemEnvironment,
+      const facilities: Facilities = {
+        ...systemFacilities,
         monotonicMs: () => performance.now() + laterMs,
         after(delayMs, callback) {
           if (delayMs === 20_000) silence = callback;
-          return systemEnvironment.after(delayMs, callback);
+          return systemFacilities.after(delayMs, callback);
         },
       };
-      const view = await clientOf([await member(registry)], { environment })
+      const view = await clientOf([await member(registry)], { environment: facilities })
         .follow()
         .ready();
       registry.failure = noLeader;
@@ -259,8 +259,8 @@ describe.each(protocols)('over %s', (protocol) => {
       const registry = new ScriptedWatch();
       registry.greeting = stateOf(1, one);
       let laterMs = 0;
-      const environment = { ...systemEnvironment, monotonicMs: () => performance.now() + laterMs };
-      const view = await clientOf([await member(registry)], { environment })
+      const facilities = { ...systemFacilities, monotonicMs: () => performance.now() + laterMs };
+      const view = await clientOf([await member(registry)], { environment: facilities })
         .follow({}, { keepMs: 60_000 })
         .ready();
       laterMs = 30_000;
@@ -527,8 +527,8 @@ describe.each(protocols)('over %s', (protocol) => {
 test('a view of no services stays live', async () => {
   let nowMs = 0;
   const timers: (() => void)[] = [];
-  const environment: Environment = {
-    ...systemEnvironment,
+  const facilities: Facilities = {
+    ...systemFacilities,
     monotonicMs: () => nowMs,
     after(delayMs, callback) {
       timers.push(() => {
@@ -538,7 +538,7 @@ test('a view of no services stays live', async () => {
       return () => {};
     },
   };
-  const view = await clientOf([await member()], { environment })
+  const view = await clientOf([await member()], { environment: facilities })
     .follow({ services: [] }, { keepMs: 300_000 })
     .ready();
   while (nowMs <= view.keepMs) {

@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
@@ -22,12 +22,12 @@ export async function programAt(registry: TestRegistry, protocol: Protocol): Pro
   const addresses: string[] = [];
   for (const proxy of proxies) addresses.push(`${isRest ? 'http://' : ''}127.0.0.1:${await proxy.listen()}`);
   let skippedMs = 0;
-  const environment = {
-    ...systemEnvironment,
-    monotonicMs: () => systemEnvironment.monotonicMs() + skippedMs,
+  const facilities = {
+    ...systemFacilities,
+    monotonicMs: () => systemFacilities.monotonicMs() + skippedMs,
     random: () => 0.9 + Math.random() / 10,
   };
-  const client = new (isRest ? RestClient : GrpcClient)(addresses, { discover: false, environment });
+  const client = new (isRest ? RestClient : GrpcClient)(addresses, { discover: false, environment: facilities });
   onTestFinished(async () => {
     for (const proxy of proxies) proxy.resume();
     await client[Symbol.asyncDispose]();

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { HeartbeatBatches } from '../../../src/client/registration/heartbeat-batches.ts';
 import type { HeartbeatsResult } from '../../../src/model/records.ts';
 
 test('a heartbeat does not wait for a member that does not respond to an earlier one', async () => {
   const sent: (readonly unknown[])[] = [];
   const batches = new HeartbeatBatches({
-    environment: systemEnvironment,
+    facilities: systemFacilities,
     heartbeats(targets) {
       sent.push(targets);
       return sent.length === 1 ? new Promise<HeartbeatsResult>(() => {}) : Promise.resolve({ renewed: 1, failed: [] });

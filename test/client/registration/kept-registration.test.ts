@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { systemEnvironment } from '../../../src/client/calls/facilities.ts';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type KeptRegistration, RegistryError } from '../../../src/client/index.ts';
 import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../../src/model/records.ts';
 import type { CallOptions } from '../../../src/model/service.ts';
@@ -619,8 +619,8 @@ describe.each(protocols)('over %s', (protocol) => {
     test('in the usual time again, long after a deregistration that found no member', async () => {
       const there = await member();
       let laterMs = 0;
-      const environment = { ...systemEnvironment, monotonicMs: () => performance.now() + laterMs };
-      const client = clientOf([there], { environment, retries: 0 });
+      const facilities = { ...systemFacilities, monotonicMs: () => performance.now() + laterMs };
+      const client = clientOf([there], { environment: facilities, retries: 0 });
       await client.register(registration);
       there.fake.failure = noLeader;
       await failureOf(client.deregister(target));
@@ -685,11 +685,11 @@ describe.each(protocols)('over %s', (protocol) => {
         if (name === 'ManifestHeartbeatWarning') warnings.push(message);
       };
       process.on('warning', warned);
-      const environment = {
-        ...systemEnvironment,
-        after: (delayMs: number, callback: () => void) => systemEnvironment.after(Math.min(delayMs, 10), callback),
+      const facilities = {
+        ...systemFacilities,
+        after: (delayMs: number, callback: () => void) => systemFacilities.after(Math.min(delayMs, 10), callback),
       };
-      const keeping = clientOf([there], { environment, timeoutMs: 100 }).keepRegistered(registration, {
+      const keeping = clientOf([there], { environment: facilities, timeoutMs: 100 }).keepRegistered(registration, {
         keepTrying: true,
       });
       await until('a warning', () => warnings.length === 1);
@@ -705,15 +705,15 @@ describe.each(protocols)('over %s', (protocol) => {
       const there = await member();
       there.fake.failure = new RegistryError('service_unavailable', 'Maintenance.', { retryAfterSeconds: 86_400 });
       const waitsMs: number[] = [];
-      const environment = {
-        ...systemEnvironment,
+      const facilities = {
+        ...systemFacilities,
         after(delayMs: number, callback: () => void) {
           waitsMs.push(delayMs);
-          return systemEnvironment.after(delayMs, callback);
+          return systemFacilities.after(delayMs, callback);
         },
       };
       const leaving = new AbortController();
-      const client = clientOf([there], { environment });
+      const client = clientOf([there], { environment: facilities });
       const ended = failureOf(client.keepRegistered(registration, { keepTrying: true, signal: leaving.signal }));
       await until('a wait', () => Math.max(...waitsMs) > 60_000);
       leaving.abort(new Error('shut down'));

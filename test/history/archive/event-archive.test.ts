@@ -8,8 +8,8 @@ import { keyOf, maxPageBytes, memoryOfEvents, putsOf, sized } from '../../../src
 import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../../src/history/archive/event-archive.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
-import { listed } from '../../registry/instances.ts';
 import { registration } from '../../harness/machine-driver.ts';
+import { listed } from '../../registry/instances.ts';
 
 let directory: string;
 let database: Level<string, Buffer>;

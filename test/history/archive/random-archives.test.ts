@@ -10,9 +10,9 @@ import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { isLongRun } from '../../long-run.ts';
 import { listed } from '../../registry/instances.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 
 const names = ['web', 'web', 'web', 'billing', 'billing', 'rare'] as const;

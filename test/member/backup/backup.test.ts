@@ -7,8 +7,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RestoredMember } from '../../../src/cli/serve/restored-member.ts';
-import { problemTextOf } from '../../../src/model/advice/findings.ts';
-import type { WatchEvent } from '../../../src/model/records.ts';
 import {
   BackupError,
   backUpDirectory,
@@ -17,6 +15,8 @@ import {
   restoreBackup,
 } from '../../../src/member/backup/backup-files.ts';
 import type { Member } from '../../../src/member/member.ts';
+import { problemTextOf } from '../../../src/model/advice/findings.ts';
+import type { WatchEvent } from '../../../src/model/records.ts';
 import { DurableStorage } from '../../../src/storage/durable-storage.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';

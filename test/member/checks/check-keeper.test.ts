@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { CheckKeeper } from '../../../src/member/checks/check-keeper.ts';
 import type { Check, CheckBody, CheckStatus, ProbeResult } from '../../../src/model/checks/checks.ts';
 import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
 import { parseRegistration, sealed } from '../../../src/model/validation/validation.ts';
-import { CheckKeeper } from '../../../src/member/checks/check-keeper.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { ChecksConfirmed, ConfirmChecks } from '../../../src/transport/transport.ts';
 import { MachineDriver } from '../../harness/machine-driver.ts';
@@ -55,7 +55,7 @@ class Keepers {
     };
     const context = testContext({
       settings: { nodeId: id },
-      environment: { clock: this.#clock, probes: { probe, vet: async () => 'allowed', avoid() {}, close() {} } },
+      facilities: { clock: this.#clock, probes: { probe, vet: async () => 'allowed', avoid() {}, close() {} } },
       state: this.#machine.state,
       send: (to, message) =>
         this.#keepers.get(to)?.confirmations.receive(id, message as ConfirmChecks | ChecksConfirmed),

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
-import { parseRegistration } from '../../../src/model/validation/validation.ts';
 import { withOrigin } from '../../../src/member/checks/check-origin.ts';
 import { Probers } from '../../../src/member/checks/probers.ts';
+import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
+import { parseRegistration } from '../../../src/model/validation/validation.ts';
 import { Prober } from '../../../src/probes/prober.ts';
 import { testContext } from '../test-context.ts';
 
@@ -39,7 +39,7 @@ test('only one member probes its loopback, unless all are on one machine', () =>
 });
 
 test('loopback means the machine that registers', async () => {
-  const context = testContext({ environment: { probes: new Prober([]) } });
+  const context = testContext({ facilities: { probes: new Prober([]) } });
   const checks = [
     { type: 'http', target: 'http://localhost/health' },
     { type: 'grpc', target: '127.0.0.1:9/billing' },

@@ -1,8 +1,8 @@
 import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
-import type { Command, Stamp } from '../../../src/model/machine.ts';
-import type { Metadata, Ttl } from '../../../src/model/records.ts';
 import { LeaseKeeper } from '../../../src/member/leases/lease-keeper.ts';
 import { ServedTime } from '../../../src/member/leases/served-time.ts';
+import type { Command, Stamp } from '../../../src/model/machine.ts';
+import type { Metadata, Ttl } from '../../../src/model/records.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
@@ -70,7 +70,7 @@ export class LeaseWorld {
     };
     const clock = { ...systemClock, wallMs: () => this.wallMs };
     const settings = { tickMs, raftHeartbeatMs: tickMs, massSilenceGraceSeconds: this.#graceSeconds };
-    return new LeaseKeeper(testContext({ settings, environment: { clock }, propose }), this.served);
+    return new LeaseKeeper(testContext({ settings, facilities: { clock }, propose }), this.served);
   }
 
   /** Another member is elected: it has the log and nothing else of its predecessor. Its first tick begins its term. */

@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { nodeInstanceKey, toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import type { Registration } from '../../../src/model/records.ts';
 import { massSilenceLevel } from '../../../src/registry/levels.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { claimCommand, sessionRequest } from '../../registry/locks/lock-commands.ts';
 import { lockStep } from '../../registry/locks/lock-driver.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { LeaseWorld } from './lease-world.ts';
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
-import { RegistryError } from '../../../src/model/errors.ts';
-import type { Command } from '../../../src/model/machine.ts';
 import { maxEntriesMissed, Proposals } from '../../../src/member/log/proposals.ts';
 import { Quotas } from '../../../src/member/log/quotas.ts';
-import type { Entry, Refusal, Role } from '../../../src/raft/types.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
+import type { Command } from '../../../src/model/machine.ts';
+import type { Entry, ProposalRefusal, Role } from '../../../src/raft/types.ts';
 import { decodeCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import type { ForwardedCommand } from '../../../src/transport/transport.ts';
@@ -29,7 +29,7 @@ class Core {
   appliedIndex = 0;
   /** Share of the limit of uncommitted bytes that is in use. */
   usedShare = 0;
-  refuses: Refusal | null = null;
+  refuses: ProposalRefusal | null = null;
   log: Entry[] = [];
   blocks = 0;
   readonly reports = { ...testReports() };
@@ -39,7 +39,7 @@ class Core {
   readonly context = testContext({
     // A leader with this heap keeps 2,500 bytes of decoded commands.
     settings: { maxInstances: 4, maxStateBytes: 2 ** 30, heapLimitBytes: 80_000 },
-    environment: { clock: { ...systemClock, wallMs: () => stamp.wallMs } },
+    facilities: { clock: { ...systemClock, wallMs: () => stamp.wallMs } },
     state: this.state,
     // Each look at the clock takes 2 ms.
     nowMs: () => (this.nowMs += 2),

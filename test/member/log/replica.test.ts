@@ -25,7 +25,7 @@ function memberBehind() {
     return () => {};
   };
   const clock = { ...systemClock, monotonicMs: () => world.nowMs, after };
-  const context = testContext({ environment: { clock }, raft, send: (_to, message) => world.sent.push(message) });
+  const context = testContext({ facilities: { clock }, raft, send: (_to, message) => world.sent.push(message) });
   const replica = new Replica(context, {
     machine: {
       get appliedIndex() {

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Replica } from '../../../src/member/log/replica.ts';
+import { silentMetrics } from '../../harness/silent-metrics.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
-import { silentMetrics } from '../../harness/silent-metrics.ts';
 
 const key = { name: 'orders', id: 'orders-1' };
 

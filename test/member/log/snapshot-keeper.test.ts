@@ -7,8 +7,8 @@ import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { memoryStorage } from '../../../src/storage/memory-files.ts';
 import type { PeerMessage, SnapshotChunk } from '../../../src/transport/transport.ts';
-import { from, testConfig } from '../../raft/harness/fixtures.ts';
 import { captureOf } from '../../harness/machine-driver.ts';
+import { from, testConfig } from '../../raft/harness/fixtures.ts';
 import { testContext } from '../test-context.ts';
 
 const voters = initialMembership(['a', 'b', 'c']);
@@ -36,7 +36,7 @@ async function emptyMember() {
   const keeper = new SnapshotKeeper(
     testContext({
       settings: { tickMs: 1 },
-      environment: { storage },
+      facilities: { storage },
       raft,
       send: (_, message) => sent.push(message),
       fail: (error) => failures.push(error),

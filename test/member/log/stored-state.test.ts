@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
-import { nextStep } from '../../../src/model/advice/next-step.ts';
 import { restoreBackup } from '../../../src/member/backup/backup-files.ts';
 import type { MemberSettings } from '../../../src/member/context/settings.ts';
 import { StoredState } from '../../../src/member/log/stored-state.ts';
+import { nextStep } from '../../../src/model/advice/next-step.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import type { RegistryState } from '../../../src/registry/registry-state.ts';
 import { serveDns } from '../../api/dns/dns-member.ts';
@@ -198,7 +198,7 @@ test.each([
   const clock = new HandClock();
   const context = testContext({
     settings: { maxDiskAgeMs: hourMs },
-    environment: { clock },
+    facilities: { clock },
     raft: { status: () => ({ commitIndex: 5 }) as RaftStatus },
     state: { appliedIndex, position: { term, wallMs: clock.wallMs() } } as RegistryState,
   });

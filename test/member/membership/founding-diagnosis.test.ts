@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { adviceOf } from '../../../src/model/advice/findings.ts';
 import {
   diagnoseMember,
   diagnoseWaitingMember,
   type HeardIntroduction,
 } from '../../../src/member/membership/founding-diagnosis.ts';
+import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import { codesOf } from '../../model/advice/codes.ts';
 

@@ -19,7 +19,7 @@ function driverOf(overrides: ContextOverrides = {}, transport: Partial<Transport
     nowMs: () => 0,
     ...overrides,
     settings: { initialVoters: ['a', 'b'], raftHeartbeatMs: 100, ...overrides.settings },
-    environment: {
+    facilities: {
       storage: {} as Storage,
       transport: { connect() {}, problemWith: () => null, ...transport } as Transport,
     },
@@ -143,7 +143,7 @@ test('a member that joins does not log that the cluster is founded', async () =>
   const wake = vi.fn();
   const context = testContext({
     settings: { nodeId: 'd', initialVoters: ['a', 'd'], joins: true },
-    environment: { storage: { found: async () => {} } as unknown as Storage, logger: { info } as unknown as Logger },
+    facilities: { storage: { found: async () => {} } as unknown as Storage, logger: { info } as unknown as Logger },
     wake,
   });
   const opened = { identity: { incarnation: 'd1' }, founders: [], restored: { hardState: { term: 0 } } };

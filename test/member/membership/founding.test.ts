@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { Founding } from '../../../src/member/membership/founding.ts';
 import type { UnconnectedPeer } from '../../../src/member/membership/founding-diagnosis.ts';
+import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { Founder } from '../../../src/raft/types.ts';
 import type { Introduction } from '../../../src/transport/transport.ts';

@@ -29,7 +29,7 @@ function leading(
   };
   const propose = vi.fn();
   const context = testContext({ raft: core, propose });
-  const { logger } = context.environment;
+  const { logger } = context.facilities;
   vi.spyOn(context.state.position, 'featureLevel', 'get').mockReturnValue(memberRolesLevel);
   const keeper = new MembershipKeeper(context, {
     reports: testReports(reports),

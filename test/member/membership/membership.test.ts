@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import type { Membership } from '../../../src/raft/types.ts';
-import { codesOf } from '../../model/advice/codes.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { codesOf } from '../../model/advice/codes.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
 let cluster: MemoryCluster;

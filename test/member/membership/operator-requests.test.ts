@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
-import type { ClusterStatus, MemberStatus } from '../../../src/model/service.ts';
 import { OperatorRequests, refuseLossOfQuorum } from '../../../src/member/membership/operator-requests.ts';
+import type { ClusterStatus, MemberStatus } from '../../../src/model/service.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import type { OperatorRequest } from '../../../src/transport/transport.ts';
@@ -20,7 +20,7 @@ interface World {
 function removeMember(id: string, { clock, timeoutMs, status, catchUp, members, ask }: World): Promise<void> {
   const context = testContext({
     settings: { requestTimeoutMs: timeoutMs },
-    environment: { clock },
+    facilities: { clock },
     raft: { status },
     send: (_, message) => ask(message as OperatorRequest),
   });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import type { LocalRegistry } from '../../../src/member/service/local-registry.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { InstanceCommand } from '../../../src/model/machine.ts';
 import type { ServedOptions } from '../../../src/model/service.ts';
 import { rightsText } from '../../../src/model/tokens.ts';
 import { parseTokenRequest } from '../../../src/model/validation/token-request.ts';
-import type { LocalRegistry } from '../../../src/member/service/local-registry.ts';
 import { latestLevel, levelOf } from '../../../src/registry/levels.ts';
 import { RegistryWorld } from '../registry-world.ts';
 

@@ -2,21 +2,21 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { Clock } from '../../../src/base/clock.ts';
 import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { RefusalRecord } from '../../../src/history/refusal-record.ts';
+import type { MemberFacilities } from '../../../src/member/context/facilities.ts';
+import type { MemberContext } from '../../../src/member/context/member-context.ts';
+import { sharedOptions } from '../../../src/member/context/shared-options.ts';
+import { LocalCluster, type ObservedParts } from '../../../src/member/status/local-cluster.ts';
+import { RecentClients, xdsQuietMs } from '../../../src/member/status/recent-clients.ts';
 import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { finding } from '../../../src/model/advice/sentences.ts';
 import { loadFigures } from '../../../src/model/figures.ts';
 import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
 import { defaultSourceTimes } from '../../../src/model/sources/sources.ts';
-import type { MemberEnvironment } from '../../../src/member/context/facilities.ts';
-import type { MemberContext } from '../../../src/member/context/member-context.ts';
-import { sharedOptions } from '../../../src/member/context/shared-options.ts';
-import { LocalCluster, type ObservedParts } from '../../../src/member/status/local-cluster.ts';
-import { RecentClients, xdsQuietMs } from '../../../src/member/status/recent-clients.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { MemberReport } from '../../../src/transport/transport.ts';
-import { codesOf } from '../../model/advice/codes.ts';
 import { entry, hashOf, MachineDriver, registration } from '../../harness/machine-driver.ts';
+import { codesOf } from '../../model/advice/codes.ts';
 import { testContext } from '../test-context.ts';
 
 const raftOf = (parts: Partial<RaftStatus>): RaftStatus => ({
@@ -105,7 +105,7 @@ const load = {
   event_loop_delay_ms: 1.2,
 };
 
-const change = (environment: Partial<MemberEnvironment>) => Object.assign(context.environment, environment);
+const change = (facilities: Partial<MemberFacilities>) => Object.assign(context.facilities, facilities);
 const alerts = () => codesOf(cluster.alerts);
 const codes = async () => codesOf((await cluster.status()).findings);
 
@@ -135,12 +135,12 @@ beforeEach(() => {
   const addresses = { restAddress: 'http://b', grpcAddress: 'b:1' };
   context = testContext({
     settings: { nodeId: 'b', version: '2.0.0', ...addresses, heapLimitBytes: 2e9, optionDigests: [1] },
-    environment: { clock, memoryBytes: () => 118_000_000 },
+    facilities: { clock, memoryBytes: () => 118_000_000 },
     raft: { status: () => raft },
     state: machine.state,
     wholeState: async () => whole.state,
   });
-  context.environment.transport.problemWith = (peer) =>
+  context.facilities.transport.problemWith = (peer) =>
     peer === unconnected ? { kind: 'unanswered', message: 'it does not answer' } : null;
   const watchersOf = async () => [{ client: '10.0.0.9', sinceMs: 1_700_000_000_000 }];
   // The tests replace these values.
@@ -816,7 +816,7 @@ test('a member tells the others that it cannot probe', () => {
 });
 
 test('a member reports the problems of its data, and does not advise a restart without its files', () => {
-  change({ archive: { failure: 'IO error' } as MemberEnvironment['archive'], areBackupsFailing: () => true });
+  change({ archive: { failure: 'IO error' } as MemberFacilities['archive'], areBackupsFailing: () => true });
   expect(alerts()).toBe('history-failed b; backups-failing b');
   change({ missingFiles: () => ['member.json'] });
   expect(alerts()).toBe('missing-files b; backups-failing b');

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { ReplacementDetector } from '../../../src/member/status/replacement-detector.ts';
 import { parseService } from '../../../src/model/consul/definitions.ts';
 import { toRegistration } from '../../../src/model/consul/mapping.ts';
 import type { Instance } from '../../../src/model/machine.ts';
-import { ReplacementDetector } from '../../../src/member/status/replacement-detector.ts';
 import { heapUsed } from '../../garbage.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';

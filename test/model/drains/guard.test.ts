@@ -4,8 +4,8 @@ import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
 import type { Instance } from '../../../src/model/machine.ts';
 import type { Metadata } from '../../../src/model/records.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
-import { listed } from '../../registry/instances.ts';
 import { registration } from '../../harness/machine-driver.ts';
+import { listed } from '../../registry/instances.ts';
 
 const instance = (id: string, metadata: Metadata = {}, more: Partial<Instance> = {}): Instance =>
   listed('billing', id, 1, { registration: registration('billing', id, metadata), ...more });

@@ -12,8 +12,8 @@ import {
   written,
 } from '../../../src/model/stored/logged-registration.ts';
 import { blocksLevel } from '../../../src/registry/levels.ts';
-import { listed } from '../../registry/instances.ts';
 import { bytesOf, captureOf, decodeCapture, MachineDriver, registration } from '../../harness/machine-driver.ts';
+import { listed } from '../../registry/instances.ts';
 
 function encoded(instances: readonly Instance[]): string {
   const encoder = new BlockEncoder();

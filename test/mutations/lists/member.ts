@@ -325,7 +325,10 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/service/heartbeats.ts',
     search: '    if (tombstone) {',
     replacement: '    if (tombstone === null) {',
-    caughtBy: [{ test: 'test/member/service/local-registry.test.ts', named: 'late heartbeat:' }, { simulatorSeeds: 30 }],
+    caughtBy: [
+      { test: 'test/member/service/local-registry.test.ts', named: 'late heartbeat:' },
+      { simulatorSeeds: 30 },
+    ],
   },
   {
     problem: 36,
@@ -443,7 +446,7 @@ export const memberMutations: readonly Mutation[] = [
     title: 'A held query sleeps through the change that it waits for',
     file: 'src/member/service/watching.ts',
     search: 'if (!watch.isBehind) await waiter.wait(untilMs);',
-    replacement: 'await new Promise<void>((resolve) => void this.#context.environment.clock.after(leftMs, resolve));',
+    replacement: 'await new Promise<void>((resolve) => void this.#context.facilities.clock.after(leftMs, resolve));',
     caughtBy: [{ test: 'test/member/service/watching.test.ts' }, { simulatorSeeds: 20, from: laterClientsFrom }],
   },
   {
@@ -580,7 +583,9 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/leases/lease-keeper.ts',
     search: ' || raft.roomBytes < maxCommandBytes',
     replacement: '',
-    caughtBy: [{ test: 'test/member/leases/lease-keeper.test.ts', named: 'while the leader has no room for heartbeats' }],
+    caughtBy: [
+      { test: 'test/member/leases/lease-keeper.test.ts', named: 'while the leader has no room for heartbeats' },
+    ],
   },
   {
     problem: null,
@@ -667,7 +672,9 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/member/status/member-status.ts',
     search: ' && (lag ?? 0) <= maxLag',
     replacement: ' && (lag ?? 0) >= 0',
-    caughtBy: [{ test: 'test/member/status/local-cluster.test.ts', named: 'does not count a voter that is far behind' }],
+    caughtBy: [
+      { test: 'test/member/status/local-cluster.test.ts', named: 'does not count a voter that is far behind' },
+    ],
   },
   {
     problem: null,

@@ -78,7 +78,7 @@ export const operationMutations: readonly Mutation[] = [
     problem: null,
     title: 'Chunks that wait for a slow link are sent again',
     file: 'src/member/log/snapshot-keeper.ts',
-    search: "if (this.#context.environment.transport.queuedBytes(peer, 'snapshots') === 0) ",
+    search: "if (this.#context.facilities.transport.queuedBytes(peer, 'snapshots') === 0) ",
     replacement: '',
     caughtBy: [
       { test: 'test/member/log/snapshot-transfers.test.ts', named: 'sends each chunk once' },

@@ -7,10 +7,10 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { canMakeHosts, type Daemon, type Host, Network } from '../host-agent/network.ts';
-import { isMissing } from '../programs/program.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { canMakeHosts, type Daemon, type Host, Network } from '../host-agent/network.ts';
+import { isMissing } from '../programs/program.ts';
 
 export type EngineName = 'docker' | 'podman';
 

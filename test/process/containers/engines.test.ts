@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { recordingOf } from '../../agent/containers/recording.ts';
-import { timeoutMs } from '../programs/program.ts';
 import { toolPath } from '../../harness/tools.ts';
+import { timeoutMs } from '../programs/program.ts';
 import { canRun, EngineHost } from './engine-host.ts';
 import { Recorder } from './recorder.ts';
 import { inDns, manifest, soon, startAgent, startMember, untilAnswering, why } from './registry.ts';

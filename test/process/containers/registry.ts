@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import { fastProgram } from '../../harness/cluster.ts';
-import type { Daemon } from '../host-agent/network.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import type { Daemon } from '../host-agent/network.ts';
 import type { EngineHost } from './engine-host.ts';
 
 export const soon = { timeout: 15_000, interval: 200 };

@@ -2,8 +2,8 @@
 
 import { readFileSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { consulProgram } from '../real-consul.ts';
 import { toolPath } from '../../harness/tools.ts';
+import { consulProgram } from '../real-consul.ts';
 import { registries } from './registries.ts';
 import { cannotRun, type Machine, Site } from './site.ts';
 

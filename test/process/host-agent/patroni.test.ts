@@ -3,8 +3,8 @@
 import { chownSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { patroni, postgresDirectory } from '../programs/patroni.ts';
 import { toolPath } from '../../harness/tools.ts';
+import { patroni, postgresDirectory } from '../programs/patroni.ts';
 import { manifest, registries } from './registries.ts';
 import { cannotRun, keepLooking, type Machine, Site, stopwatch, until } from './site.ts';
 

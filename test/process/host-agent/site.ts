@@ -4,10 +4,10 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
-import { isMissing, timeoutMs } from '../programs/program.ts';
-import { consulProgram } from '../real-consul.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { isMissing, timeoutMs } from '../programs/program.ts';
+import { consulProgram } from '../real-consul.ts';
 import { canMakeHosts, type Daemon, type Host, Network } from './network.ts';
 import { agentSettings, type Registry } from './registries.ts';
 

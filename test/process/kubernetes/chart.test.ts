@@ -10,10 +10,10 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { chartDirectory, helm, plainManifestsFile, renderChart } from '../../harness/helm.ts';
 import { objectsIn, valueSets, yamlUnder } from '../../docs/chart-examples.ts';
-import { waitFor } from '../../harness/wait-for.ts';
+import { chartDirectory, helm, plainManifestsFile, renderChart } from '../../harness/helm.ts';
 import { ApiServer, isKubernetesMissing, startTimeoutMs } from '../../harness/kubernetes-api-server.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { LocalPod, type Pod } from './local-pod.ts';
 
 const restricted = {

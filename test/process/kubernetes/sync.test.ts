@@ -6,8 +6,8 @@ import { parse, stringify } from 'yaml';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SourceRecord } from '../../../src/model/sources/sources.ts';
 import { Cluster } from '../../harness/cluster.ts';
-import { call } from '../../harness/rest.ts';
 import { ApiServer, isKubernetesMissing, startTimeoutMs } from '../../harness/kubernetes-api-server.ts';
+import { call } from '../../harness/rest.ts';
 import { Namespace, startSync } from './syncs.ts';
 
 describe.skipIf(isKubernetesMissing())('sync kubernetes with a real API server', () => {

@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { onTestFailed, onTestFinished } from 'vitest';
-import { chartDirectory, helm } from '../../harness/helm.ts';
 import type { EndpointSlice } from '../../../src/sync/kubernetes/objects.ts';
 import { fastProgram } from '../../harness/cluster.ts';
+import { chartDirectory, helm } from '../../harness/helm.ts';
 import type { ApiServer } from '../../harness/kubernetes-api-server.ts';
 
 /** Starts `sync kubernetes`, which is killed when the test ends. */

@@ -15,10 +15,10 @@ import { expect, onTestFinished } from 'vitest';
 import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import type { Rights } from '../../../src/model/tokens.ts';
 import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
-import { HeartbeatingService } from '../heartbeats.ts';
-import { sectionOf } from '../recipes/pages.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { HeartbeatingService } from '../heartbeats.ts';
+import { sectionOf } from '../recipes/pages.ts';
 import { startProgram, timeoutMs } from './program.ts';
 
 export const run = promisify(execFile);

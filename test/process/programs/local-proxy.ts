@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../harness/cluster.ts';
-import { adapted, blocksIn, sectionOf } from '../recipes/pages.ts';
 import { call } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { adapted, blocksIn, sectionOf } from '../recipes/pages.ts';
 import { startProgram, temporaryDirectory, timeoutMs } from './program.ts';
 
 export const haproxy = toolPath('haproxy');

@@ -1,9 +1,9 @@
 /** Runs Vault and `consul lock` on two machines, each with the HAProxy of "Programs that hold locks" in docs/proxies.md. */
 
 import { expect, test } from 'vitest';
-import { consulProgram } from '../real-consul.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { consulProgram } from '../real-consul.ts';
 import { haproxy, startLocalProxy } from './local-proxy.ts';
 import { isMissing, startProgram, timeoutMs } from './program.ts';
 import { startRegistry } from './registry.ts';

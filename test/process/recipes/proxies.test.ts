@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Agent, request } from 'undici';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { Cluster, freePorts } from '../../harness/cluster.ts';
 import { call } from '../../harness/rest.ts';
 import { toolPath } from '../../harness/tools.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { destroySession } from '../../http2/destroy-session.ts';
 import { adapted, blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
 

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
 import { Cluster, clusterSecret, fastProgram } from '../../harness/cluster.ts';
-import { noInstallation } from '../no-installation.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { noInstallation } from '../no-installation.ts';
 
 /**
  * Starts a member with `--secure`, which runs until the test ends. `shell` runs commands of the manual as an admin, in a

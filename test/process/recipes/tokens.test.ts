@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { fastProgram } from '../../harness/cluster.ts';
-import { noInstallation } from '../no-installation.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { noInstallation } from '../no-installation.ts';
 import { adapted, blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
 

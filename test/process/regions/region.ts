@@ -6,9 +6,9 @@ import { expect } from 'vitest';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SourceRecord } from '../../../src/model/sources/sources.ts';
 import { Cluster, fastProgram, freePorts, patientRequests } from '../../harness/cluster.ts';
+import type { Following } from '../../harness/region-following.ts';
 import { call, type RestAnswer, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
-import type { Following } from '../../harness/region-following.ts';
 
 /** Repeats `check` until it throws nothing. */
 export async function until(what: string, check: () => Promise<unknown>): Promise<void> {

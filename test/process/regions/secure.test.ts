@@ -6,8 +6,8 @@ import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { clientAuthorities } from '../../../src/transport/tls/client-certificates.ts';
 import { Cluster } from '../../harness/cluster.ts';
-import { registration } from '../../harness/rest.ts';
 import { Following, restPortsOf } from '../../harness/region-following.ts';
+import { registration } from '../../harness/rest.ts';
 import { command, until } from './region.ts';
 
 async function startSecured(name: string, ...rights: string[]) {

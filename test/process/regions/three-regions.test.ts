@@ -6,12 +6,12 @@ import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts'
 import { ManifestClient } from '../../../src/client/index.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import { startPython } from '../../harness/python.ts';
+import { Following, linkWithRoundTrip, restPortsOf } from '../../harness/region-following.ts';
 import { call } from '../../harness/rest.ts';
 import { startBackend } from '../xds/backend.ts';
 import { grpcio, grpcJs } from '../xds/callers.ts';
 import { bootstrapFile, reaches } from '../xds/setting.ts';
 import { defaultReadsOf } from './default-reads.ts';
-import { Following, linkWithRoundTrip, restPortsOf } from '../../harness/region-following.ts';
 import { command, Region, until } from './region.ts';
 
 let eu: Region;

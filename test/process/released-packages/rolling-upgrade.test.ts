@@ -12,11 +12,11 @@ import { version } from '../../../src/base/runtime/version.ts';
 import type * as Grpc from '../../../src/client/grpc/index.ts';
 import type * as Rest from '../../../src/client/index.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
-import { isLongRun } from '../../long-run.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory, startPython } from '../../harness/python.ts';
 import { type RestAnswer, registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { isLongRun } from '../../long-run.ts';
 import { buildPackage, builds, commandOf, importFrom, programOf } from './packages.ts';
 
 const ttl = { heartbeat_interval: 2, unhealthy_after: 12, remove_after: 120 };

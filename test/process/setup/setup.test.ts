@@ -4,9 +4,9 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { blocksIn, sectionOf } from '../recipes/pages.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { blocksIn, sectionOf } from '../recipes/pages.ts';
 import { asNobody, canRunAsNobody, Machine, type Result } from './machine.ts';
 
 const network = `127.${randomInt(1, 255)}.${randomInt(255)}.`;

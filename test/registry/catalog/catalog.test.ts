@@ -10,10 +10,10 @@ import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { pauseEvery } from '../../base/pauses.ts';
 import { expectEqual } from '../../expect-equal.ts';
+import { registration } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { meetsConditions, nodesOf, summariesOf } from '../graph-of.ts';
 import { instancesOf, listed } from '../instances.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 
 const text = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);

@@ -3,9 +3,9 @@ import { inOneGo } from '../../../src/base/slices.ts';
 import type { Instance } from '../../../src/model/machine.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { captureOf } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { instancesOf, listed } from '../instances.ts';
-import { captureOf } from '../../harness/machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 
 const at = (ms: number) => ({ lastHeartbeatMs: ms, leaseRenewedAtMs: ms, lastHeartbeatIndex: ms });

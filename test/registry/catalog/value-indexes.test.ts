@@ -5,8 +5,8 @@ import type { InstanceFilter } from '../../../src/model/service.ts';
 import { Postings } from '../../../src/registry/catalog/postings.ts';
 import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
 import { expectEqual } from '../../expect-equal.ts';
-import { SeededRandom } from '../../transport/random-messages.ts';
 import { registration } from '../../harness/machine-driver.ts';
+import { SeededRandom } from '../../transport/random-messages.ts';
 
 const limit = 4;
 

@@ -7,7 +7,14 @@ import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { copiedDependenciesLevel, sourcesLevel } from '../../../src/registry/levels.ts';
 import { maxCopiesPerEntry } from '../../../src/registry/sources/source-table.ts';
-import { bytesOf, captureOf, MachineDriver, registration, stateOf, throughSnapshot } from '../../harness/machine-driver.ts';
+import {
+  bytesOf,
+  captureOf,
+  MachineDriver,
+  registration,
+  stateOf,
+  throughSnapshot,
+} from '../../harness/machine-driver.ts';
 import { changing, opening, putOf } from './source-commands.ts';
 
 let machine: MachineDriver;

@@ -7,7 +7,14 @@ import { maxSources } from '../../../src/model/sources/sources.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import { sourcesLevel } from '../../../src/registry/levels.ts';
-import { captureOf, entry, MachineDriver, registration, stateOf, throughSnapshot } from '../../harness/machine-driver.ts';
+import {
+  captureOf,
+  entry,
+  MachineDriver,
+  registration,
+  stateOf,
+  throughSnapshot,
+} from '../../harness/machine-driver.ts';
 import { changing, opening, putOf } from './source-commands.ts';
 
 let machine: MachineDriver;

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Backlog } from '../../../src/base/runtime/backlog.ts';
 import { Channel } from '../../../src/client/grpc/channel.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
-import type { Instance } from '../../../src/model/machine.ts';
 import { extensionOf } from '../../../src/member/leases/lease-extension.ts';
+import type { Instance } from '../../../src/model/machine.ts';
 import { LeaseGuard } from '../../../src/server/gateway/lease-guard.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 

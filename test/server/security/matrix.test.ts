@@ -19,9 +19,9 @@ import { issueClientPortCertificate } from '../../../src/transport/tls/client-ce
 import { claimId, endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
 import { requestBeside } from '../../api/grpc/grpc-calls.ts';
 import { nodeWithToken, RawXdsStream } from '../../api/xds/xds-client.ts';
-import { destroySession } from '../../http2/destroy-session.ts';
 import { clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
+import { destroySession } from '../../http2/destroy-session.ts';
 import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const target = { name: 'billing', id: 'billing-1' };

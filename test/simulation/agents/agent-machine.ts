@@ -14,7 +14,7 @@ import type { Probe } from '../../../src/agent/services/check-runner.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
 import type { Saved, Store } from '../../../src/agent/services/store.ts';
-import type { Environment } from '../../../src/client/calls/facilities.ts';
+import type { Facilities } from '../../../src/client/calls/facilities.ts';
 import type { Host } from '../hosts.ts';
 import { never, SimulatedProcess } from '../process.ts';
 import type { SimulatedRandom } from '../random.ts';
@@ -28,8 +28,8 @@ type Send = (outgoing: Outgoing, signal: AbortSignal) => Promise<Reply>;
 class SimulatedConnection extends MemberConnection {
   override readonly send: Send;
 
-  constructor(address: string, environment: Environment, send: Send) {
-    super(address, undefined, environment);
+  constructor(address: string, facilities: Facilities, send: Send) {
+    super(address, undefined, facilities);
     this.send = send;
   }
 }
@@ -86,14 +86,12 @@ export class AgentMachine {
       () => 0,
       () => {},
     );
-    const environment: Environment = { ...process.clock, random: () => this.#random.fraction() };
+    const facilities: Facilities = { ...process.clock, random: () => this.#random.fraction() };
     const byUrl = new Map(this.#members.map((member) => [`http://${member.id}`, member]));
     const connect = (url: string) =>
-      new SimulatedConnection(url, environment, (...request) =>
-        this.#send(process, byUrl.get(url) as Host, ...request),
-      );
+      new SimulatedConnection(url, facilities, (...request) => this.#send(process, byUrl.get(url) as Host, ...request));
     const token = () => undefined;
-    const pool = new MemberPool({ urls: [...byUrl.keys()], token, environment, log: silent, connect });
+    const pool = new MemberPool({ urls: [...byUrl.keys()], token, facilities, log: silent, connect });
     const store: Store = {
       origin: () => `boot ${this.#boot}`,
       open: async () =>
@@ -116,12 +114,12 @@ export class AgentMachine {
       },
       async close() {},
     };
-    const failover = new Failover(pool, environment);
-    const memory = new AnswerMemory(environment, process.clock.wallMs, silent, token, () => failover.cuts.latest);
+    const failover = new Failover(pool, facilities);
+    const memory = new AnswerMemory(facilities, process.clock.wallMs, silent, token, () => failover.cuts.latest);
     const settings = () => ({ domain: 'consul', recursors: [] });
-    const dns = new DnsResolver({ pool, failover, memory, environment, log: silent, defaultToken: token, settings });
+    const dns = new DnsResolver({ pool, failover, memory, facilities, log: silent, defaultToken: token, settings });
     const services = new HostServices({
-      ...{ link: ownLink(failover, token), environment, log: silent, config: this.#config },
+      ...{ link: ownLink(failover, token), facilities, log: silent, config: this.#config },
       ...{ store, dataDirectory: '', async onReload() {}, onLeave() {} },
       probe: this.probe,
       ...(this.connectToEngine && { containers: { engine: this.connectToEngine(process) } }),

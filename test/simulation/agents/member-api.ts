@@ -5,12 +5,12 @@ import { encodeResponse, type Query, readQuery } from '../../../src/api/dns/pack
 import { respond } from '../../../src/api/dns/responder.ts';
 import { statusOf } from '../../../src/api/error-table.ts';
 import type { Permissions, Services } from '../../../src/api/operation-context.ts';
+import type { Member } from '../../../src/member/member.ts';
 import type { ListingScope, ListingView } from '../../../src/model/compat.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { hostedParameter, hostedPath } from '../../../src/model/nodes/hosted.ts';
 import { parseHostedInstance } from '../../../src/model/nodes/hosted-request.ts';
 import type { ServedOptions } from '../../../src/model/service.ts';
-import type { Member } from '../../../src/member/member.ts';
 
 export interface ApiResponse {
   readonly status: number;

@@ -70,9 +70,9 @@ export class Machine {
     this.#processes.push(process);
     // Real timers round up too. A tiny rest of a delay would otherwise never move the clock.
     const after = (delayMs: number, work: () => void) => process.clock.after(Math.ceil(delayMs), work);
-    const environment = { ...process.clock, after, random: () => this.#random.fraction() };
+    const facilities = { ...process.clock, after, random: () => this.#random.fraction() };
     const transport = new LinkTransport(process, this.#link, members.hosts);
-    return { process, client: new ManifestClient(transport, members.ids, { environment }) };
+    return { process, client: new ManifestClient(transport, members.ids, { environment: facilities }) };
   }
 
   /** A container without a restart policy stays down after a boot. */

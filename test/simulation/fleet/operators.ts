@@ -179,7 +179,7 @@ export class Operators {
     const tell = (text: string) => this.#fleet.story.tell(`the restart of ${name} ${text}`);
     const shared = {
       client,
-      environment: client.calls.environment,
+      facilities: client.calls.facilities,
       report() {},
       request: {},
       stayUpMs,

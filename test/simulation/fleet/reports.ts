@@ -3,9 +3,9 @@
 import { renderingServices } from '../../../src/api/metrics/service-metrics.ts';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import type { Member } from '../../../src/member/member.ts';
 import type { Explanation } from '../../../src/model/causes/explanation.ts';
 import type { EnvironmentVerdict, Verdict } from '../../../src/model/verdict.ts';
-import type { Member } from '../../../src/member/member.ts';
 import type { Service } from './day.ts';
 import type { Place } from './truth.ts';
 

@@ -133,7 +133,7 @@ export class Unit {
     if (service.isHosted) return;
     const body = registrationOf(service, id, this.machine.address, this.program);
     if (service.health === 'probes') {
-      while (!(await client.registerQuietly(body).catch(expectRefusal))) await sleep(client.calls.environment, 1_000);
+      while (!(await client.registerQuietly(body).catch(expectRefusal))) await sleep(client.calls.facilities, 1_000);
       return;
     }
     life.kept = await client.keepRegistered(body, { keepTrying: true, onFailure() {}, onSuperseded() {} });

@@ -1,6 +1,6 @@
 import { type DrainInput, type DrainOutput, drainsModel } from '../../linearizability/models/drains.ts';
 import { SharedHistory } from './histories.ts';
-import { isFailure, type Surroundings } from './surroundings.ts';
+import { type ClientSurroundings, isFailure } from './surroundings.ts';
 
 const ids = ['a', 'b', 'c'];
 const spare = 1;
@@ -11,13 +11,13 @@ const spare = 1;
  */
 export class DrainClients {
   readonly history: SharedHistory<readonly string[], DrainInput, DrainOutput>;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: ClientSurroundings;
   /** Whether all instances of each service were registered. The operators skip a service for which that failed. */
   readonly #services = new Map<string, Promise<boolean>>();
   #loops: Promise<void>[] = [];
   #isRunning = true;
 
-  constructor(surroundings: Surroundings) {
+  constructor(surroundings: ClientSurroundings) {
     this.#surroundings = surroundings;
     this.history = new SharedHistory(drainsModel, surroundings.nowMs);
   }

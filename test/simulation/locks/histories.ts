@@ -6,7 +6,7 @@ import { type LockInput, type LockOutput, locksModel } from '../../linearizabili
 import { type RegisterInput, type RegisterOutput, registerModel } from '../../linearizability/models/register.ts';
 import { HistoryRecorder } from '../../linearizability/recorder.ts';
 import { describeResult } from '../../linearizability/timeline.ts';
-import { isFailure, type Reply, type Surroundings } from './surroundings.ts';
+import { type ClientSurroundings, isFailure, type Reply } from './surroundings.ts';
 
 /** After this many operations or unknown outcomes, the clients turn to a new name, which keeps each search short. */
 const most = { operations: 60, unknowns: 3 };
@@ -47,7 +47,7 @@ export class SharedHistory<State, Input, Output> {
     return reply;
   }
 
-  check(violate: Surroundings['violate']): void {
+  check(violate: ClientSurroundings['violate']): void {
     const result = checkHistory(this.recorder.history(), this.model);
     if (result.verdict !== 'linearizable') violate('linearizability', describeResult(result, this.model));
   }
@@ -60,12 +60,12 @@ export class SharedHistory<State, Input, Output> {
 export class Histories {
   readonly keys: SharedHistory<string | number | boolean | null, RegisterInput, RegisterOutput>;
   readonly locks: SharedHistory<ReturnType<typeof locksModel.initial>, LockInput, LockOutput>;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: ClientSurroundings;
   /** What each client has read last. */
   readonly #seen = new Map<string, { readonly key: string; readonly value: string | null; readonly index: number }>();
   #values = 0;
 
-  constructor(surroundings: Surroundings) {
+  constructor(surroundings: ClientSurroundings) {
     this.#surroundings = surroundings;
     this.keys = new SharedHistory(registerModel, surroundings.nowMs);
     this.locks = new SharedHistory(locksModel, surroundings.nowMs);

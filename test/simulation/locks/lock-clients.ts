@@ -1,6 +1,6 @@
 import { type BidKind, bidKinds } from './bids.ts';
 import { Histories } from './histories.ts';
-import { isFailure, type Surroundings } from './surroundings.ts';
+import { type ClientSurroundings, isFailure } from './surroundings.ts';
 import { Tenures } from './tenures.ts';
 
 const clientsOfAKind = 3;
@@ -28,7 +28,7 @@ export class LockClients {
   readonly histories: Histories;
   /** While this is true, holders do not stall, and no operator takes a lock away. */
   isCalm = false;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: ClientSurroundings;
   readonly #settings: LockClientSettings;
   readonly #loops: Promise<void>[] = [];
   #isRecording = true;
@@ -36,7 +36,7 @@ export class LockClients {
   #bids = 0;
   #cutOffUntilMs = 0;
 
-  constructor(surroundings: Surroundings, settings: LockClientSettings) {
+  constructor(surroundings: ClientSurroundings, settings: LockClientSettings) {
     this.#surroundings = surroundings;
     this.#settings = settings;
     this.tenures = new Tenures(surroundings);

@@ -47,7 +47,7 @@ export interface LockCalls {
   drainingOf(service: string): Reply<string[]>;
 }
 
-export interface Surroundings {
+export interface ClientSurroundings {
   readonly calls: LockCalls;
   readonly random: SimulatedRandom;
   nowMs(): number;

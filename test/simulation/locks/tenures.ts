@@ -1,6 +1,6 @@
 import { maxTickCreditMs } from '../../../src/member/context/settings.ts';
 import type { Standing } from './bids.ts';
-import type { Surroundings } from './surroundings.ts';
+import type { ClientSurroundings } from './surroundings.ts';
 
 /** A client gives up after this share of its lease, counted from when it sent its last acknowledged renewal. */
 const deadlineShare = 0.8;
@@ -30,14 +30,14 @@ export interface Tenure {
 /** Checks the guarantees of locks against what their clients see. It knows nothing about the state of the members. */
 export class Tenures {
   readonly counts = { grants: 0, renewalsOfHolders: 0, lostLeases: 0 };
-  readonly #surroundings: Pick<Surroundings, 'nowMs' | 'violate'>;
+  readonly #surroundings: Pick<ClientSurroundings, 'nowMs' | 'violate'>;
   readonly #open = new Set<Tenure>();
   /** The tenures that have held each lock, in the order in which their clients learned of the grants. */
   readonly #holders = new Map<string, Tenure[]>();
   readonly #byToken = new Map<number, Tenure>();
   #greatestToken = 0;
 
-  constructor(surroundings: Pick<Surroundings, 'nowMs' | 'violate'>) {
+  constructor(surroundings: Pick<ClientSurroundings, 'nowMs' | 'violate'>) {
     this.#surroundings = surroundings;
   }
 

@@ -39,9 +39,9 @@ export class FollowerProcess {
       () => 0,
       () => {},
     );
-    const environment = { ...this.process.clock, random: () => random.between(0, 1) };
+    const facilities = { ...this.process.clock, random: () => random.between(0, 1) };
     const callsOf = ([transport, { hosts }]: Connections['origin']) =>
-      new RegistryCalls(transport, random.shuffled(hosts.map(({ id }) => id)), { environment });
+      new RegistryCalls(transport, random.shuffled(hosts.map(({ id }) => id)), { environment: facilities });
     const { origin, keeper } = connect(this.process);
     [this.toOrigin] = origin;
     const options = { name: origin[1].name, holder: name, ...followerTimes };

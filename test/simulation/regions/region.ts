@@ -1,6 +1,6 @@
 import { inOneGo } from '../../../src/base/slices.ts';
-import type { Command, RegistryEvent } from '../../../src/model/machine.ts';
 import { numbersOfRestore } from '../../../src/member/backup/backup-files.ts';
+import type { Command, RegistryEvent } from '../../../src/model/machine.ts';
 import { decodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { Disturbances } from '../disturbances.ts';

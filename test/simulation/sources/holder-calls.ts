@@ -1,5 +1,5 @@
-import { RegistryError } from '../../../src/model/errors.ts';
 import type { Member } from '../../../src/member/member.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
 import type { HolderCalls } from '../../../src/sync/holder/source-holder.ts';
 import type { Host } from '../hosts.ts';
 import type { SimulatedProcess } from '../process.ts';
@@ -8,7 +8,7 @@ import type { SimulatedWorld } from '../world.ts';
 
 const timeoutMs = 700;
 
-export interface Surroundings {
+export interface HolderSurroundings {
   readonly world: SimulatedWorld;
   readonly random: SimulatedRandom;
   readonly hosts: readonly Host[];
@@ -18,7 +18,7 @@ export interface Surroundings {
  * Sends each call of a holder to a random member. A few responses are lost, and a few requests arrive long after the
  * holder has given up on them, or has died.
  */
-export function holderCalls({ world, random, hosts }: Surroundings, caller: SimulatedProcess): HolderCalls {
+export function holderCalls({ world, random, hosts }: HolderSurroundings, caller: SimulatedProcess): HolderCalls {
   const travel = (arrive: () => void) => world.after(random.around(random.chance(0.04) ? 2_000 : 1), arrive);
 
   const send = <T>(operation: (member: Member) => Promise<T>): Promise<T> =>
@@ -46,6 +46,6 @@ export function holderCalls({ world, random, hosts }: Surroundings, caller: Simu
       open: (request) => send(({ sources }) => sources.open(request, {})),
       change: (change) => send(({ sources }) => sources.change(change, {})),
     },
-    environment: { ...caller.clock, random: () => random.between(0, 1) },
+    facilities: { ...caller.clock, random: () => random.between(0, 1) },
   };
 }

@@ -1,6 +1,6 @@
 import { SourceHolder, type SourceHolderEvent } from '../../../src/sync/holder/source-holder.ts';
 import { SimulatedProcess } from '../process.ts';
-import { holderCalls, type Surroundings } from './holder-calls.ts';
+import { type HolderSurroundings, holderCalls } from './holder-calls.ts';
 import { type Origin, sourceName, sourceTimes } from './origin.ts';
 
 const expectedErrors: ReadonlySet<string> = new Set(['service_unavailable', 'outcome_unknown', 'lease_mismatch']);
@@ -8,12 +8,12 @@ const expectedErrors: ReadonlySet<string> = new Set(['service_unavailable', 'out
 /** One life of a sync: the production `SourceHolder` in a process that can be paused, killed or cut off from its origin. */
 export class SyncProcess {
   readonly process: SimulatedProcess;
-  readonly #surroundings: Surroundings;
+  readonly #surroundings: HolderSurroundings;
   readonly #origin: Origin;
   readonly #holder: SourceHolder;
   #followsOrigin = false;
 
-  constructor(name: string, surroundings: Surroundings, origin: Origin) {
+  constructor(name: string, surroundings: HolderSurroundings, origin: Origin) {
     const { world, random } = surroundings;
     this.#surroundings = surroundings;
     this.#origin = origin;

@@ -36,7 +36,7 @@ function start(present: readonly SourceInstance[] = []) {
     if (registry.errors.length > 0) throw registry.errors.shift();
   };
   const calls: HolderCalls = {
-    environment: {
+    facilities: {
       monotonicMs: () => Date.now(),
       random: Math.random,
       after(delayMs, callback) {

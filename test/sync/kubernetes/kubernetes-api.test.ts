@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { Environment } from '../../../src/client/calls/facilities.ts';
+import type { Facilities } from '../../../src/client/calls/facilities.ts';
 import { findCluster } from '../../../src/sync/kubernetes/cluster-access.ts';
 import { KubernetesApi } from '../../../src/sync/kubernetes/kubernetes-api.ts';
 import { withHint } from '../../../src/sync/origin-error.ts';
@@ -51,7 +51,7 @@ async function connect(user: object | null, cluster: object = {}) {
   save('config', JSON.stringify(config));
   save('plugin', script);
   save('behaviour', '');
-  const environment: Environment = {
+  const facilities: Facilities = {
     monotonicMs: () => state.nowMs,
     random: Math.random,
     after(_delayMs, callback) {
@@ -59,7 +59,7 @@ async function connect(user: object | null, cluster: object = {}) {
       return () => {};
     },
   };
-  const api = new KubernetesApi(findCluster({ kubeconfig: join(directory, 'config') }), environment);
+  const api = new KubernetesApi(findCluster({ kubeconfig: join(directory, 'config') }), facilities);
   onTestFinished(() => {
     api[Symbol.dispose]();
     listener.close();

@@ -3,7 +3,7 @@ import { RegistryError } from '../../../src/model/errors.ts';
 import type { ChangeEvent, InstanceRecord } from '../../../src/model/records.ts';
 import type { ClusterStatus } from '../../../src/model/service.ts';
 import type { RegionCalls } from '../../../src/sync/regions/region-follower.ts';
-import { environment, read } from '../local-registry.ts';
+import { facilities, read } from '../local-registry.ts';
 
 /** A peer region whose state is a map. */
 export class Region implements RegionCalls {
@@ -83,7 +83,7 @@ export class Region implements RegionCalls {
         yield { type: 'progress', revision };
       }
       const stops = AbortSignal.any([this.#changed.signal, signal as AbortSignal]);
-      if (number <= this.deadWatches || position === this.revision) await sleep(environment, progress * 1_000, stops);
+      if (number <= this.deadWatches || position === this.revision) await sleep(facilities, progress * 1_000, stops);
     }
   }
 }

@@ -12,8 +12,8 @@ import { issuePeerCertificates } from '../../../src/transport/tls/peer-certifica
 import { clientOptions, peerTls } from '../../../src/transport/tls/peer-tls.ts';
 import { ServerNames } from '../../../src/transport/tls/server-names.ts';
 import { PROTOCOL_VERSION } from '../../../src/transport/transport.ts';
-import { Link } from '../../harness/link.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
+import { Link } from '../../harness/link.ts';
 import { type GrpcWorld, grpcWorld, quickTimings } from '../grpc/grpc-world.ts';
 import { numbered } from '../recorder.ts';
 import { connected, eventually, identityOf, type Member, Members } from '../world.ts';

@@ -7,8 +7,8 @@ import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
 import { defaultSourceTimes, type SourceInstance } from '../../../src/model/sources/sources.ts';
 import { isTakenAsUp } from '../../../src/model/traffic.ts';
 import type { Records } from '../../../src/views/verdict/index.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { Incidents } from '../../harness/incidents.ts';
+import { registration } from '../../harness/machine-driver.ts';
 
 /** `web` needs `db` in production, nothing needs `mail`, `api` has a check, and the source `k8s` owns `front`. */
 export const services = ['db', 'mail', 'api', 'front'] as const;

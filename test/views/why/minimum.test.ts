@@ -8,8 +8,8 @@ import type { RegistryEvent } from '../../../src/model/machine.ts';
 import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { Incidents } from '../../harness/incidents.ts';
+import { registration } from '../../harness/machine-driver.ts';
 
 const actor = 'ops (10.0.0.8)';
 

@@ -7,8 +7,8 @@ import { toHostedRegistration } from '../../../src/model/nodes/hosted-registrati
 import { agentCheckId, agentService } from '../../../src/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { searching } from '../../../src/views/search.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { Incidents } from '../../harness/incidents.ts';
+import { registration } from '../../harness/machine-driver.ts';
 
 const disk: HostedCheck = {
   id: 'disk',

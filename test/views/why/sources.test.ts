@@ -5,8 +5,8 @@ import type { ChangeSourceCommand } from '../../../src/model/sources/source-comm
 import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
 import { defaultSourceTimes, type SourceInstance } from '../../../src/model/sources/sources.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { Incidents } from '../../harness/incidents.ts';
+import { registration } from '../../harness/machine-driver.ts';
 
 let stage: Incidents;
 let leaseId: number;

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
 import { defaultSourceTimes } from '../../../src/model/sources/sources.ts';
-import { registration } from '../../harness/machine-driver.ts';
 import { Incidents } from '../../harness/incidents.ts';
+import { registration } from '../../harness/machine-driver.ts';
 
 let stage: Incidents;
 beforeEach(() => {

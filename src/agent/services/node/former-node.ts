@@ -1,7 +1,7 @@
-import type { Environment } from '../../../client/calls/facilities.ts';
+import type { Facilities } from '../../../client/calls/facilities.ts';
 import { nodeHeartbeatSeconds } from '../../../model/nodes/node-times.ts';
 import type { HeartbeatTarget } from '../../../model/records.ts';
-import { type MemberCalls, Refusal } from '../member-calls.ts';
+import { type MemberCalls, RefusalError } from '../member-calls.ts';
 import type { Log } from '../problems.ts';
 
 /** An instance that this agent registered under an earlier name of its node. */
@@ -18,14 +18,14 @@ const retryMs = 30_000;
 export class FormerNode {
   instances: readonly FormerInstance[] = [];
   readonly #members: MemberCalls;
-  readonly #environment: Environment;
+  readonly #facilities: Facilities;
   readonly #log: Log;
   readonly #onChange: () => void;
   #cancel: (() => void) | null = null;
 
-  constructor(members: MemberCalls, environment: Environment, log: Log, onChange: () => void) {
+  constructor(members: MemberCalls, facilities: Facilities, log: Log, onChange: () => void) {
     this.#members = members;
-    this.#environment = environment;
+    this.#facilities = facilities;
     this.#log = log;
     this.#onChange = onChange;
   }
@@ -43,7 +43,7 @@ export class FormerNode {
   }
 
   #removeIn(delayMs: number): void {
-    if (this.instances.length > 0) this.#cancel = this.#environment.after(delayMs, () => void this.#remove());
+    if (this.instances.length > 0) this.#cancel = this.#facilities.after(delayMs, () => void this.#remove());
   }
 
   async #remove(): Promise<void> {
@@ -56,9 +56,9 @@ export class FormerNode {
         (failure: unknown) => failure,
       );
       if (!this.#cancel) return;
-      if (error && !(error instanceof Refusal && error.isLasting)) break;
+      if (error && !(error instanceof RefusalError && error.isLasting)) break;
       const { node } = instance;
-      if (error instanceof Refusal && error.isOfToken && !reported.has(node)) {
+      if (error instanceof RefusalError && error.isOfToken && !reported.has(node)) {
         reported.add(node);
         this.#log.warn(
           { node },
@@ -68,6 +68,6 @@ export class FormerNode {
       this.instances = this.instances.filter((each) => each !== instance);
       this.#onChange();
     }
-    this.#removeIn(retryMs * (0.5 + this.#environment.random() / 2));
+    this.#removeIn(retryMs * (0.5 + this.#facilities.random() / 2));
   }
 }

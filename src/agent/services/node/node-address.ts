@@ -1,4 +1,4 @@
-import { type Environment, sleep } from '../../../client/calls/facilities.ts';
+import { type Facilities, sleep } from '../../../client/calls/facilities.ts';
 import type { Log } from '../problems.ts';
 
 /**
@@ -28,9 +28,9 @@ export class NodeAddress {
     if (this.isLost && saved) this.value = saved;
   }
 
-  async follow(environment: Environment, signal: AbortSignal, onChange: () => void): Promise<void> {
+  async follow(facilities: Facilities, signal: AbortSignal, onChange: () => void): Promise<void> {
     while (!signal.aborted) {
-      await sleep(environment, lookMs, signal);
+      await sleep(facilities, lookMs, signal);
       if (!signal.aborted && this.#use(await this.#find()) && !signal.aborted) onChange();
     }
   }

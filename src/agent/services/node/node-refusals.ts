@@ -1,15 +1,15 @@
 import { agentService } from '../../../model/nodes/nodes.ts';
-import { Refusal } from '../member-calls.ts';
+import { RefusalError } from '../member-calls.ts';
 
 /** Adds the fix to a member's refusal of the node's own instance. Returns `null` if a retry alone can succeed. */
-export function lastingRefusalOfNode(error: unknown): Refusal | null {
-  if (!(error instanceof Refusal)) return null;
+export function lastingRefusalOfNode(error: unknown): RefusalError | null {
+  if (!(error instanceof RefusalError)) return null;
   const { status, message } = error;
   if (status === 501) {
     const fix = 'Upgrade all members, and check that MANIFEST_URL names members and no gateway.';
-    return new Refusal(status, `The members do not serve host agents. ${fix} The response was: ${message}`);
+    return new RefusalError(status, `The members do not serve host agents. ${fix} The response was: ${message}`);
   }
   if (!error.isOfToken) return error.isLasting ? error : null;
   const fix = `Give the agent a token that may write the service "${agentService}", or the token of this node.`;
-  return new Refusal(status, `The members refuse to register the node. ${fix} The response was: ${message}`);
+  return new RefusalError(status, `The members refuse to register the node. ${fix} The response was: ${message}`);
 }

@@ -5,7 +5,6 @@ import { Argument, type Command } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
 import { optionTable } from '../../../config/option-table.ts';
-import { RegistryError } from '../../../model/errors.ts';
 import {
   type Backup,
   backUpDirectory,
@@ -15,6 +14,7 @@ import {
   saveBackup,
   UsedDirectoryError,
 } from '../../../member/backup/backup-files.ts';
+import { RegistryError } from '../../../model/errors.ts';
 import { formatTimestamp } from '../../../registry/catalog/views.ts';
 import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
 import { reasonsOf } from '../../../storage/failures.ts';

@@ -16,7 +16,7 @@ import { drainInstance, InstanceTarget } from '../../drain/instance-target.ts';
 import { NodeTarget } from '../../drain/node-target.ts';
 import { type DrainFlags, type DrainPlan, planOf } from '../../drain/plan.ts';
 import { refusesConnections } from '../../drain/ports.ts';
-import type { Surroundings } from '../../drain/progress.ts';
+import type { DrainContext } from '../../drain/progress.ts';
 import { defaultReturnMs, noticeMs, restart } from '../../drain/restart.ts';
 import { refuseSelfRegistered } from '../../drain/self-registered.ts';
 import { heirOf } from '../../drain/succession.ts';
@@ -102,7 +102,7 @@ async function drain(typed: DrainPlan, flags: DrainFlags, at: string, io: Comman
   using client = await (command.length > 0 || wait ? lastingClientFor(flags) : clientFor(flags));
   const patience = wait && { ...wait, follow: (name: string) => client.follow({ services: [name] }, { keepMs: 0 }) };
   const surroundings = {
-    environment: client.calls.environment,
+    facilities: client.calls.facilities,
     report: (line: string) => io.writeError(`${printable(line)}\n`),
   };
   const print = async (result: object, line: string) =>
@@ -130,7 +130,7 @@ interface Call {
   readonly client: ManifestClient;
   readonly plan: DrainPlan;
   readonly patience: Patience | undefined;
-  readonly surroundings: Surroundings;
+  readonly surroundings: DrainContext;
   /** Prints the result in the format of `--output`, or else the line. */
   print(result: object, line: string): Promise<void>;
 }

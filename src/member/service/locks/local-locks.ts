@@ -92,7 +92,7 @@ export class LocalLocks implements LockService {
   async awaitClaim(input: unknown, options: ServedOptions = {}): Promise<ClaimRecord> {
     const { state = 'waiting', wait_seconds = 0, ...key } = parseClaimWait(input);
     const claim = nameOf(key);
-    const { clock } = this.#context.environment;
+    const { clock } = this.#context.facilities;
     const untilMs = clock.monotonicMs() + wait_seconds * 1_000;
     await this.#calls.readiness.catchUp(options);
     const query = { key: textOf(claim), isPrefix: false };

@@ -111,7 +111,7 @@ export class LocalSessions implements SessionService {
 
   async #untilChanged({ after, waitMs, signal }: LongPoll, options: ServedOptions): Promise<void> {
     await this.#calls.readiness.ready(options);
-    const { clock, random } = this.#context.environment;
+    const { clock, random } = this.#context.facilities;
     const untilMs = clock.monotonicMs() + waitWithJitter(waitMs, random);
     const acceptsStale = options.consistency === 'stale';
     // An index that the store has not reached comes from another cluster, so the client's data is outdated already.

@@ -76,9 +76,9 @@ export class ReturningMember {
   }
 
   #tick(): Promise<void> {
-    const { environment, settings } = this.#context;
+    const { facilities, settings } = this.#context;
     this.#nextTick ??= new Promise((resolve) => {
-      environment.clock.after(settings.tickMs, () => {
+      facilities.clock.after(settings.tickMs, () => {
         this.#nextTick = null;
         resolve();
       });

@@ -5,7 +5,7 @@ import { askMember } from '../../access/ask-member.ts';
 import { session } from '../../access/session.ts';
 import { useView } from '../../live/use-view.ts';
 import { Confirmation, ReasonField } from '../../parts/actions/confirmation.tsx';
-import { Refusal, refusalText } from '../../parts/actions/drain-refusal.tsx';
+import { RefusedDrain, refusalText } from '../../parts/actions/drain-refusal.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { callerText, obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
 import { effectsOfNodeDrain, serviceNamesOf } from './node-effects.ts';
@@ -78,7 +78,7 @@ function DrainDialog({ node: { name }, instances, onClose }: DialogProps) {
       isDestructive={force}
       send={() => setMaintenance(name, { draining: true, ...(reason && { reason }), ...(force && { force }) })}
       explain={explain}
-      remedy={refusal && <Refusal shortfall={refusal} instances={all?.instances ?? []} onForce={setForce} />}
+      remedy={refusal && <RefusedDrain shortfall={refusal} instances={all?.instances ?? []} onForce={setForce} />}
       onClose={onClose}
     >
       <ReasonField onInput={setReason} />

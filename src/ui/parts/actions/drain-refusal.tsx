@@ -11,7 +11,7 @@ interface RefusalProps {
 }
 
 /** Shows whom the registry has counted. Forcing needs a box of its own, so that a double click cannot force a drain. */
-export function Refusal({ shortfall, instances, onForce }: RefusalProps) {
+export function RefusedDrain({ shortfall, instances, onForce }: RefusalProps) {
   const { counting, counting_total, not_counting, not_counting_total, min_up } = withLabels(shortfall, instances);
   const uncounted = not_counting.map(
     ({ id, why, since }) => `${id} (${why}${since ? ` since ${clockTime(since)}` : ''})`,

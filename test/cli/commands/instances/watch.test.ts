@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
 import { freePorts } from '../../../harness/cluster.ts';
-import { type Outcome, run, type Surroundings } from '../../command-line.ts';
+import { type CommandSurroundings, type Outcome, run } from '../../command-line.ts';
 import {
   currentOf,
   eventOf,
@@ -36,7 +36,11 @@ const compacted = 'event: compacted\ndata: {"revision":50}\n\n';
 const current = (id: string) => currentOf(recordOf('a', id));
 
 /** Runs `watch` until standard output has so many lines, then sends the signal of Ctrl+C. */
-async function watchLines(args: readonly string[], lines: number, surroundings: Surroundings = {}): Promise<Outcome> {
+async function watchLines(
+  args: readonly string[],
+  lines: number,
+  surroundings: CommandSurroundings = {},
+): Promise<Outcome> {
   const signals = new EventEmitter();
   const onWrite = (out: string) => {
     if (out.split('\n').length > lines) signals.emit('SIGINT');

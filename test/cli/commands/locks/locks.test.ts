@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
-import { run, type Surroundings } from '../../command-line.ts';
+import { type CommandSurroundings, run } from '../../command-line.ts';
 
 let registry: TestRegistry;
 let client: ManifestClient;
@@ -17,7 +17,7 @@ afterAll(async () => {
   await registry.close();
 });
 
-const chora = (line: string, surroundings?: Surroundings) =>
+const chora = (line: string, surroundings?: CommandSurroundings) =>
   run(line.split(' '), { environment: { MANIFEST_URL: registry.url }, ...surroundings });
 
 test('locks shows the holder and the queue, and revoke takes the lock', async () => {

@@ -1,15 +1,15 @@
 import { expect, test, vi } from 'vitest';
 import { inOneGo, type Sliced } from '../../../../src/base/slices.ts';
-import { defaultTtlPolicy } from '../../../../src/model/lease-times.ts';
-import type { Instance } from '../../../../src/model/machine.ts';
-import { nearestInstances } from '../../../../src/model/regions/nearest.ts';
-import { parseRegistration } from '../../../../src/model/validation/validation.ts';
 import {
   mergingPages,
   mergingService,
   type Search,
   selectingNearest,
 } from '../../../../src/member/service/regions/merged-searches.ts';
+import { defaultTtlPolicy } from '../../../../src/model/lease-times.ts';
+import type { Instance } from '../../../../src/model/machine.ts';
+import { nearestInstances } from '../../../../src/model/regions/nearest.ts';
+import { parseRegistration } from '../../../../src/model/validation/validation.ts';
 import { Catalog } from '../../../../src/registry/catalog/catalog.ts';
 import { Page } from '../../../../src/registry/catalog/page.ts';
 

@@ -8,7 +8,7 @@ import { instanceLabel } from '../../../../model/nodes/instance-names.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
 import { askMember } from '../../../access/ask-member.ts';
 import { Confirmation, ReasonField } from '../../../parts/actions/confirmation.tsx';
-import { Refusal, refusalText } from '../../../parts/actions/drain-refusal.tsx';
+import { RefusedDrain, refusalText } from '../../../parts/actions/drain-refusal.tsx';
 import { failureText } from '../../../parts/actions/failure-text.ts';
 import { count, counted } from '../../../parts/words.ts';
 import { type Action, labels, requestFor } from './actions.ts';
@@ -45,7 +45,7 @@ export function ActionDialog({ action, instances, graph, onClose }: ActionDialog
       isDestructive={kind === 'deregister' || force}
       send={() => askMember(requestFor(action, { reason, weight, force }))}
       explain={explain}
-      remedy={refusal && <Refusal shortfall={refusal} instances={instances} onForce={setForce} />}
+      remedy={refusal && <RefusedDrain shortfall={refusal} instances={instances} onForce={setForce} />}
       onClose={onClose}
     >
       {kind === 'weigh' && (

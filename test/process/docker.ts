@@ -2,9 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePorts } from './cluster.ts';
-import { run, succeeds } from './docker-commands.ts';
-import { type DockerHost, packageSources, proxyVariables } from './docker-host.ts';
+import { freePorts } from '../harness/cluster.ts';
+import { run, succeeds } from '../harness/docker-commands.ts';
+import { type DockerHost, packageSources, proxyVariables } from '../harness/docker-host.ts';
 
 type Docker = Extract<DockerHost, { kind: 'docker' }>;
 

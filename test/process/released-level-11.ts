@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
-import { callAsAdmin } from './released-level-9.ts';
-import { call } from './rest.ts';
+import { callAsAdmin } from '../harness/released-level-9.ts';
+import { call } from '../harness/rest.ts';
 
 /** Checks the invitations and the tokens that `writeInvitations` in scripts/release/level-11.ts has left behind. */
 export async function expectInvitations(
