@@ -4,6 +4,7 @@ import LongestFirst from './test/durations/longest-first.ts';
 import SlowestFiles from './test/durations/slowest-files.ts';
 import { fastImports } from './test/fast-imports.ts';
 import { v8Flags } from './test/harness/v8-flags.ts';
+import { patienceMs } from './test/harness/wait-for.ts';
 import { noInstallation } from './test/process/no-installation.ts';
 import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches, slow } from './test/suites.ts';
 
@@ -24,16 +25,19 @@ const largerHeap = ['--min-semi-space-size=64', '--max-semi-space-size=64', '--i
 const execArgv = totalmem() / workers(1) > 2 ** 31 ? [...v8Flags, ...largerHeap] : v8Flags;
 
 // Some tests compute for ten seconds, and the workers share the cores.
-const unitOptions = { execArgv, isolate: false, testTimeout: 60_000 };
+const unitOptions = {
+  execArgv,
+  isolate: false,
+  testTimeout: 60_000,
+  hookTimeout: 120_000,
+  expect: { poll: { timeout: patienceMs } },
+};
 
 /** Options for tests that start members and browsers. */
 const processOptions = {
   ...unitOptions,
   globalSetup: 'test/process/global-setup.ts',
   testTimeout: 300_000,
-  hookTimeout: 120_000,
-  // The default of one second is too short for a browser on a busy machine.
-  expect: { poll: { timeout: 30_000 } },
 };
 
 const project = (name: string, options: object, include: readonly string[], exclude: readonly string[] = []) => ({

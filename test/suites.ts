@@ -48,6 +48,7 @@ export const searches: readonly string[] = [
 /** `npm test` leaves these files to the gate. Most of them take 15 seconds or more in `durations/seconds.json`. */
 export const slow: readonly string[] = [
   ...searches,
+  'agent/containers/follower',
   'agent/services/guarded-maintenance',
   'agent/services/host-services',
   'agent/services/keeping',
@@ -62,6 +63,7 @@ export const slow: readonly string[] = [
   'api/rest/rest-server',
   'api/selector/interfaces',
   'api/test-registry',
+  'api/traffic',
   'api/xds/full-member',
   'base/runtime/young-generation',
   'cli/commands/cluster/member',
@@ -73,12 +75,14 @@ export const slow: readonly string[] = [
   'client/discovery/service-view',
   'client/registration/kept-registration',
   'docs/chart',
+  'fields/round-trip',
   'history/archive/event-archive',
   'history/topic-index',
   'http2/connection',
   'linearizability/random-histories',
   'model/sources/source-puts',
   'member/backup/backup',
+  'member/log/lag-detector',
   'member/log/snapshot-transfers',
   'member/log/stored-state',
   'member/membership/healing',
@@ -92,6 +96,7 @@ export const slow: readonly string[] = [
   'server/security/open-access',
   'server/sign-in/providers',
   'server/sign-in/sign-in',
+  'simulation/fleet/stories',
   'simulation/simulation',
   'storage/durable-storage',
   'transport/grpc/grpc-failures',
@@ -132,8 +137,12 @@ const withPrograms: readonly OnRequest[] = [
     coveredBy: ['process/host-agent/loopback'],
     knownBug: null,
   })),
-  { file: 'process/programs/python', coveredBy: ['process/python-client'], knownBug: null },
-  { file: 'process/programs/python-servers', coveredBy: ['process/python-client'], knownBug: null },
+  { file: 'process/programs/python', coveredBy: ['process/python-client', 'process/python-stubs'], knownBug: null },
+  {
+    file: 'process/programs/python-servers',
+    coveredBy: ['process/python-client', 'process/python-stubs'],
+    knownBug: null,
+  },
   { file: 'process/programs/micronaut', coveredBy: withConsulClient, knownBug: null },
   { file: 'process/programs/spring', coveredBy: withConsulClient, knownBug: null },
   {
@@ -241,7 +250,7 @@ export const onRequest: readonly OnRequest[] = [
   },
   {
     file: 'process/released-packages/guarded-drain',
-    coveredBy: ['client/grpc/later-fields', 'process/python-client'],
+    coveredBy: ['client/grpc/later-fields', 'process/python-client', 'process/python-stubs'],
     knownBug: null,
   },
   ...['clients', 'data', 'surface'].map((name) => ({

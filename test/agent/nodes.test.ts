@@ -8,6 +8,7 @@ import { nodeCriticalSeconds } from '../../src/model/nodes/node-times.ts';
 import { startMember } from '../api/dns/dns-member.ts';
 import { run } from '../cli/command-line.ts';
 import { freePorts } from '../harness/cluster.ts';
+import { patienceMs } from '../harness/wait-for.ts';
 import { scriptedMember, send, startForwarder, temporaryDirectory } from './forward/bench.ts';
 
 async function startAgent(url: string, address: string) {
@@ -75,7 +76,7 @@ test('an agent with one URL finds the other members after a restart, but only th
   const first = await startForwarder([given]);
   await first.send('/v1/status/peers');
   const { dataDirectory } = first;
-  await vi.waitFor(() => expect(existsSync(join(dataDirectory, 'members.json'))).toBe(true));
+  await vi.waitFor(() => expect(existsSync(join(dataDirectory, 'members.json'))).toBe(true), patienceMs);
   await first.stop();
   given.stop();
   gone.stop();

@@ -67,7 +67,8 @@ function requestOf(message: string, call: 'unary' | 'stream' = 'unary'): GrpcReq
 
 function planOf(request: GrpcRequest, changed: Partial<LoadPlan> = {}): LoadPlan & { readonly request: GrpcRequest } {
   const numbers = { first: 0, count: 1_000 };
-  return { targets: [target], inFlight: 32, durationMs: 10_000, requests: 500, numbers, ...changed, request };
+  // The number of requests ends each load, long before its time.
+  return { targets: [target], inFlight: 32, durationMs: 300_000, requests: 500, numbers, ...changed, request };
 }
 
 describe('the own generator', () => {

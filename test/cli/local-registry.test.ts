@@ -6,12 +6,16 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { readConfiguration } from '../../src/agent/config/read-configuration.ts';
 import { HostAgent } from '../../src/agent/host-agent.ts';
 import { scriptedMember, temporaryDirectory } from '../agent/forward/bench.ts';
+import { useIdleClock } from '../client/idle-clock.ts';
 import { clusterSecret, freePorts } from '../harness/cluster.ts';
+import { patienceMs } from '../harness/wait-for.ts';
 import { adminToken, ca, type Secured, startSecured } from '../server/security/secured.ts';
 import { type Outcome, run } from './command-line.ts';
 
 let members: readonly [Secured, Secured, Secured];
 let reader: string;
+
+useIdleClock();
 
 beforeAll(async () => {
   const ports = await freePorts(3);
@@ -19,7 +23,7 @@ beforeAll(async () => {
   const start = (at: number) => startSecured({ peers, 'node-id': `m${at}`, 'peer-port': `${ports[at]}` });
   members = await Promise.all([start(0), start(1), start(2)]);
   reader = await members[0].create('host', { read: true, write: ['manifest-agent'] });
-}, 60_000);
+});
 
 afterAll(() => Promise.all(members.map(({ stop }) => stop())));
 
@@ -127,5 +131,5 @@ test('through an agent, doctor has no warning about a healthy secured cluster', 
   await vi.waitFor(async () => {
     const checks: readonly { readonly result: string }[] = JSON.parse((await here.run('doctor -o json')).out);
     expect(checks).toMatchObject(Array(6).fill({ result: 'ok' }));
-  }, 15_000);
+  }, patienceMs);
 });

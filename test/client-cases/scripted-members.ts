@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { systemFacilities } from '../../src/client/calls/facilities.ts';
 
 /** One request that a member received. */
 export interface SeenRequest {
@@ -119,7 +120,7 @@ function react(response: ServerResponse, reaction: Reaction): void {
   const text = body === undefined ? '' : JSON.stringify(body);
   response.writeHead(status, { 'content-type': 'application/json', 'x-manifest-index': '1', ...headers });
   if (afterMs === 0) response.end(text);
-  else setTimeout(() => response.end(text), afterMs);
+  else systemFacilities.after(afterMs, () => response.end(text));
 }
 
 /** An error as the registry sends it. */

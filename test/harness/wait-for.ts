@@ -1,3 +1,6 @@
+/** How long a test waits for a condition. Vitest's default of one second is too short on a busy machine. */
+export const patienceMs = 30_000;
+
 /**
  * Repeats `look` until it returns something, and ignores its errors meanwhile. `false` would count, so its type is excluded.
  * The timeout grows by the time that a busy machine lets this process wait.

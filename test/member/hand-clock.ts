@@ -95,6 +95,23 @@ export class SteppingClock extends HandClock {
     return cancel;
   }
 
+  /** Waits until the clock has gone on by `durationMs`. */
+  sleep(durationMs: number): Promise<void> {
+    return new Promise((resolve) => this.after(durationMs, resolve));
+  }
+
+  /** Repeats `check` until it throws no error. The limit counts the time of this clock. */
+  async eventually(check: () => unknown, limitMs = 20_000): Promise<void> {
+    for (const untilMs = this.monotonicMs() + limitMs; ; await this.sleep(20)) {
+      try {
+        await check();
+        return;
+      } catch (error) {
+        if (this.monotonicMs() >= untilMs) throw error;
+      }
+    }
+  }
+
   async #run(): Promise<void> {
     this.#isRunning = true;
     while (this.hasTimers) {

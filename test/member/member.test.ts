@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import type { ServedRegistry } from '../../src/model/service.ts';
-import { waitFor } from '../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../harness/wait-for.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';
 
@@ -151,7 +151,7 @@ test('a member that was down while the log was compacted is brought level by a s
       const [first] = states;
       return states.every(({ applied_index }) => applied_index === first?.applied_index) ? states : undefined;
     },
-    { timeoutMs: 5_000, what: 'all members at one index', everyMs: 3 },
+    { timeoutMs: patienceMs, what: 'all members at one index', everyMs: 3 },
   );
   expect(new Set(hashes.map(({ hash }) => hash)).size).toBe(1);
 });

@@ -9,7 +9,7 @@ import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { silentMetrics } from '../harness/silent-metrics.ts';
-import { waitFor } from '../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../harness/wait-for.ts';
 import { seededRandom } from '../raft/harness/random.ts';
 import { FaultyFiles } from '../storage/faulty-files.ts';
 import { SteppingClock } from './hand-clock.ts';
@@ -145,7 +145,7 @@ export class MemoryCluster {
   }
 
   async leader(): Promise<string> {
-    return waitFor(() => this.leading, { timeoutMs: 5_000, what: 'a leader', everyMs: 5 });
+    return waitFor(() => this.leading, { timeoutMs: patienceMs, what: 'a leader', everyMs: 5 });
   }
 
   async stop(...which: readonly string[]): Promise<void> {

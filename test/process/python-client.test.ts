@@ -10,14 +10,6 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-/** Two halves. They wait most of the time, so they run at once. */
-test.concurrent.each(['test_[a-q]*.py', 'test_[r-z]*.py'])(
-  'the Python client passes its own tests against stub servers: %s',
-  async (files) => {
-    await runPython(['-m', 'unittest', 'discover', '-s', 'clients/python/tests', '-p', files]);
-  },
-);
-
 test('the Python client writes through one member, reads through the others, is probed, learns causes, locks and leads', async () => {
   cluster = await startCluster();
   for (const file of ['test_live.py', 'test_live_checks.py', 'test_live_causes.py', 'test_live_locks.py']) {

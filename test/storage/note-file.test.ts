@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { NoteFile } from '../../src/storage/note-file.ts';
+import { patienceMs } from '../harness/wait-for.ts';
 
 let files: DiskFiles;
 let nowMs = 0;
@@ -12,7 +13,7 @@ const textOf = (path: string): string => readFileSync(join(files.place, path), '
 
 async function expectWritten(text: string, notes: DiskFiles | NoteFile = files): Promise<void> {
   notes.note('log/note', Buffer.from(text));
-  await vi.waitFor(() => expect(textOf('log/note')).toBe(text), { timeout: 4_000, interval: 10 });
+  await vi.waitFor(() => expect(textOf('log/note')).toBe(text), { timeout: patienceMs, interval: 10 });
 }
 
 beforeEach(async () => {

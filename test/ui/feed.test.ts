@@ -1,13 +1,29 @@
-import { afterEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
+import { sleep, systemFacilities } from '../../src/client/calls/facilities.ts';
 import { Feed } from '../../src/ui/live/feed.ts';
 import type { Connection, Request, Update, View } from '../../src/ui/live/view.ts';
 import { refusal, type Script, ScriptedMembers } from '../client-cases/scripted-members.ts';
-import { waitFor } from '../harness/wait-for.ts';
+import { HandClock } from '../member/hand-clock.ts';
 
 const overview: View = { method: 'overview', args: [] };
 const overviewOf = (instances: number) => ({ problems: [], instances });
 
 let members: ScriptedMembers | null = null;
+let clock: HandClock;
+
+// The first `fetch` compiles its parser in another thread, for which the clock would not wait.
+beforeAll(async () => {
+  const first = await ScriptedMembers.start(1, () => ({ status: 204 }));
+  await fetch(first.urls[0] ?? '');
+  first.close();
+});
+
+beforeEach(() => {
+  clock = new HandClock();
+  vi.spyOn(systemFacilities, 'after').mockImplementation((delayMs, callback) => clock.after(delayMs, callback));
+  vi.spyOn(performance, 'now').mockImplementation(() => clock.monotonicMs());
+  vi.spyOn(Date, 'now').mockImplementation(() => clock.wallMs());
+});
 
 afterEach(() => {
   members?.close();
@@ -30,7 +46,7 @@ interface Cluster {
 async function startFeed(script: Script, cluster: Cluster): Promise<Feed> {
   members = await ScriptedMembers.start(1, script, async () => {
     const { leader, revision, aheadMs = 0, delayMs = 0 } = cluster;
-    await new Promise((resolve) => setTimeout(resolve, delayMs));
+    await sleep(systemFacilities, delayMs);
     if (cluster.logins) {
       cluster.logins--;
       return 'Log in';
@@ -62,12 +78,13 @@ function openPage(feed: Feed) {
   };
 }
 
-function waitForConnection(page: ReturnType<typeof openPage>, meets: (connection: Connection) => boolean) {
+async function waitForConnection(page: ReturnType<typeof openPage>, meets: (connection: Connection) => boolean) {
   const look = () => {
     const connection = page.connection();
-    return connection && meets(connection) ? connection : undefined;
+    return connection !== undefined && meets(connection);
   };
-  return waitFor(look, { timeoutMs: 30_000, what: 'a connection in another state' });
+  await clock.until(look, 'a connection in another state', 30_000);
+  return page.connection() as Connection;
 }
 
 it('reports how old something is that cannot be read, although the members respond', async () => {
@@ -104,7 +121,7 @@ it('reads everything again when the cluster has a leader again: the times of rem
   const reads = () => members?.seen.filter(({ path }) => path.startsWith('/v1/overview')).length ?? 0;
   const before = reads();
   cluster.leader = 'node-1';
-  await waitFor(() => reads() > before || undefined, { timeoutMs: 30_000, what: 'another read' });
+  await clock.until(() => reads() > before, 'another read');
   page.show();
 });
 
@@ -119,9 +136,8 @@ it('reads everything again after the computer has slept', async () => {
   await waitForConnection(page, ({ heardAtMs }) => heardAtMs > first.heardAtMs);
   const reads = () => members?.seen.filter(({ path }) => path.startsWith('/v1/overview')).length ?? 0;
   const before = reads();
-  const { now } = Date;
-  vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000);
-  await waitFor(() => reads() > before || undefined, { timeoutMs: 30_000, what: 'another read' });
+  vi.spyOn(Date, 'now').mockImplementation(() => clock.wallMs() + 3_600_000);
+  await clock.until(() => reads() > before, 'another read');
   page.show();
 });
 
@@ -161,7 +177,7 @@ it('reads a new view again if its first read began before the cluster had a lead
   await waitForConnection(page, ({ state, upToDateAtMs }) => state === 'live' && upToDateAtMs !== null);
   page.show(overview, { method: 'search', args: [{ text: 'billing' }] });
   const isLoaded = () => page.received.some((update) => update.type === 'loaded' && update.key.includes('search'));
-  await waitFor(() => isLoaded() || undefined, { timeoutMs: 30_000, what: 'the search' });
+  await clock.until(() => isLoaded(), 'the search');
   const loadedAtMs = Date.now();
   await waitForConnection(page, ({ ledAtMs }) => ledAtMs > loadedAtMs);
   page.show();
@@ -328,9 +344,9 @@ it('forgets pages that are gone, also in browsers that do not report closed port
   const [gone, open] = [openPage(feed), openPage(feed)];
   for (const page of [gone, open]) page.show(overview);
   for (const page of [gone, open]) await waitForConnection(page, ({ upToDateAtMs }) => upToDateAtMs !== null);
-  const later = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
+  vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 60_000);
   open.show(overview);
-  later.mockRestore();
+  vi.spyOn(performance, 'now').mockImplementation(() => clock.monotonicMs());
   const before = gone.received.length;
   const heardAtMs = open.connection()?.heardAtMs ?? 0;
   await waitForConnection(open, (next) => next.heardAtMs > heardAtMs);
@@ -357,6 +373,6 @@ it('names another member for commands while the member of the page is cut off fr
   page.show(overview);
   await waitForConnection(page, ({ url }) => url === origin);
   roles[0] = 'pre-candidate';
-  await expect.poll(() => page.connection()?.url, { timeout: 15_000 }).toBe(other);
+  await clock.until(() => page.connection()?.url === other, 'the other member', 15_000);
   page.show();
 });

@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, test, vi } from 'vitest';
 import { laneSizes } from '../../../src/agent/forward/limits.ts';
 import { NoMemberError } from '../../../src/agent/member-link.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { open, scriptedMember, startForwarder } from './bench.ts';
 
 const never = () => {};
@@ -127,7 +128,7 @@ describe('a flood', () => {
     const agent = await startForwarder([member], { limits: { requests: 80 } });
     const flood = Array.from({ length: 81 }, () => agent.send('/v1/services'));
     expect(JSON.parse((await Promise.race(flood)).text)).toMatchObject({ error: 'rate_limit_exceeded' });
-    await vi.waitFor(() => expect(held).toHaveLength(laneSizes.request));
+    await vi.waitFor(() => expect(held).toHaveLength(laneSizes.request), patienceMs);
     expect((await agent.link.call({ method: 'POST', path: '/v1/heartbeats', body: {}, isUrgent: true })).status).toBe(
       200,
     );

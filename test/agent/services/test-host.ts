@@ -7,7 +7,7 @@ import type { Probe } from '../../../src/agent/services/check-runner.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
 import { DiskStore } from '../../../src/agent/services/store.ts';
-import { adminToken, ask, type Secured, temporaryDirectory } from '../../server/security/secured.ts';
+import { adminToken, ask, connectionPool, type Secured, temporaryDirectory } from '../../server/security/secured.ts';
 import { ManualTime } from './manual-time.ts';
 
 export const inFile = (body: Body, token?: string) => ({
@@ -24,6 +24,7 @@ export class TestHost {
   readonly sent: MemberRequest[] = [];
   readonly warnings: string[] = [];
   readonly #pending = new Set<Promise<unknown>>();
+  readonly #pool = connectionPool();
   config: HostConfig;
   /** Without a member, no request gets a response. */
   member: Secured | null;
@@ -52,6 +53,7 @@ export class TestHost {
     onTestFinished(async () => {
       await this.services?.stop();
       await this.settle();
+      this.#pool.destroy();
       this.directory.remove();
     });
   }
@@ -92,7 +94,7 @@ export class TestHost {
       if (this.hangs(request)) await new Promise((resolve) => signal?.addEventListener('abort', resolve));
       if (!this.member || signal?.aborted) throw new NoMemberError('The members are down.');
       if (this.isUnsupported) return { status: 501, headers: {}, body: 'Manifest does not support this endpoint.' };
-      const asking = ask(this.member.url + path, token || null, method, body);
+      const asking = ask(this.member.url + path, token || null, method, body, {}, this.#pool);
       this.#pending.add(asking);
       const response = await asking.finally(() => this.#pending.delete(asking));
       const text = typeof response.body === 'string' ? response.body : JSON.stringify(response.body);

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { CompatOptions } from '../../../src/api/api-options.ts';
 import { datacentersOf } from '../../../src/api/consul/regions.ts';
 import { Watching } from '../../../src/member/service/watching.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { startWithRegions } from '../dns/region-member.ts';
 
 interface HealthEntry {
@@ -69,7 +70,7 @@ test('a change of a copy ends the blocking queries of its region, and leaves the
   const waits = vi.spyOn(Watching.prototype, 'longPoll');
   onTestFinished(() => waits.mockRestore());
   const blocked = Promise.all(paths.map((path, at) => get(`${path}&index=${before[at]?.index}`)));
-  await vi.waitFor(() => expect(waits).toHaveBeenCalledTimes(paths.length));
+  await vi.waitFor(() => expect(waits).toHaveBeenCalledTimes(paths.length), patienceMs);
   await copy('us', 'search', 'b', '10.1.0.3:80');
   await copy('us', 'billing', 'b', '10.1.0.2:80');
   for (const [at, { body, index }] of (await blocked).entries()) {

@@ -4,6 +4,7 @@ import dnsPacket from 'dns-packet';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../../src/base/runtime/system-facilities.ts';
 import { readOptions } from '../../../src/config/options.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { MemoryCluster } from '../../member/memory-cluster.ts';
 import { decode, edns, framed, queryOf, responsesOn, serveDns, startMember } from './dns-member.ts';
 
@@ -18,7 +19,8 @@ beforeAll(async () => {
   dns = await serveDns(registry.member);
   await registry.register('small', 'only', '10.0.0.1:80');
   const tagsOf = (i: number) => ({ metadata: { tags: i < 50 ? ['fifty'] : [] } });
-  await Promise.all(addresses.map((address, i) => registry.register('large', `i-${i}`, `${address}:80`, tagsOf(i))));
+  for (const [i, address] of addresses.entries())
+    await registry.register('large', `i-${i}`, `${address}:80`, tagsOf(i));
 });
 
 afterAll(async () => {
@@ -47,7 +49,7 @@ describe('the size of a response', () => {
   });
 
   test('lets 1,000 instances reach the resolver of Node.js, which changes to TCP', async () => {
-    const resolver = new Resolver();
+    const resolver = new Resolver({ timeout: patienceMs });
     resolver.setServers([`127.0.0.1:${dns.port}`]);
     expect((await resolver.resolve4(large)).sort()).toEqual(addresses);
     const targets = (await resolver.resolveSrv(large)).map(({ name }) => name);
@@ -207,6 +209,6 @@ describe('a member that cannot know the instances', () => {
     const restarted = await serve(cluster);
     expect(await restarted.find(small)).toBe('SERVFAIL');
     await cluster.start('b', 'c');
-    await expect.poll(() => restarted.find(small), { timeout: 30_000 }).toBe('NXDOMAIN');
+    await expect.poll(() => restarted.find(small)).toBe('NXDOMAIN');
   });
 });

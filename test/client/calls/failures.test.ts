@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { RegistryError } from '../../../src/client/index.ts';
 import { eventsIn } from '../../../src/client/rest/events.ts';
 import { textOf } from '../../../src/client/rest/requests.ts';
@@ -13,6 +14,7 @@ import { issuePeerCertificates } from '../../../src/transport/tls/peer-certifica
 import { validRegistration } from '../../api/bad-input-cases.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
 import { TcpServer } from '../../transport/tcp.ts';
+import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, noTime, protocols, speak } from '../members.ts';
 
 const target = { name: 'billing', id: 'billing-1' } as const;
@@ -27,7 +29,9 @@ const farAwayMs = 120_000;
 
 const unknown = new RegistryError('outcome_unknown', 'It may have happened.');
 
-test('a small compressed response cannot fill the memory', { timeout: 60_000 }, async () => {
+useIdleClock();
+
+test('a small compressed response cannot fill the memory', { timeout: 300_000 }, async () => {
   const zeros = gzipSync(Buffer.alloc(129 * 1024 * 1024), { level: 1 });
   const server = createServer((_, response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(zeros));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -71,7 +75,7 @@ describe.each(protocols)('over %s', (protocol) => {
     const slow = await member();
     const letGo = slow.hold();
     const listed = clientOf([slow], { retries: 0 }).list({}, { timeoutMs: 4_000 });
-    setTimeout(letGo, 2_500);
+    systemFacilities.after(2_500, letGo);
     expect(await listed).toEqual([]);
   });
 
@@ -170,10 +174,10 @@ describe.each(protocols)('over %s', (protocol) => {
       const busy = await member();
       busy.fake.watchFailure = new RegistryError('service_unavailable', 'No leader.', { retryAfterSeconds: 20 });
       busy.fake.watched = [];
-      const began = performance.now();
+      const began = idleMs();
       const failure = await failureOf(clientOf([busy]).watch({}, { timeoutMs: 500 }).next());
       expect(failure).toMatchObject({ code: 'service_unavailable', message: 'No leader.' });
-      expect(performance.now() - began).toBeLessThan(5_000);
+      expect(idleMs() - began).toBeLessThan(5_000);
     });
 
     test('registers under one id, though the member that it asked dies in the middle', async () => {

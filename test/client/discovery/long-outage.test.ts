@@ -5,6 +5,8 @@ import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError } from '../../../src/client/index.ts';
 import type { InstanceRecord, WatchEvent } from '../../../src/model/records.ts';
 import type { InstanceFilter } from '../../../src/model/service.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
+import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, member, protocols, speak } from '../members.ts';
 import {
   compacted,
@@ -23,7 +25,7 @@ const [minuteMs, hourMs] = [60_000, 3_600_000];
 const web = record('web', 'one');
 const noLeader = new RegistryError('service_unavailable', 'There is no leader.');
 
-const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: 8_000, interval: 5 });
+const until = (holds: () => boolean) => vi.waitUntil(holds, { timeout: patienceMs, interval: 5 });
 const copyOf = (name: string, datacenter: string): InstanceRecord => ({
   ...record(name, `${datacenter}-1`),
   datacenter,
@@ -35,12 +37,12 @@ const withAges = (type: 'synced' | 'progress', revision: number, ages: Record<st
   copy_ages: Object.entries(ages).map(([datacenter, age]) => ({ datacenter, age })),
 });
 
-/** Opens a view whose clock runs ahead of real time by `clock.skippedMs`. */
+/** Opens a view whose clock runs ahead by `clock.skippedMs`. */
 async function follow(state: readonly WatchEvent[], filter: InstanceFilter = {}, options: FollowOptions = {}) {
   const registry = new ScriptedWatch();
   registry.greeting = () => state;
   const clock = { skippedMs: 0 };
-  const facilities = { ...systemFacilities, monotonicMs: () => performance.now() + clock.skippedMs };
+  const facilities = { ...systemFacilities, monotonicMs: () => idleMs() + clock.skippedMs };
   const view = await clientOf([await member(registry)], { environment: facilities })
     .follow(filter, options)
     .ready();
@@ -65,6 +67,8 @@ async function follow(state: readonly WatchEvent[], filter: InstanceFilter = {},
     },
   };
 }
+
+useIdleClock();
 
 describe.each(protocols)('a view over %s', (protocol) => {
   beforeAll(() => speak(protocol));

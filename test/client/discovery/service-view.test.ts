@@ -1,9 +1,10 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { type Facilities, systemFacilities } from '../../../src/client/calls/facilities.ts';
+import { type Facilities, sleep, systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { type FollowOptions, RegistryError, type ServiceView } from '../../../src/client/index.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { InstanceFilter, WatchQuery } from '../../../src/model/service.ts';
-import { waitFor } from '../../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../../harness/wait-for.ts';
+import { idleMs, useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak, type TestMember } from '../members.ts';
 import {
   compacted,
@@ -23,7 +24,7 @@ const [one, two] = [record('web', 'one', 1), record('web', 'two', 2)];
 const noLeader = new RegistryError('service_unavailable', 'There is no leader.');
 
 const until = (what: string, holds: () => boolean) =>
-  waitFor(() => (holds() ? true : undefined), { timeoutMs: 8_000, what, everyMs: 5 });
+  waitFor(() => (holds() ? true : undefined), { timeoutMs: patienceMs, what, everyMs: 5 });
 const ids = (view: ServiceView, name = 'web') => view.get(name).map(({ id }) => id);
 /** A new watch gets the state, one that resumes hears how far it has come. */
 const stateOf =
@@ -49,6 +50,8 @@ async function follow(
   await view.ready({ timeoutMs: 8_000 });
   return { registry, there, view };
 }
+
+useIdleClock();
 
 describe.each(protocols)('over %s', (protocol) => {
   beforeAll(() => speak(protocol));
@@ -239,7 +242,7 @@ describe.each(protocols)('over %s', (protocol) => {
       let silence = () => {};
       const facilities: Facilities = {
         ...systemFacilities,
-        monotonicMs: () => performance.now() + laterMs,
+        monotonicMs: () => idleMs() + laterMs,
         after(delayMs, callback) {
           if (delayMs === 20_000) silence = callback;
           return systemFacilities.after(delayMs, callback);
@@ -259,7 +262,7 @@ describe.each(protocols)('over %s', (protocol) => {
       const registry = new ScriptedWatch();
       registry.greeting = stateOf(1, one);
       let laterMs = 0;
-      const facilities = { ...systemFacilities, monotonicMs: () => performance.now() + laterMs };
+      const facilities = { ...systemFacilities, monotonicMs: () => idleMs() + laterMs };
       const view = await clientOf([await member(registry)], { environment: facilities })
         .follow({}, { keepMs: 60_000 })
         .ready();
@@ -325,7 +328,7 @@ describe.each(protocols)('over %s', (protocol) => {
       registry.failure = noLeader;
       registry.breakWith(noLeader);
       // Longer than its timeout: a watch that has begun keeps looking for a member.
-      await new Promise((resolve) => setTimeout(resolve, 900));
+      await sleep(systemFacilities, 900);
       registry.greeting = stateOf(3, two);
       registry.failure = null;
       expect(ids(await view.ready({ timeoutMs: 8_000 }))).toEqual(['two']);

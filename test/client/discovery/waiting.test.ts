@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { DependenciesNotReadyError, RegistryError } from '../../../src/client/index.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
+import { useIdleClock } from '../idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak } from '../members.ts';
 import { current, lost, progress, record, registered, ScriptedWatch, synced, turned } from '../scripted-watch.ts';
 
@@ -21,6 +22,8 @@ function watchOf(...records: readonly ReturnType<typeof record>[]): ScriptedWatc
       : [progress(from)];
   return registry;
 }
+
+useIdleClock();
 
 describe.each(protocols)('over %s', (protocol) => {
   beforeAll(() => speak(protocol));

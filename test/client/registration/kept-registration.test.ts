@@ -612,21 +612,21 @@ describe.each(protocols)('over %s', (protocol) => {
       const letGo = there.hold();
       there.fake.failure = null;
       const stopped = kept.stop();
-      setTimeout(letGo, 300);
+      systemFacilities.after(300, letGo);
       expect(await stopped).toEqual({ outcome: 'deregistered', error: null });
     });
 
     test('in the usual time again, long after a deregistration that found no member', async () => {
       const there = await member();
       let laterMs = 0;
-      const facilities = { ...systemFacilities, monotonicMs: () => performance.now() + laterMs };
+      const facilities = { ...systemFacilities, monotonicMs: () => idleMs() + laterMs };
       const client = clientOf([there], { environment: facilities, retries: 0 });
       await client.register(registration);
       there.fake.failure = noLeader;
       await failureOf(client.deregister(target));
       there.fake.failure = null;
       laterMs = 30_000;
-      setTimeout(there.hold(), 400);
+      systemFacilities.after(400, there.hold());
       await client.deregister(target);
       expect(await listed(there.fake)).toEqual([]);
     });

@@ -11,7 +11,7 @@ import { askNextMemberMs, HistoryCopier } from '../../../src/history/archive/his
 import { encodeEvents } from '../../../src/history/event-page.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import type { PeerMessage } from '../../../src/transport/transport.ts';
-import { waitFor } from '../../harness/wait-for.ts';
+import { patienceMs, waitFor } from '../../harness/wait-for.ts';
 import { listed } from '../../registry/instances.ts';
 
 const minutes = 60_000;
@@ -156,7 +156,7 @@ test.each([
 ])('a page with %s is ignored', async (_what, text) => {
   const { archive, copier, host } = await member(900);
   copier.receive('b', { type: 'history-page', data: Buffer.from(text) });
-  await vi.waitFor(() => expect(host.dropped).toHaveBeenCalledOnce());
+  await vi.waitFor(() => expect(host.dropped).toHaveBeenCalledOnce(), patienceMs);
   expect([archive.startRevision, archive.failure]).toEqual([900, null]);
 });
 
@@ -164,7 +164,7 @@ test('a member that floods another one with requests gets one page at a time', a
   const { archive, copier, host } = await member(0);
   const reads = vi.spyOn(archive, 'pageUpTo');
   for (let revision = 1; revision <= 1_000; revision++) copier.receive('b', { type: 'history-request', revision });
-  await vi.waitFor(() => expect(host.send).toHaveBeenCalledOnce());
+  await vi.waitFor(() => expect(host.send).toHaveBeenCalledOnce(), patienceMs);
   expect(reads).toHaveBeenCalledOnce();
 });
 

@@ -4,6 +4,7 @@ import { FoundingDriver } from '../../../src/member/membership/founding-driver.t
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { OpenedStorage, Storage } from '../../../src/storage/storage.ts';
 import type { ConnectionProblem, Transport } from '../../../src/transport/transport.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { codesOf } from '../../model/advice/codes.ts';
 import type { ContextOverrides } from '../test-context.ts';
 import { testContext, testReports } from '../test-context.ts';
@@ -152,6 +153,6 @@ test('a member that joins does not log that the cluster is founded', async () =>
   const membership = { ...initialMembership(['a', 'b']), learners: ['d'], joined };
   const introduction = { type: 'introduction', configured: ['a', 'b'], founders, founded: true, joins: false } as const;
   driver.receive('a', 'a1', { ...introduction, address: 'a:1', membership, appliedIndex: 9 }, '');
-  await vi.waitFor(() => expect(wake).toHaveBeenCalled());
+  await vi.waitFor(() => expect(wake).toHaveBeenCalled(), patienceMs);
   expect(info.mock.calls.map(([, message]) => message)).toEqual(['joining an existing cluster']);
 });

@@ -1,10 +1,14 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Membership } from '../../../src/raft/types.ts';
-import { waitFor } from '../../harness/wait-for.ts';
 import { codesOf } from '../../model/advice/codes.ts';
+import { SteppingClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
+let clock: SteppingClock;
 let cluster: MemoryCluster;
+beforeEach(() => {
+  clock = new SteppingClock();
+});
 afterEach(() => cluster.stop());
 
 const registration = (name: string) => ({ name, id: 'one', version: '1.0.0', interfaces: { CLI: 'x' } });
@@ -13,11 +17,11 @@ const registration = (name: string) => ({ name, id: 'one', version: '1.0.0', int
 async function isMissed(stopped: string): Promise<void> {
   const leader = cluster.member(await cluster.leader());
   const missed = () => leader.status().progress.some((p) => p.id === stopped && !p.recentlyActive);
-  await expect.poll(missed, { interval: 5, timeout: 10_000 }).toBe(true);
+  await clock.eventually(() => expect(missed()).toBe(true));
 }
 
 async function founded(settings = {}): Promise<void> {
-  cluster = new MemoryCluster(settings);
+  cluster = new MemoryCluster(settings, clock);
   await cluster.start();
   await cluster.leader();
 }
@@ -35,17 +39,15 @@ async function join(id: string, peers?: readonly string[]): Promise<void> {
 async function votersAre(holds: (voters: Membership['voters']) => boolean, id: string): Promise<void> {
   const are = () => {
     const { voters, votersOutgoing } = cluster.member(id).status().membership;
-    return (votersOutgoing.length === 0 && holds(voters)) || undefined;
+    return votersOutgoing.length === 0 && holds(voters);
   };
-  await waitFor(are, { timeoutMs: 10_000, what: `another membership at ${id}`, everyMs: 5 });
+  await clock.eventually(() => expect(are(), `another membership at ${id}`).toBe(true));
 }
 
 const voters = (id: string) => cluster.member(id).status().membership.voters;
 
 const finds = (id: string, code: string) =>
-  expect
-    .poll(async () => codesOf((await cluster.member(id).cluster.status()).findings), { timeout: 10_000 })
-    .toContain(code);
+  clock.eventually(async () => expect(codesOf((await cluster.member(id).cluster.status()).findings)).toContain(code));
 
 test('replaces every founder, one after another, and keeps all data', async () => {
   await founded({ snapshotEveryEntries: 30, keepEntries: 5 });
@@ -72,7 +74,7 @@ test('replaces every founder, one after another, and keeps all data', async () =
 });
 
 test('grows from one member to three', async () => {
-  cluster = new MemoryCluster();
+  cluster = new MemoryCluster({}, clock);
   await cluster.startWith(['a'], 'a');
   await join('b');
   await join('c');
@@ -85,7 +87,7 @@ test('grows from one member to three', async () => {
 });
 
 test('a member that was started alone and lost its disk after others had joined founds no cluster of its own', async () => {
-  cluster = new MemoryCluster({ listenMs: 3_000 });
+  cluster = new MemoryCluster({ listenMs: 3_000 }, clock);
   await cluster.startWith(['a'], 'a');
   await join('b');
   await join('c');
@@ -98,7 +100,7 @@ test('a member that was started alone and lost its disk after others had joined 
 });
 
 test('a member with a copy of its data directory from before others joined serves nothing until they contact it', async () => {
-  cluster = new MemoryCluster();
+  cluster = new MemoryCluster({}, clock);
   await cluster.startWith(['a'], 'a');
   await cluster.member('a').registry.register(registration('early'));
   await cluster.stop('a');
@@ -119,7 +121,7 @@ test('a member with a copy of its data directory from before others joined serve
 });
 
 test('a copy from before others joined stops when they return, also if it has more entries than they have', async () => {
-  cluster = new MemoryCluster({ snapshotEveryEntries: 30, keepEntries: 5 });
+  cluster = new MemoryCluster({ snapshotEveryEntries: 30, keepEntries: 5 }, clock);
   await cluster.startWith(['a'], 'a');
   await cluster.member('a').registry.register(registration('early'));
   await cluster.stop('a');
@@ -195,7 +197,7 @@ test('a new member can ask any member of the cluster to add it', async () => {
   expect((await cluster.member('d').cluster.status()).advice).toBeNull();
   await cluster.stop('d');
   await cluster.startWith([follower, 'd'], 'd');
-  await expect.poll(() => cluster.member('d').status().leaderId, { timeout: 10_000 }).not.toBeNull();
+  await clock.eventually(() => expect(cluster.member('d').status().leaderId).not.toBeNull());
   await cluster.member('d').transferLeader('d');
 });
 
@@ -260,7 +262,7 @@ test('a removed member says so, and disturbs nobody', async () => {
   await finds(removed, `removed ${removed}`);
   const { registry } = cluster.member(removed);
   const refusal = { code: 'service_unavailable', message: expect.stringContaining('was removed from the cluster') };
-  await expect.poll(() => cluster.member(removed).status().leaderId, { timeout: 10_000 }).toBeNull();
+  await clock.eventually(() => expect(cluster.member(removed).status().leaderId).toBeNull());
   await expect(registry.list({})).rejects.toMatchObject(refusal);
   await expect(registry.register(registration('web'))).rejects.toMatchObject(refusal);
   const { term } = cluster.member(other).status();
@@ -304,9 +306,9 @@ test('refuses what is impossible or would stop the cluster', async () => {
   await expect(a.removeMember('x')).rejects.toThrow('There is no member "x". The members are a, b, c.');
   await expect(a.transferLeader('x')).rejects.toThrow('There is no member "x"');
   const running = async () => (await a.cluster.status()).members.flatMap(({ id, reachable }) => (reachable ? id : []));
-  await expect.poll(running, { timeout: 10_000 }).toEqual(['a', 'b', 'c']);
+  await clock.eventually(async () => expect(await running()).toEqual(['a', 'b', 'c']));
   await cluster.stop('c');
-  await expect.poll(running, { timeout: 10_000 }).toEqual(['a', 'b']);
+  await clock.eventually(async () => expect(await running()).toEqual(['a', 'b']));
   await expect(a.removeMember('b')).rejects.toThrow('First start c, or remove it.');
   await a.removeMember('c');
   expect(voters('a')).toEqual(['a', 'b']);
@@ -317,7 +319,7 @@ test('ignores a new member with an address that nobody can connect to', async ()
   cluster.disks.set('d', new MemoryDisk());
   cluster.settingsOf.set('d', { joins: true, peerAddress: 'nowhere' });
   await cluster.startWith(['a', 'b', 'c', 'd'], 'd');
-  await expect.poll(() => cluster.logged.join(), { timeout: 10_000 }).toContain('is not of the form HOST:PORT');
+  await clock.eventually(() => expect(cluster.logged.join()).toContain('is not of the form HOST:PORT'));
   expect(cluster.member(await cluster.leader()).status().membership.joined).toEqual([]);
 });
 
@@ -332,7 +334,7 @@ test('refuses a new member with a name that was used before', async () => {
 });
 
 test('no lease ends while a member serves nobody, because nobody can renew it', async () => {
-  cluster = new MemoryCluster();
+  cluster = new MemoryCluster({}, clock);
   await cluster.startWith(['a'], 'a');
   const ttl = { heartbeat_interval: 0.1, unhealthy_after: 0.5, remove_after: 1 };
   await cluster.member('a').registry.register({ ...registration('web'), ttl });
@@ -341,9 +343,9 @@ test('no lease ends while a member serves nobody, because nobody can renew it', 
   cluster.settingsOf.set('a', { joins: true });
   await cluster.startWith(['a', 'b', 'c'], 'a');
   const a = cluster.member('a');
-  await expect.poll(() => a.status().role, { timeout: 10_000 }).toBe('leader');
+  await clock.eventually(() => expect(a.status().role).toBe('leader'));
   // Longer than the lease.
-  await new Promise((resolve) => setTimeout(resolve, 2_500));
+  await clock.sleep(10_000);
   expect(await a.cluster.health()).toMatchObject({ services_registered: 1, status: 'unhealthy' });
 });
 
@@ -379,9 +381,9 @@ test('the status shows whom a learner replaces, until it votes', async () => {
   await isMissed('b');
   await replace('c', 'd');
   const shown = async () => (await cluster.member('a').cluster.status()).members.find(({ id }) => id === 'd');
-  await expect.poll(shown, { timeout: 10_000 }).toMatchObject({ voter: false, replaces: 'c' });
+  await clock.eventually(async () => expect(await shown()).toMatchObject({ voter: false, replaces: 'c' }));
   await cluster.start('b');
-  await expect.poll(shown, { timeout: 10_000 }).toMatchObject({ voter: true, replaces: '' });
+  await clock.eventually(async () => expect(await shown()).toMatchObject({ voter: true, replaces: '' }));
 });
 
 test('the second replacement of a member gets no vote, and the status says why', async () => {
@@ -389,7 +391,7 @@ test('the second replacement of a member gets no vote, and the status says why',
   await cluster.stop('c');
   await replace('c', 'd', 'e');
   await finds('a', 'replaces-replaced');
-  await expect.poll(() => cluster.logged.join(), { timeout: 10_000 }).toContain('has already replaced c');
+  await clock.eventually(() => expect(cluster.logged.join()).toContain('has already replaced c'));
   expect(voters('a')).toHaveLength(3);
 });
 
@@ -397,7 +399,7 @@ test('the replacement of a misspelled member gets no vote, and the status says w
   await founded();
   await replace('x', 'd');
   await finds('d', 'replaces-unknown d');
-  await expect.poll(() => cluster.logged.join(), { timeout: 10_000 }).toContain('which was never a member');
+  await clock.eventually(() => expect(cluster.logged.join()).toContain('which was never a member'));
   expect(voters('a')).toEqual(ids);
 });
 
@@ -415,10 +417,10 @@ test('a removed member that is asked for another removal does not say that the m
   await join('d');
   const [a, d] = [cluster.member('a'), cluster.member('d')];
   const others = async () => (await d.cluster.status()).members.filter(({ id }) => id !== 'd');
-  await expect.poll(async () => (await others()).every(({ version }) => version), { timeout: 10_000 }).toBe(true);
+  await clock.eventually(async () => expect((await others()).every(({ version }) => version)).toBe(true));
   await a.removeMember('d');
   // Nobody reports to it any more.
-  await expect.poll(async () => (await others()).some(({ reachable }) => reachable), { timeout: 10_000 }).toBe(false);
+  await clock.eventually(async () => expect((await others()).some(({ reachable }) => reachable)).toBe(false));
   await expect(d.removeMember('b')).rejects.toThrow('This member was removed from the cluster.');
 });
 
@@ -427,7 +429,7 @@ test('the status of a new leader is up to date as soon as the others have read f
   const earlier = await cluster.leader();
   const next = ids.find((id) => id !== earlier) ?? '';
   const status = () => cluster.member(next).cluster.status();
-  await expect.poll(async () => (await status()).failures_tolerated, { timeout: 10_000 }).toBe(1);
+  await clock.eventually(async () => expect((await status()).failures_tolerated).toBe(1));
   await cluster.member(next).transferLeader(next);
   for (const id of ids) await cluster.member(id).registry.list({});
   const { members, failures_tolerated } = await status();

@@ -5,6 +5,7 @@ import { GraphMaker } from '../../../src/model/dependency-graph.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { revisionAtFounding } from '../../../src/registry/founding-numbers.ts';
+import { patienceMs } from '../../harness/wait-for.ts';
 import { instancesOf } from '../../registry/instances.ts';
 import { RegistryWorld } from '../registry-world.ts';
 
@@ -482,7 +483,7 @@ describe('a read', () => {
         }),
     );
     const read = world.registry.list({});
-    await vi.waitFor(() => expect(turn).toHaveBeenCalled());
+    await vi.waitFor(() => expect(turn).toHaveBeenCalled(), patienceMs);
     expect(world.levels).toBe(1);
     world.machine.register('svc', 'late');
     begin();

@@ -7,6 +7,7 @@ import { DecodedServices } from '../../../src/server/gateway/decoded-services.ts
 import { GatewayCalls } from '../../../src/server/gateway/gateway-calls.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { messageOf } from '../../../src/wire/protocol.ts';
+import { useIdleClock } from '../../client/idle-clock.ts';
 
 let registry: TestRegistry;
 let direct: ManifestClient;
@@ -17,6 +18,8 @@ async function start() {
   direct = new ManifestClient(registry.url, { discover: false });
   gateway = new GatewayCalls([registry.grpcAddress], { discover: false });
 }
+
+useIdleClock();
 
 afterEach(async () => {
   vi.restoreAllMocks();
@@ -80,7 +83,7 @@ describe('lookups', () => {
 
   test('all get their result if one response cannot hold them, or one request', async () => {
     const names = Array.from({ length: 300 }, (_, i) => `web-${i}`);
-    await Promise.all(names.map((name) => register(name, 'a', { text: 'x'.repeat(8_000) })));
+    for (const name of names) await register(name, 'a', { text: 'x'.repeat(8_000) });
     const called = spyOnCalls();
     const found = await Promise.all(names.map((name) => gateway.getInstances(name)));
     expect(found.map(({ value }) => value[0]?.name)).toEqual(names);

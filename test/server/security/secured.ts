@@ -21,17 +21,20 @@ export const adminToken = adminTokenOf(clusterSecret);
 
 export const instanceOf = (name: string) => ({ name, id: `${name}-1`, version: '1.0.0', interfaces: { CLI: name } });
 
-/** On a connection of its own: one that Fastify has served never returns to the fast path. */
-export async function open(url: string, token: string | null, method = 'GET', body?: unknown, more = {}) {
+/** Requests that share such an agent save their TLS handshakes. */
+export const connectionPool = (): Agent => new Agent({ secureContext, keepAlive: true });
+
+/** Without a pool, the request gets its own connection: one that Fastify has served never returns to the fast path. */
+export async function open(url: string, token: string | null, method = 'GET', body?: unknown, more = {}, pool?: Agent) {
   const headers = {
     ...(token !== null && { authorization: `Bearer ${token}` }),
     ...(body !== undefined && { 'content-type': 'application/json' }),
     ...more,
   };
-  const agent = new Agent({ secureContext, keepAlive: true });
+  const agent = pool ?? connectionPool();
   const sent = request(url, { method, headers, agent }).end(JSON.stringify(body));
   const [response] = (await once(sent, 'response')) as [IncomingMessage];
-  return response.once('close', () => agent.destroy());
+  return pool ? response : response.once('close', () => agent.destroy());
 }
 
 export async function ask(...request: Parameters<typeof open>) {

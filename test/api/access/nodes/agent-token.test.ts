@@ -1,5 +1,6 @@
 import { beforeAll, expect, test, vi } from 'vitest';
 import { TestHost } from '../../../agent/services/test-host.ts';
+import { patienceMs } from '../../../harness/wait-for.ts';
 import { adminToken } from '../../../server/security/secured.ts';
 import { type MemberApis, startMemberApis } from '../member-apis.ts';
 import { ask, furnish, type Request, startAgent, succeed } from './hosts.ts';
@@ -40,5 +41,5 @@ test('an agent whose token has moved to its new name says how to remove the old 
   host.config = { ...host.config, nodeName: 'db-3' };
   await host.restart();
   await host.pass(5);
-  await vi.waitFor(() => expect(host.warnings.join()).toContain('chora-manifest nodes remove db-2'));
+  await vi.waitFor(() => expect(host.warnings.join()).toContain('chora-manifest nodes remove db-2'), patienceMs);
 });

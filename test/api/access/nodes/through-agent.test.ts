@@ -1,6 +1,7 @@
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { HostedResult } from '../../../../src/model/nodes/hosted.ts';
 import { run } from '../../../cli/command-line.ts';
+import { patienceMs } from '../../../harness/wait-for.ts';
 import { startMember } from '../../dns/dns-member.ts';
 import { bearer, type MemberApis, startMemberApis } from '../member-apis.ts';
 import { ask, furnish, hosting, program, type Request, startAgent, stateOf, succeed } from './hosts.ts';
@@ -52,7 +53,7 @@ test.each([10, 11])('at level %i, a program removes another node only once it is
   const agent = await startAgent(url, 'web-1');
   expect((await ask(agent, undefined, ['DELETE', `/services/${name}/${id}`])).status).toBe(403);
   await clock.advance(20_000);
-  await vi.waitFor(() => succeed(agent, undefined, ['PUT', '/agent/force-leave/db-1']));
+  await vi.waitFor(() => succeed(agent, undefined, ['PUT', '/agent/force-leave/db-1']), patienceMs);
   expect((await ask(url, undefined, ['GET', '/catalog/nodes'])).text).not.toContain('db-1');
 });
 

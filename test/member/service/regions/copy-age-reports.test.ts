@@ -1,10 +1,21 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { systemClock } from '../../../../src/base/runtime/system-facilities.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import type { WatchEvent } from '../../../../src/model/records.ts';
 import type { WatchQuery } from '../../../../src/model/service.ts';
 import { startWithRegions } from '../../../api/dns/region-member.ts';
+import { useIdleClock } from '../../../client/idle-clock.ts';
+import { patienceMs } from '../../../harness/wait-for.ts';
+
+useIdleClock();
 
 async function start(query: WatchQuery) {
+  // Only `advance` moves the member's clock, so the ages do not depend on the speed of the machine.
+  for (const time of ['monotonicMs', 'wallMs'] as const) {
+    const nowMs = Math.floor(systemClock[time]());
+    const spy = vi.spyOn(systemClock, time).mockReturnValue(nowMs);
+    onTestFinished(() => spy.mockRestore());
+  }
   const running = await startWithRegions();
   await running.copy('us', 'web', 'a', '10.0.0.1:80');
   await running.clock.advance(5_000);
@@ -22,7 +33,7 @@ async function start(query: WatchQuery) {
         ? [Object.fromEntries((event.copy_ages ?? []).map(({ datacenter, age }) => [datacenter, age]))]
         : [],
     );
-  await vi.waitUntil(() => reports().length > 0);
+  await vi.waitUntil(() => reports().length > 0, patienceMs);
   return { ...running, events, reports };
 }
 
@@ -42,7 +53,7 @@ test('a watch that is never idle still reports how a copy grows old', async () =
   for (const id of ['a', 'b', 'c', 'd']) {
     await clock.advance(1_000);
     await copy('asia', 'web', id, '10.2.0.1:80');
-    await vi.waitUntil(() => events.some((event) => 'record' in event && event.record.id === `asia-${id}`));
+    await vi.waitUntil(() => events.some((event) => 'record' in event && event.record.id === `asia-${id}`), patienceMs);
   }
   const [first, second, third] = reports();
   expect([second?.asia, third]).toEqual([0, undefined]);
@@ -55,7 +66,7 @@ test('a watch reports the age of a new region together with its first instance',
   const { lease_id } = await member.sources.open(opening);
   const put = [{ name: 'web', id: 'eu-a', version: '1.0.0', interfaces: { TCP: '10.3.0.1:80' } }];
   await member.sources.change({ name: 'eu', lease_id, in_sync: true, put });
-  await vi.waitFor(() => expect(reports().at(-1)).toHaveProperty('eu', 0));
+  await vi.waitFor(() => expect(reports().at(-1)).toHaveProperty('eu', 0), patienceMs);
 });
 
 test('a view of the nearest region has the age of a copy as soon as it is ready', async () => {
