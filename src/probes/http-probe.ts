@@ -3,7 +3,7 @@ import { version } from '../base/runtime/version.ts';
 import { asOutput, type Check, type CheckResult, maxOutputBytes } from '../model/checks/checks.ts';
 import { endpointOf } from '../model/endpoints.ts';
 import { type Attempt, ProbeEnd } from './attempt.ts';
-import { type HttpRequest, type Redirect, withoutSecrets, withRedirect } from './redirects.ts';
+import { type HttpRequest, hasSecretHeaders, type Redirect, withoutSecrets, withRedirect } from './redirects.ts';
 
 const maxRedirects = 10;
 
@@ -20,7 +20,7 @@ const bodyMs = 50;
 
 export interface ProbeOptions {
   /**
-   * If true, the output of an HTTP check that does not pass has the URL and the start of the body. Set it only for checks that the owner of
+   * If true, the output of an HTTP check that does not pass has the start of the body. Set it only for checks that the owner of
    * this machine wrote. Otherwise whoever registers a check could read pages that only this machine can reach.
    */
   readonly showsResponse?: boolean;
@@ -97,11 +97,18 @@ export function resultOfStatus({ statusCode = 0 }: IncomingMessage): CheckResult
   return { status, output: `HTTP ${statusCode}` };
 }
 
-/** Adds the URL and the body to a result. The URL loses its password and its query, which can hold a secret. */
-function withResponse({ status, output }: CheckResult, { target, method = 'GET' }: Check, body: Buffer): CheckResult {
-  const { origin, pathname } = new URL(target);
-  const text = body.toString().trim();
-  return { status, output: asOutput(`${output} from ${method} ${origin}${pathname}${text && `: ${text}`}`) };
+/** Adds the response to a result. An error page can repeat the request in any encoding, so a check with secrets shows none. */
+function withResponse(result: CheckResult, { target, headers, body }: Check, response: Buffer): CheckResult {
+  const { pathname, search } = new URL(target);
+  const text = response.toString().trim();
+  if (text === '' || search || body || hasSecretHeaders(headers)) return result;
+  const shown = pathname === '/' ? text : text.replaceAll(pathname, '/…');
+  return { ...result, output: asOutput(`${result.output}: ${shown}`) };
+}
+
+/** Removes what `showsResponse` has added to the output of an HTTP check. */
+export function withoutResponse(output: string): string {
+  return output.replace(/^(HTTP \d+[^:]*):.*/s, '$1');
 }
 
 export async function probeHttp(
@@ -121,8 +128,8 @@ export async function probeHttp(
       if (bytes >= maxResponseBytes) response.destroy();
     });
   });
-  const result = resultOfStatus(response);
+  const result = withRedirect(resultOfStatus(response), response.redirect, check);
   // The body of a passing check often has a time or a counter, and each change of an output is a write to the registry.
   const isShown = showsResponse && result.status !== 'passing' && !response.redirect?.hasLeftOrigin;
-  return withRedirect(isShown ? withResponse(result, check, Buffer.concat(start)) : result, response.redirect, check);
+  return isShown ? withResponse(result, check, Buffer.concat(start)) : result;
 }

@@ -15,6 +15,10 @@ export interface Redirect {
 /** Any other header of a check can hold a secret, because a key can have any name. */
 export const publicHeaders = ['accept', 'accept-language', 'content-type', 'user-agent'];
 
+export function hasSecretHeaders(headers: Check['headers'] = {}): boolean {
+  return Object.keys(headers).some((name) => !publicHeaders.includes(name.toLowerCase()));
+}
+
 /** Removes the headers and the body that the registration has configured. What the probe itself added, as for MCP, stays. */
 export function withoutSecrets({ method, headers = {}, body }: HttpRequest, check: Check): HttpRequest {
   const configured = Object.keys(check.headers ?? {}).map((name) => name.toLowerCase());
@@ -30,14 +34,13 @@ export function withoutSecrets({ method, headers = {}, body }: HttpRequest, chec
 export function withRedirect<Result extends CheckResult>(
   result: Result,
   redirect: Redirect | undefined,
-  { headers = {}, body }: Check,
+  { headers, body }: Check,
 ): Result {
   if (!redirect || result.status === 'passing') return result;
   const { status, lostMethod, hasLeftOrigin } = redirect;
-  const hasSecrets = Object.keys(headers).some((name) => !publicHeaders.includes(name.toLowerCase()));
   const losses = [
     ...(lostMethod ? [`turned ${lostMethod} into GET`] : []),
-    ...(hasLeftOrigin && hasSecrets ? ['dropped the headers of the check'] : []),
+    ...(hasLeftOrigin && hasSecretHeaders(headers) ? ['dropped the headers of the check'] : []),
     ...(hasLeftOrigin && body !== undefined && !lostMethod ? ['dropped the body of the check'] : []),
   ];
   const place = hasLeftOrigin ? ' to another origin' : '';

@@ -42,12 +42,31 @@ test('probes HTTP and TCP on loopback', async () => {
   expect(await probed({ TCP: `:${port}` })).toMatchObject({ status: 'passing' });
 });
 
-test('shows the URL and the response of a failed HTTP check only if a local file defines the check', async () => {
+test('shows the response of a failed HTTP check only if a local file defines the check', async () => {
   const port = await portOf(createServer((_, response) => response.writeHead(503).end('pool exhausted\n')));
   const url = `http://127.0.0.1:${port}/health`;
-  expect((await probed({ HTTP: `${url}?key=secret` }))?.output).toBe(`HTTP 503 from GET ${url}: pool exhausted`);
+  expect((await probed({ HTTP: url }))?.output).toBe('HTTP 503: pool exhausted');
   const overHttp = { ...checkOf({ HTTP: url }), isFromFile: false };
   expect((await systemProbe(systemFacilities)(overHttp, new AbortController().signal))?.output).toBe('HTTP 503');
+});
+
+test.each([
+  ['path', 'HOST/secret', {}],
+  ['query', 'HOST/?key=secret', {}],
+  ['password', 'a:secret@HOST/', {}],
+  ['header', 'HOST/', { Header: { Key: ['secret'] } }],
+  ['body', 'HOST/', { Method: 'POST', Body: 'secret' }],
+])('does not show the %s of a check, even if the response repeats the request', async (_, target, fields) => {
+  const server = createServer(async (request, response) => {
+    const { key, authorization } = request.headers;
+    response.writeHead(503).end(`${request.url} ${key} ${authorization} ${await buffer(request)}`);
+  });
+  const result = await probed({
+    HTTP: `http://${target.replace('HOST', `127.0.0.1:${await portOf(server)}`)}`,
+    ...fields,
+  });
+  expect(result?.output).toMatch(/^HTTP 503/);
+  expect(result?.output).not.toMatch(/secret|Basic/);
 });
 
 test('sends the name of a gRPC service as protobuf does, also a long one', async () => {

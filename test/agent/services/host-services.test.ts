@@ -1,10 +1,14 @@
+import { once } from 'node:events';
 import { mkdirSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { identityMs } from '../../../src/agent/services/callers.ts';
 import { maxServices } from '../../../src/agent/services/inventory.ts';
 import { callerWaitMs } from '../../../src/agent/services/member-calls.ts';
 import { hostedPath, maxHostedChecks } from '../../../src/model/nodes/hosted.ts';
+import { waitFor } from '../../harness/wait-for.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from './test-host.ts';
 
@@ -42,6 +46,18 @@ describe('the members', () => {
     expect((await host.get('checks'))['service:web'].Output).toBe('slower');
     await host.put('service/deregister/web');
     expect(await host.listed()).toEqual(['pg']);
+  });
+
+  test('get the status code of a failed HTTP check, but neither its URL nor its response', async () => {
+    const server = createServer((_, response) => response.writeHead(503).end('no login:\npg://a:secret@db'));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void server.close());
+    const HTTP = `http://127.0.0.1:${(server.address() as AddressInfo).port}/up`;
+    const host = await started({ checks: [inFile({ Name: 'up', HTTP, Interval: '1h' })] });
+    await host.pass(5);
+    const shown = async () => (await host.atMember(`health/node/${host.config.nodeName}`)).at(-1).Output || undefined;
+    expect(await waitFor(shown, { timeoutMs: 20_000, what: 'the result of the check' })).toBe('HTTP 503');
+    expect((await host.get('checks')).up.Output).toContain('no login');
   });
 
   test('see no write when the agent restarts, and get the heartbeats before anything else', async () => {
