@@ -54,3 +54,13 @@ test.each([0, dayMs - 1, 400 * dayMs, -3_600_000, -400.5 * dayMs])(
     expect(firstIndexAfterBackup(7, ageMs + 60_000)).toBeGreaterThanOrEqual(first + 6_000);
   },
 );
+
+test.each([
+  ['a founding', 60_000, (ms: number) => firstIndexAtFounding(Date.UTC(2027, 0, 1) + ms)],
+  ['the restore of a recent backup', 60_000, (ms: number) => firstIndexAfterBackup(7, 3_600_000 + ms)],
+  ['the restore of an old backup', 6_000, (ms: number) => firstIndexAfterBackup(7, 30 * dayMs + ms)],
+])('%s at some time within a minute meets a given index in at most 1 of %d cases', (_, cases, firstIndexAt) => {
+  const counts = new Map<number, number>();
+  for (let ms = 0; ms < 60_000; ms++) counts.set(firstIndexAt(ms), (counts.get(firstIndexAt(ms)) ?? 0) + 1);
+  expect(Math.max(...new Set(counts.values()))).toBeLessThanOrEqual(60_000 / cases);
+});
