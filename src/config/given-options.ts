@@ -1,17 +1,16 @@
 import { nearestName } from '../base/text/nearest-name.ts';
 import { parseConfig } from './config-file.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf, variablesOfOthers } from './option-table.ts';
-import { readSavedFile } from './saved-file.ts';
+import type { FileUse } from './owner-rights.ts';
+import { readGuardedFile } from './saved-file.ts';
 import { looksLikeSecret } from './secret-files.ts';
 
-export interface OptionSources {
+export interface OptionSources extends Pick<FileUse, 'isServing'> {
   /** The values of the command line, by the name of the option. */
   readonly flags: Readonly<Record<string, string | undefined>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The path of a JSON or YAML file. Without this field, the variable `MANIFEST_CONFIG` names the file. */
   readonly configFile?: string | undefined;
-  /** Wraps the reading of each secret file that no flag or variable names. */
-  readonly guardReading?: (<T>(file: string, read: () => T) => T) | undefined;
 }
 
 /** A value and where it came from, so that an error can quote the option as the user wrote it. */
@@ -33,7 +32,7 @@ export function gatherOptions(
   const file = sources.configFile ?? (sources.environment[configVariable] || undefined);
   if (file !== undefined) {
     const asGiven = sources.configFile === undefined ? `${configVariable}="${file}"` : `--config "${file}"`;
-    for (const [name, option] of readConfigFile(file, asGiven, problems, warnings)) given.set(name, option);
+    for (const [name, option] of readConfigFile(file, sources, asGiven, problems, warnings)) given.set(name, option);
   }
   for (const [name, option] of readVariables(sources.environment, problems)) given.set(name, option);
   for (const [name, text] of Object.entries(sources.flags)) {
@@ -50,6 +49,11 @@ export function gatherOptions(
     problems.push(`--${name} "": must not be empty; omit the option to allow writes without a token`);
   }
   return given;
+}
+
+/** Returns the configuration file that an option comes from, if any. */
+export function configOf(option: GivenOption | undefined): string | undefined {
+  return option?.form === 'file' ? option.file : undefined;
 }
 
 /** Quotes an option as its user wrote it, such as `--rest-port "85000"` or `MANIFEST_REST_PORT="85000"`, or as its default. */
@@ -72,13 +76,14 @@ export function asWritten(name: string, option: GivenOption | undefined): string
 
 function* readConfigFile(
   file: string,
+  use: FileUse,
   asGiven: string,
   problems: string[],
   warnings: string[],
 ): Generator<[string, GivenOption]> {
   let content: Record<string, unknown>;
   try {
-    content = parseConfig(readSavedFile(file), file, (problem) => warnings.push(`${asGiven}: ${problem}`));
+    content = parseConfig(readGuardedFile(file, use), file, (problem) => warnings.push(`${asGiven}: ${problem}`));
   } catch (error) {
     problems.push(`${asGiven}: ${(error as Error).message}`);
     return;

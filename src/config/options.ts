@@ -4,10 +4,11 @@ import { errorText } from '../base/text/error-text.ts';
 import { literalProblem } from '../base/text/literal-text.ts';
 import { warnFirst } from '../client/calls/warnings.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
-import { asWritten, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
+import { asWritten, configOf, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
 import type { MemberOptions } from './member-options.ts';
 import { optionRules } from './option-rules.ts';
 import { type OptionName, type OptionSpec, type OptionValues, optionTable } from './option-table.ts';
+import type { FileUse } from './owner-rights.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
 import { anonymousOf, needsClusterSecret, schemeOf } from './security.ts';
 
@@ -37,7 +38,7 @@ export function readOptions(sources: OptionSources): MemberOptions {
   const given = gatherOptions(sources, problems, warnings);
   const values = parseValues(given, problems, warnings);
   problems.push(...brokenRules(values, given));
-  const files = { values: withStoredSecret(values), given, guardReading: sources.guardReading };
+  const files = { values: withStoredSecret(values), given, isServing: sources.isServing };
   const tokens = readSecretFile('auth-token-file', readTokenFile, files, problems, warnings);
   const secrets = readSecretFile('cluster-secret-file', readClusterSecretFile, files, problems, warnings);
   if (problems.length > 0) throw new OptionsError(problems);
@@ -98,7 +99,7 @@ function withStoredSecret(values: Partial<OptionValues>): Partial<OptionValues> 
   return existsSync(file) ? { ...values, 'cluster-secret-file': file } : values;
 }
 
-interface SecretSources extends Pick<OptionSources, 'guardReading'> {
+interface SecretSources extends Pick<OptionSources, 'isServing'> {
   readonly values: Partial<OptionValues>;
   readonly given: ReadonlyMap<string, GivenOption>;
 }
@@ -106,8 +107,8 @@ interface SecretSources extends Pick<OptionSources, 'guardReading'> {
 /** Reads the file that an option names. Returns `null` if the option is not set, or if the file has a problem. */
 function readSecretFile<T>(
   name: 'auth-token-file' | 'cluster-secret-file',
-  read: (file: string, warn: (problem: string) => void) => T,
-  { values, given, guardReading }: SecretSources,
+  read: (file: string, warn: (problem: string) => void, use: FileUse) => T,
+  { values, given, isServing }: SecretSources,
   problems: string[],
   warnings: string[],
 ): T | null {
@@ -115,8 +116,8 @@ function readSecretFile<T>(
   if (!file) return null;
   try {
     const option = given.get(name);
-    const readFile = () => read(file, (problem) => warnings.push(`${asWritten(name, option)}: ${problem}`));
-    return guardReading && (!option || option.form === 'file') ? guardReading(file, readFile) : readFile();
+    const namedIn = configOf(option?.text ? option : given.get('data-dir'));
+    return read(file, (problem) => warnings.push(`${asWritten(name, option)}: ${problem}`), { namedIn, isServing });
   } catch (error) {
     problems.push(`${asWritten(name, given.get(name))}: ${errorText(error)}`);
     return null;

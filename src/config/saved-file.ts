@@ -1,16 +1,28 @@
 import { readFileSync } from 'node:fs';
 import { literalProblem } from '../base/text/literal-text.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
+import { type FileUse, withOwnerRights } from './owner-rights.ts';
 
 /**
  * The text of a file that a user saved.
- * @param ifMissing the end of the message if there is no such file
  * @throws Error that says what is wrong with the file or its name
  */
-export function readSavedFile(file: string, ifMissing = ''): string {
+export function readSavedFile(file: string): string {
+  return textOf(file, () => readFileSync(file), '');
+}
+
+/**
+ * Like `readSavedFile`, for the configuration of a member and for secrets, to which `owner-rights.ts` applies.
+ * @param ifMissing the end of the message if there is no such file
+ */
+export function readGuardedFile(file: string, use: FileUse = {}, ifMissing = ''): string {
+  return textOf(file, () => withOwnerRights(file, use, (path) => readFileSync(path)), ifMissing);
+}
+
+function textOf(file: string, read: () => Uint8Array, ifMissing: string): string {
   let bytes: Uint8Array;
   try {
-    bytes = readFileSync(file);
+    bytes = read();
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const problem = literalProblem(file);

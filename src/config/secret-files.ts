@@ -2,7 +2,8 @@ import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { literalProblem, secretsIn } from '../base/text/literal-text.ts';
 import { clusterSecret, token } from './option-schemas.ts';
-import { readSavedFile } from './saved-file.ts';
+import type { FileUse } from './owner-rights.ts';
+import { readGuardedFile } from './saved-file.ts';
 
 type Warn = (problem: string) => void;
 
@@ -30,15 +31,15 @@ export function looksLikeSecret(file: string): boolean {
 }
 
 /** Reads a file with one token on each line. @throws Error that names the problem, and quotes no token */
-export function readTokenFile(file: string, warn: Warn = () => {}): readonly string[] {
-  return readLines(file, 'token', token, warn);
+export function readTokenFile(file: string, warn: Warn = () => {}, use: FileUse = {}): readonly string[] {
+  return readLines(file, 'token', token, warn, use);
 }
 
 /** Reads a file with one secret on each line. @throws Error that names the problem, and quotes no secret */
-export function readClusterSecretFile(file: string, warn: Warn = () => {}): readonly string[] {
+export function readClusterSecretFile(file: string, warn: Warn = () => {}, use: FileUse = {}): readonly string[] {
   const ifMissing =
     '; copy it from another member, or create the first one with: chora-manifest secret --file cluster-secret';
-  return readLines(file, 'secret', clusterSecret, warn, ifMissing);
+  return readLines(file, 'secret', clusterSecret, warn, use, ifMissing);
 }
 
 function readLines(
@@ -46,10 +47,11 @@ function readLines(
   what: string,
   schema: typeof token | typeof clusterSecret,
   warn: Warn,
+  use: FileUse,
   ifMissing = '',
 ): readonly string[] {
   if (looksLikeSecret(file)) throw new Error(`no such file; give the name of a file, not the ${what} itself`);
-  const text = readSavedFile(file, ifMissing);
+  const text = readGuardedFile(file, use, ifMissing);
   const lines = secretsIn(text, warn);
   // An empty file usually means that the secret was not delivered, so it must not count as "no secret".
   if (lines.length === 0) {

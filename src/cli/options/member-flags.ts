@@ -7,8 +7,6 @@ import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../.
 import { devDirectory, secretFileIn } from '../../config/secret-files.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import type { MemberFlags } from './config-option.ts';
-import { installedFiles } from './installed-files.ts';
-import { readWithOwnerRights } from './owner-rights.ts';
 
 export interface ServeFlags {
   readonly config?: string;
@@ -45,6 +43,14 @@ export function memberOptionsFrom(
   return readWith(readOptions, flags, environment);
 }
 
+/** Like `memberOptionsFrom`, for a member that will run in this process. @throws CommandError */
+export function ownOptionsFrom(
+  flags: ServeFlags,
+  environment: OptionSources['environment'] = process.env,
+): MemberOptions {
+  return readWith((sources) => readOptions({ ...sources, isServing: true }), flags, environment);
+}
+
 /**
  * Returns the options with which `serve` would run in the working directory, followed by the options of `dev` if `dev`
  * has stored data there. `clusterSecretFile` replaces the cluster secret in both.
@@ -59,14 +65,8 @@ export function optionsOfMembers({
   // do not conflict with the member's token in the file.
   const ofUser = config || process.env[configVariable] ? { MANIFEST_AUTH_TOKEN: '', MANIFEST_AUTH_TOKEN_FILE: '' } : {};
   const environment = { ...process.env, ...ofUser };
-  const path = resolve(config || process.env[configVariable] || '');
-  const guardReading: OptionSources['guardReading'] = (file, read) =>
-    path === installedFiles().memberConfig && file !== secretFileIn(devDirectory)
-      ? readWithOwnerRights(path, file, read)
-      : read();
-  const readGuarded = (sources: OptionSources) => readOptions({ ...sources, guardReading });
   const optionsAt = (place: ServeFlags): MemberOptions =>
-    readWith(readGuarded, { ...(config && { config }), clusterSecretFile, ...place }, environment);
+    readWith(readOptions, { ...(config && { config }), clusterSecretFile, ...place }, environment);
   return [optionsAt({}), ...ofDev.map(optionsAt)];
 }
 

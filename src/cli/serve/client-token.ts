@@ -9,7 +9,7 @@ import { variableOf } from '../../config/option-table.ts';
 import type { MemberOptions, OptionSources } from '../../config/options.ts';
 import { readTokenFile } from '../../config/secret-files.ts';
 import { anonymousOf } from '../../config/security.ts';
-import { memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { ownOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 
 type Variables = OptionSources['environment'];
 
@@ -52,9 +52,9 @@ export function ignoredTokenText(variable: string): string {
  */
 export function servingOptionsFrom(flags: ServeFlags, environment: Variables): MemberOptions {
   const variables = clientTokenVariables(environment);
-  const own = memberOptionsFrom(flags, withoutClientToken(environment));
+  const own = ownOptionsFrom(flags, withoutClientToken(environment));
   const needsToken = variables.length > 0 && anonymousOf(own) === 'write';
-  const options = needsToken ? memberOptionsFrom(flags, environment) : own;
+  const options = needsToken ? ownOptionsFrom(flags, environment) : own;
   const warnings = needsToken ? [] : variables.map(ignoredTokenText);
   if (options.authTokens?.some(isOfOneClient)) {
     warnings.push(

@@ -9,7 +9,7 @@ import { earlierReleaseNote } from '../../config/inheritance.ts';
 import { type OptionSpec, optionTable } from '../../config/option-table.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { renderPeers } from '../../config/peers.ts';
-import { readSavedFile } from '../../config/saved-file.ts';
+import { readGuardedFile } from '../../config/saved-file.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
 import type { Admission, JoinRequest } from '../../server/inviter.ts';
 import { invitationFileIn, movingAway, optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
@@ -17,7 +17,7 @@ import { writeSecretFile } from '../../server/secret-file.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { redeem } from '../../transport/tls/invitations.ts';
-import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { givenFlags, memberOptionsFrom, ownOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { chooseDnsPort } from './inherited-dns.ts';
 import { checkPorts, portsOf } from './ports.ts';
@@ -63,6 +63,7 @@ export class InvitedMember {
   readonly config: string;
   readonly #write: OptionsFile['write'];
   readonly #flags: JoinFlags;
+  readonly #optionsFrom: typeof memberOptionsFrom;
   /** The options as the operator gave them, without the options that the cluster passes on. */
   readonly #options: MemberOptions;
   /** This marker file exists until `join` has reported success, so that a restarted `join` shows the progress again. */
@@ -71,9 +72,11 @@ export class InvitedMember {
   /** @throws CommandError if the options are invalid */
   constructor(flags: JoinFlags, file?: OptionsFile) {
     this.#flags = flags;
+    // `setup` brings its own file, and leaves the serving to a unit.
+    this.#optionsFrom = file ? memberOptionsFrom : ownOptionsFrom;
     // `rejoin` is turned off for this validation, because it requires the peers, which only the invitation provides.
     // `#redeem` stores the value that the operator gave.
-    this.#options = memberOptionsFrom({ ...flags, rejoin: 'false' });
+    this.#options = this.#optionsFrom({ ...flags, rejoin: 'false' });
     this.config = file?.config ?? optionsFileIn(this.#options.dataDir);
     this.#write = (options) => (file ? file.write(options) : storeOptions(this.#options.dataDir, options));
     this.#joiningFile = join(this.#options.dataDir, 'joining');
@@ -173,7 +176,7 @@ export class InvitedMember {
    * as options.
    */
   #stored(): Record<string, unknown> {
-    return parseConfig(readSavedFile(this.config), this.config, () => {}) as Record<string, unknown>;
+    return parseConfig(readGuardedFile(this.config), this.config, () => {}) as Record<string, unknown>;
   }
 
   /** Corrects the stored paths of the data directory and the token file after the directory was moved or copied. */
@@ -193,8 +196,8 @@ export class InvitedMember {
    */
   #storeNewAddress(): void {
     const [flags, config] = [this.#flags, this.config];
-    const before = memberOptionsFrom({ config }, {});
-    const { nodeId, peers, peerHost, peerPort } = memberOptionsFrom({ ...flags, config });
+    const before = this.#optionsFrom({ config }, {});
+    const { nodeId, peers, peerHost, peerPort } = this.#optionsFrom({ ...flags, config });
     const stored = peers.get(nodeId) ?? '';
     // The peer address follows a new host or port only if it was the listening address. Otherwise it is a NAT address
     // or a host name, and must not change.
@@ -208,7 +211,7 @@ export class InvitedMember {
       peers: renderPeers(new Map([...peers, [nodeId, address]])),
     };
     // The options are validated before they are stored, because a mistake would prevent all later starts.
-    memberOptionsFrom({ ...flags, config, peers: changed.peers });
+    this.#optionsFrom({ ...flags, config, peers: changed.peers });
     this.#write(changed);
   }
 }

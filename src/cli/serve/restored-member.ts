@@ -3,9 +3,10 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { isLoopback } from '../../base/loopback.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
-import { type GivenOption, gatherOptions } from '../../config/given-options.ts';
+import { configOf, type GivenOption, gatherOptions } from '../../config/given-options.ts';
 import { isInherited } from '../../config/inheritance.ts';
 import { configVariable } from '../../config/option-table.ts';
+import { withOwnerRights } from '../../config/owner-rights.ts';
 import { peerList } from '../../config/peers.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from '../../config/secret-files.ts';
 import type { MemberPlace } from '../../member/backup/backup.ts';
@@ -67,13 +68,25 @@ export class RestoredMember {
     if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
     const besideConfig = this.#config && existsSync(this.#config) ? [dirname(realpathSync(this.#config))] : [];
     for (const { option, name, read } of secretFiles) {
-      const file = this.#fileToCopy(option, name, [...besideConfig, ...directories]);
+      const given = this.#given.get(option);
+      const copied = this.#fileToCopy(option, name, [...besideConfig, ...directories]);
+      const file = copied ?? given?.text ?? '';
+      const use = { namedIn: given ? configOf(given) : this.#configLeadingTo(file) };
       try {
-        if (file) this.#secrets.set(name, read(file));
+        if (copied) this.#secrets.set(name, read(file, undefined, use));
+        // The new options will name this file, and they belong to root.
+        else if (existsSync(file)) withOwnerRights(file, use, () => {});
       } catch (error) {
         throw new CommandError(`--${option} "${file}": ${(error as Error).message}`, exitCodes.usage);
       }
     }
+  }
+
+  /** A secret that no option names is found through the configuration, unless the operator has named its directory. */
+  #configLeadingTo(file: string): string | undefined {
+    const directory = resolve(dirname(file));
+    if (this.#oldDirectory !== null && directory === resolve(this.#oldDirectory)) return undefined;
+    return directory === this.#dataDir ? configOf(this.#given.get('data-dir')) : this.#config;
   }
 
   /**

@@ -1,4 +1,4 @@
-import { existsSync, lstatSync, readFileSync, readlinkSync } from 'node:fs';
+import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { shellWord } from '../../base/text/shell-word.ts';
@@ -6,7 +6,7 @@ import type { RestRequest } from '../../client/rest/requests.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import { parseConfig } from '../../config/config-file.ts';
 import type { MemberOptions } from '../../config/options.ts';
-import { readSavedFile } from '../../config/saved-file.ts';
+import { readGuardedFile } from '../../config/saved-file.ts';
 import { schemeOf } from '../../config/security.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { movingAway, optionsFileIn } from '../../server/member-files.ts';
@@ -14,6 +14,7 @@ import { writeSecretFile } from '../../server/secret-file.ts';
 import { callAsOperator } from '../cluster/operator-call.ts';
 import { authoritiesWith } from '../options/authorities.ts';
 import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { needsToken } from '../options/member-token.ts';
 import { type OptionsFile, pathFlags } from '../serve/invited-member.ts';
 import { setupMarkBeside } from '../serve/lost-data.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
@@ -61,7 +62,7 @@ export class InstalledMember implements OptionsFile {
 
   /** Copies the configuration of a member that is being replaced, because an operator may have edited it. */
   keepEarlierConfig(): void {
-    if (existsSync(this.config)) writeSecretFile(`${this.config}~`, [readFileSync(this.config, 'utf8').trimEnd()]);
+    if (existsSync(this.config)) writeSecretFile(`${this.config}~`, [readGuardedFile(this.config).trimEnd()]);
   }
 
   /** @throws CommandError unless the data directory is empty */
@@ -83,7 +84,7 @@ export class InstalledMember implements OptionsFile {
   store(flags: ServeFlags, isFinal: boolean): void {
     const file = this.config;
     const exists = existsSync(file);
-    const stored = (exists ? parseConfig(readSavedFile(file), file, () => {}) : {}) as Record<string, unknown>;
+    const stored = (exists ? parseConfig(readGuardedFile(file), file, () => {}) : {}) as Record<string, unknown>;
     const changes = Object.entries(givenFlags(flags))
       .map(([name, value]) => [name, value && pathFlags.includes(name) ? resolve(value) : value] as const)
       .filter(([name, value]) => String(stored[name]) !== value);
@@ -119,9 +120,23 @@ export class InstalledMember implements OptionsFile {
       io.write(commandLine(service.command(['serve', '--config', config])));
       return null;
     }
-    return service.waitFor(
+    const joined = await service.waitFor(
       async () => checkJoined(await status(), options),
       (line) => io.writeError(`${line}\n`),
+    );
+    await this.#warnIfOpen(joined, io);
+    return joined;
+  }
+
+  /** Asks the members themselves, because each has its own options, and a unit's variables override its configuration. */
+  async #warnIfOpen({ members }: ClusterStatus, io: CommandIo): Promise<void> {
+    const asking = { ca: authoritiesWith(this.options.clusterSecrets ?? []), timeoutMs: 5_000 };
+    const needs = await Promise.all(members.map(({ rest_address }) => needsToken([rest_address], true, asking)));
+    const open = members.filter((_, position) => needs[position] === false).map(({ id }) => id);
+    if (open.length === 0) return;
+    io.writeError(
+      `warning: anybody can change the registry without a token through ${open.join(', ')}. ` +
+        'Unless you intend this, follow "Secure a running cluster" in docs/access.md.\n',
     );
   }
 

@@ -103,7 +103,7 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     expect((await succeeds(second, join)).err).toContain('node-2 has joined the cluster. There are 2 voters.');
 
     const pid = second.read('run/manifest.active');
-    await succeeds(second, join);
+    expect((await succeeds(second, join)).err).not.toContain('warning');
     expect(second.read('run/manifest.active')).toBe(pid);
     expect(JSON.parse(second.read(config))).toMatchObject({
       secure: true,
@@ -265,6 +265,15 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
         err: expect.stringContaining('already enrolled'),
       });
     });
+  });
+
+  test('names each member that is open, whatever the options of this command are', async () => {
+    const [founder, joiner] = [newMachine(), newMachine()];
+    founder.write('etc/default/manifest', 'MANIFEST_SECURE=false');
+    const open = `anybody can change the registry without a token through node-1.`;
+    const { out, err } = await succeeds(founder, `chora-manifest setup --host ${network}20 --tls off`);
+    expect.soft(err).toContain(open);
+    expect((await succeeds(joiner, `${out.split('\n')[0]} --host ${network}21 --secure`)).err).toContain(open);
   });
 
   test('founds a cluster without systemd, and prints the invitations once the member runs', async () => {

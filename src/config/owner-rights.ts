@@ -1,0 +1,117 @@
+/**
+ * Commands send a member's secrets to the member, and copy them into its data directory. So another user must not be
+ * able to point root's command at a file that is closed to that user, either with a configuration or with a link.
+ */
+
+import { closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, realpathSync, type Stats } from 'node:fs';
+import { userInfo } from 'node:os';
+import { dirname, isAbsolute, join } from 'node:path';
+
+export interface FileUse {
+  /** The configuration file that names the file or its directory. */
+  readonly namedIn?: string | undefined;
+  /** A member that is run as root does all that its configuration says as root, so the rule could not protect it. */
+  readonly isServing?: boolean | undefined;
+}
+
+/** With `O_PATH`, Linux only locates a file, so opening a device has no effect. */
+const locateOnly = process.platform === 'linux' ? 0o10000000 : constants.O_NONBLOCK;
+
+const maxLinks = 40;
+
+/**
+ * Calls `read` with a path to `file` that nobody can redirect after the check.
+ * @throws Error if this process is root's, and a user who can choose the file has no right to it
+ */
+export function withOwnerRights<T>(file: string, { namedIn, isServing }: FileUse, read: (path: string) => T): T {
+  if (process.geteuid?.() !== 0 || isServing) return read(file);
+  const trusted = [0, Number(process.env.SUDO_UID)];
+  const owners = new Set([...ownersAlong(file), ...(namedIn ? ownersAlong(namedIn) : [])]);
+  const users = [...owners].filter((uid) => !trusted.includes(uid));
+  if (users.length === 0) return read(file);
+  const descriptor = openSync(file, locateOnly);
+  try {
+    const [found, pinned] = [fstatSync(descriptor), `/dev/fd/${descriptor}`];
+    const place = process.platform === 'linux' ? readlinkSync(pinned) : realpathSync(file);
+    const refused = users.find((uid) => !belongsTo(uid, found, place) && !canRead(uid, found, place));
+    if (refused === undefined) return read(pinned);
+    throw new Error(
+      `EACCES: the user ${refused} can choose this file with a configuration or a link, but may not read it, so root does not read it either. ` +
+        'If it is the right file, let that user read it, or give its real path on the command line',
+    );
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Follows a path as the kernel does, and returns the owner of each directory, link and file on the way. */
+function ownersAlong(path: string): readonly number[] {
+  const names = (isAbsolute(path) ? path : `${process.cwd()}/${path}`).split('/');
+  const owners: number[] = [];
+  let [reached, links] = ['/', 0];
+  for (let name = names.shift(); name !== undefined; name = names.shift()) {
+    const next = join(reached, name);
+    const found = lstatSync(next);
+    owners.push(found.uid);
+    // A descriptor of this process, such as a pipe, is open already, and may have no path.
+    if (!found.isSymbolicLink() || /^\/proc\/\d+\/fd$/.test(reached)) {
+      reached = next;
+      continue;
+    }
+    if (++links > maxLinks) throw new Error(`ELOOP: too many symbolic links in '${path}'`);
+    const target = readlinkSync(next);
+    names.unshift(...target.split('/'));
+    if (isAbsolute(target)) reached = '/';
+  }
+  return owners;
+}
+
+/**
+ * A recovery has the user's files in a directory of root, and then root's files in a directory of the user. A hard link
+ * does not count, because the user may have made it.
+ */
+function belongsTo(uid: number, found: Stats, place: string): boolean {
+  return found.uid === uid || (found.isFile() && found.nlink === 1 && ownersAlong(dirname(place)).includes(uid));
+}
+
+function canRead(uid: number, found: Stats, place: string): boolean {
+  try {
+    const descriptor = asUser(uid, () => openSync(place, constants.O_NONBLOCK));
+    const { dev, ino } = fstatSync(descriptor);
+    closeSync(descriptor);
+    return dev === found.dev && ino === found.ino;
+  } catch {
+    return false;
+  }
+}
+
+type UnixProcess = Required<NodeJS.Process> & { initgroups(user: number, group: number): void };
+const unix = process as UnixProcess;
+const noGroup = 65_534;
+
+function asUser<T>(uid: number, action: () => T): T {
+  const [ownGroup, ownGroups, group] = [unix.getegid(), unix.getgroups(), groupOf(uid)];
+  try {
+    if (group === null) unix.setgroups([]);
+    else unix.initgroups(uid, group);
+    unix.setegid(group ?? noGroup);
+    unix.seteuid(uid);
+    return action();
+  } finally {
+    unix.seteuid(0);
+    unix.setegid(ownGroup);
+    unix.setgroups(ownGroups);
+  }
+}
+
+/** Returns `null` for a user without an account. Node.js can look up only the effective user. */
+function groupOf(uid: number): number | null {
+  unix.seteuid(uid);
+  try {
+    return userInfo().gid;
+  } catch {
+    return null;
+  } finally {
+    unix.seteuid(0);
+  }
+}
