@@ -16,7 +16,7 @@ const client = new ManifestClient();
 const server = createServer(async (request, response) => {
   const mcp = new McpServer({ name: 'service-finder', version: '1.0.0' });
   mcp.registerTool('list_services', { description: 'Lists the services that are up.' }, async () => {
-    const services = await client.list({ status: 'up' });
+    const services = await client.list({ status: 'serving' });
     return { content: [{ type: 'text', text: services.map(({ name }) => name).join('\n') }] };
   });
   const transport = new StreamableHTTPServerTransport({ sessionIdGenerator: undefined });

@@ -125,7 +125,11 @@ export type MetadataValue = string | number | boolean | null;
 
 /** An instance matches if it meets all of these conditions. `parseListQuery` validates them. */
 export interface InstanceFilter {
-  readonly status?: QueryableStatus | undefined;
+  /**
+   * `serving` selects the instances to call: those that are `up` or presumed up, and do not drain. It is a value and not
+   * a separate filter, because older members reject an unknown value, but would ignore an unknown field of gRPC.
+   */
+  readonly status?: QueryableStatus | 'serving' | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly environment?: string | undefined;
   readonly dependency?: string | undefined;

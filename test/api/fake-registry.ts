@@ -13,7 +13,7 @@ import type { Instance } from '../../src/model/machine.ts';
 import { defaultWeight, HealthyFirst, shownOf } from '../../src/model/maintenance.ts';
 import type { Overview, SearchQuery, WatcherRecord } from '../../src/model/overview.ts';
 import { cursorAfter, parseCursor } from '../../src/model/queries/cursor.ts';
-import { matchesAs } from '../../src/model/queries/filters.ts';
+import { matchesAs, statusFor } from '../../src/model/queries/filters.ts';
 import type {
   AnyWatchEvent,
   ChangeType,
@@ -572,4 +572,5 @@ function byId(a: InstanceRecord, b: InstanceRecord): number {
   return keyOf(a.name, a.id) < keyOf(b.name, b.id) ? -1 : 1;
 }
 
-const matches = (record: InstanceRecord, filter: InstanceFilter) => matchesAs(record, record.status, filter);
+const matches = (record: InstanceRecord, filter: InstanceFilter) =>
+  matchesAs(record, statusFor(record, filter), filter);

@@ -204,6 +204,40 @@ test.each(
   }
 });
 
+/** Returns the ids of the instances in those states that DNS returns even beside an instance that is up. */
+async function preferredByDns(domain = 'service.consul'): Promise<string[]> {
+  const found = await Promise.all(states.map((state) => dns.find(`svcup${state}.${domain}`, 'SRV')));
+  const preferred = new Set(found.flat().map(stateAt));
+  expect(preferred).toContain('presumed');
+  return services
+    .flatMap(({ name, has }) => has.filter((state) => preferred.has(state)).map((state) => `${name}-${state}`))
+    .sort();
+}
+
+const idsOf = (records: readonly InstanceRecord[]) => records.map(({ id }) => id).sort();
+
+const listInPython = `
+import json, sys
+from chora_manifest_client import CachedRegistry, ManifestClient
+client = ManifestClient(sys.argv[1])
+with CachedRegistry(client) as cache:
+    print(json.dumps([sorted(each["id"] for each in reader.list_services(status="serving")) for reader in (client, cache)]))
+`;
+
+test('status=serving selects the instances that DNS prefers, in lists, lookups, counts and views', async () => {
+  const preferred = await preferredByDns();
+  const filter = { status: 'serving' } as const;
+  expect(idsOf(await client.list(filter))).toEqual(preferred);
+  const lookups = await Promise.all(services.map(({ name }) => client.getInstances(name, filter)));
+  expect(idsOf(lookups.flat())).toEqual(preferred);
+  expect((await running.member.registry.list({ ...filter, limit: 1 })).value.total).toBe(preferred.length);
+  const view = await client.follow(filter).ready();
+  expect(idsOf(view.all())).toEqual(preferred);
+  view.close();
+  const printed = await runPython(['-c', listInPython, running.url], { PYTHONPATH: 'clients/python/src' });
+  expect(JSON.parse(printed)).toEqual([preferred, preferred]);
+});
+
 test.each(states)("Consul's API shows the status of the table for an instance that is %s", async (state) => {
   const [{ Checks }] = await get(`/v1/health/service/svc${state}${state}`);
   const worst = ['critical', 'warning', 'passing'].find((status) =>
@@ -287,6 +321,18 @@ describe('in a record and in its copy', () => {
         expected(has, 'consul').sort(),
       );
     }
+  });
+
+  test('status=serving selects the copies that DNS prefers', async () => {
+    const preferred = (await preferredByDns('service.us.consul')).map((id) => `us-${id}`);
+    expect(idsOf(await client.list({ status: 'serving', datacenter: 'us' }))).toEqual(preferred);
+  });
+
+  test('MCP names a region whose only instance is presumed', async () => {
+    await copy([[alone('unhealthy'), 'svcpresumedpresumed', 'us-svcpresumedpresumed-presumed']]);
+    const { ask } = await connectAgent(`${running.url}/mcp`);
+    const result = await ask('get_service', { service: 'svcpresumedpresumed', datacenter: 'us' });
+    expect(result.other_regions).toEqual([{ datacenter: 'local', instances_up: 1 }]);
   });
 
   test('a copy follows its original from each state to each other state', async () => {

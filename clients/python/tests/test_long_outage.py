@@ -79,6 +79,20 @@ class LongOutage(Base):
         self.time.now += 1
         self.assertEqual(self.ids(status="up"), ["expired"])
 
+    def test_a_filter_by_serving_waits_for_silent_instances_unless_they_drain(self) -> None:
+        self.ids(status="serving")
+        self.lose_instances_during_a_cut(2 * MINUTE)
+        self.registry.list_instance("s", "s-1", "unhealthy", draining=True)
+        self.registry.instead = None
+        self.await_watches()
+        self.assertEqual(self.ids(status="serving"), ["expired", "silent"])
+
+    def test_a_filter_by_serving_keeps_its_instances_after_a_loss_of_data(self) -> None:
+        self.watched_ids(status="serving")
+        self.begin_outage()
+        self.end_outage_without_data()
+        self.assertEqual(self.ids(status="serving"), ["s-1"])
+
     def test_waits_for_silent_instances_without_a_watch(self) -> None:
         self.use_cache(watch=False)
         self.lose_instances_during_a_cut(2 * MINUTE)

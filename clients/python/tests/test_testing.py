@@ -291,6 +291,15 @@ class Registry(unittest.TestCase):
         self.client.heartbeat("billing", own_id)
         self.assertEqual(self.client.get_service("billing")["status"], "up")
 
+    def test_serving_selects_presumed_instances_that_do_not_drain(self) -> None:
+        for each in ("drained", "running"):
+            self.client.register("billing", "1.0.0", {"CLI": "billing"}, instance_id=each)
+        self.client.set_maintenance("billing", "drained", draining=True)
+        self.registry.restart()
+        self.assertEqual([each["id"] for each in self.client.list_services(status="serving")], ["running"])
+        self.registry.advance(31)
+        self.assertEqual(self.client.list_services(status="serving"), [])
+
     def test_writes_can_need_a_token(self) -> None:
         with TestRegistry(auth_token="secret") as registry:
             with self.assertRaises(UnauthorizedError):

@@ -5,6 +5,7 @@ import type { InstanceRecord } from '../../model/records.ts';
 import { allDatacenters, datacenterOf, localDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { operations } from '../operations.ts';
 import type { Reader } from './reader.ts';
 import { listOf, maxItems, type Result } from './results.ts';
@@ -56,9 +57,9 @@ async function sourcesIfKnown(reader: Reader): Promise<readonly SourceRecord[]> 
 
 /** The read only adds to a result, so it may fail: the registry can be busy, or run a release without regions. */
 async function upAnywhere(reader: Reader, name: string, asked: InstanceFilter): Promise<readonly InstanceRecord[]> {
-  const filter = { ...asked, status: 'up', datacenter: allDatacenters } as const;
+  const filter = { ...asked, datacenter: allDatacenters } as const;
   try {
-    return (await reader.run(operations.instances, { name, filter })).value;
+    return (await reader.run(operations.instances, { name, filter })).value.filter(isTakenAsUp);
   } catch (error) {
     if (error instanceof RegistryError) return [];
     throw error;

@@ -3,7 +3,7 @@ import { electionOf } from '../../model/locks/election-groups.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
+import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 import type { AwaitedInstances } from './awaited-instances.ts';
 import type { Difference } from './change-feed.ts';
 import { EnvironmentTable, type ViewScope } from './environment-table.ts';
@@ -33,7 +33,8 @@ type Unconfirmed = Pick<InstanceRecord, 'name' | 'datacenter'> & KeptTimes;
 export class ViewContents {
   /**
    * The filter for the watch. It omits `status: 'up'`, because the view keeps instances that become `unknown`, and a
-   * watch for `up` instances would not report their removal. For `nearest`, it asks for all regions.
+   * watch for `up` instances would not report their removal. It omits `serving` too, because the view must see
+   * which instances fell silent during its own cut. For `nearest`, it asks for all regions.
    */
   readonly watched: InstanceFilter;
   readonly #status: InstanceFilter['status'];
@@ -70,7 +71,7 @@ export class ViewContents {
     this.#scope = scope;
     this.#inEnvironment = scope && new EnvironmentTable(this.#held, scope);
     if (filter.datacenter === nearestDatacenter) this.#nearest = new NearestTable(this.held);
-    this.watched = { ...widened(filter), ...(filter.status === 'up' && { status: undefined }) };
+    this.watched = { ...widened(filter), ...(selectsRunning(filter.status) && { status: undefined }) };
   }
 
   /** The instances of all watched regions. */
@@ -190,6 +191,7 @@ export class ViewContents {
     if (source !== undefined && source === this.#exceptSource) return false;
     // After a loss of data, an instance of another environment must not count as the return of its service.
     if (this.#scope && !isUsed(record, this.#scope.environment, false)) return false;
+    if (this.#status === 'serving') return isServing(record);
     if (this.#status !== 'up' || isTakenAsUp(record)) return true;
     return status === 'unknown' && presumed !== 'unhealthy' && this.#held.find(name, id) !== null;
   }
@@ -215,7 +217,7 @@ export class ViewContents {
   #keepUnconfirmed(whole: InstanceTable, times: KeptTimes): void {
     // Only views that include `up` instances keep old ones. A view of another status would not see a service register
     // again.
-    const isNewCluster = this.#isNewCluster && (this.#status ?? 'up') === 'up';
+    const isNewCluster = this.#isNewCluster && selectsRunning(this.#status ?? 'up');
     if (!isNewCluster && this.#unconfirmed.size === 0) return;
     // A restored backup can list instances that have ended since. So `unknown` instances count only if the view had
     // them.
@@ -247,6 +249,10 @@ export class ViewContents {
     const used = this.#inEnvironment?.update(name, differences) ?? differences;
     for (const difference of this.#nearest?.update(name, used) ?? used) this.#report(difference);
   }
+}
+
+function selectsRunning(status: InstanceFilter['status']): boolean {
+  return status === 'up' || status === 'serving';
 }
 
 function keyOf({ name, datacenter = '' }: Pick<InstanceRecord, 'name' | 'datacenter'>): string {

@@ -2,24 +2,29 @@ import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../machine.ts';
-import type { InstanceRecord, Metadata, QueryableStatus, Registration } from '../records.ts';
+import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
 import { carriesTag, isForLeaderOfProduction, isInEnvironment } from '../selector/selector.ts';
 import type { InstanceFilter, MetadataValue } from '../service.ts';
+import { isServing } from '../traffic.ts';
 
 /** Tests whether an instance meets every condition of the filter. */
 export function matches(instance: Instance, filter: InstanceFilter): boolean {
   if (filter.leader !== undefined && filter.leader !== (instance.leaderToken !== undefined)) return false;
-  return matchesRegistration(instance.registration, instance.status, filter);
+  return matchesRegistration(instance.registration, statusFor(instance, filter), filter);
 }
 
-/**
- * Works like `matches` for a record. The caller supplies the status, which is `down` for an instance that has been
- * removed.
- */
+type FilterStatus = NonNullable<InstanceFilter['status']>;
+
+/** Returns the value that the filter's `status` is compared with. */
+export function statusFor(instance: Instance | InstanceRecord, filter: InstanceFilter): FilterStatus {
+  return filter.status === 'serving' && isServing(instance) ? 'serving' : instance.status;
+}
+
+/** Works like `matches` for a record. The status comes from `statusFor`, or is `down` for a removed instance. */
 export function matchesAs(
   record: Registration & Pick<InstanceRecord, 'leader'>,
-  status: QueryableStatus,
+  status: FilterStatus,
   filter: InstanceFilter,
 ): boolean {
   if (filter.leader !== undefined && filter.leader !== (record.leader === true)) return false;
@@ -27,11 +32,7 @@ export function matchesAs(
 }
 
 /** Tests all conditions except `leader`, which a registration does not show. */
-export function matchesRegistration(
-  registration: Registration,
-  status: QueryableStatus,
-  filter: InstanceFilter,
-): boolean {
+export function matchesRegistration(registration: Registration, status: FilterStatus, filter: InstanceFilter): boolean {
   const { name, id, interfaces, metadata } = registration;
   if (filter.services !== undefined && !filter.services.includes(name)) return false;
   if (filter.status !== undefined && filter.status !== status) return false;

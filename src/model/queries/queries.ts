@@ -18,6 +18,7 @@ import { parseName, parseWith } from '../validation/validation.ts';
 import { catalogFilters, changeTypes, instanceFilters, serviceFilters } from './query-parameters.ts';
 import {
   catalogLimit,
+  catalogStatus,
   exactVersion,
   maxMetadataConditions,
   maxServices,
@@ -92,7 +93,7 @@ export function parseCatalogQuery(raw: Raw, alsoAllowed: readonly string[] = [])
   return {
     name: single(raw, 'name'),
     services: repeated(raw, 'service', maxServices),
-    status: single(raw, 'status'),
+    status: optional(raw, 'status', catalogStatus),
     tags: repeated(raw, 'tag', maxTags),
     interface: single(raw, 'interface'),
     environment: single(raw, 'environment'),

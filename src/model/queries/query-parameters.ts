@@ -24,7 +24,8 @@ export const filterParameters = {
   status: {
     field: 'status',
     option: { flag: 'status', value: 'STATUS' },
-    description: 'only instances that are up, unhealthy or unknown; in changes also down',
+    description:
+      'only instances that are up, unhealthy or unknown; in changes also down. The value serving selects the instances to call: those that are up or presumed up, and do not drain',
   },
   tag: {
     field: 'tags',

@@ -51,7 +51,9 @@ const wait = z
  * them.
  */
 export const querySchemas = {
-  status: z.enum(['up', 'unhealthy', 'unknown', 'down'], { error: 'must be "up", "unhealthy", "unknown" or "down"' }),
+  status: z.enum(['serving', 'up', 'unhealthy', 'unknown', 'down'], {
+    error: 'must be "serving", "up", "unhealthy", "unknown" or "down"',
+  }),
   tag: z.array(text.regex(/^[a-z0-9-]+$/, 'can contain only lowercase letters, digits and hyphens')).max(maxTags),
   environment: z.enum(['development', 'staging', 'production'], {
     error: 'must be "development", "staging" or "production"',
@@ -109,6 +111,10 @@ export const querySchemas = {
 
 /** A page of the catalog can be longer than other pages, because the summary of a service is small. */
 export const catalogLimit = wholeFrom(1, 10_000);
+
+export const catalogStatus = querySchemas.status.exclude(['serving'], {
+  error: 'must be "up", "unhealthy", "unknown" or "down". To select by "serving", list instances instead of services',
+});
 
 export const searchLimit = wholeFrom(1, 100);
 

@@ -440,7 +440,7 @@ export class Catalog {
       return total;
     }
     const conditions = Object.values(filter).filter((condition) => condition !== undefined);
-    if (conditions.length > 1) return null;
+    if (conditions.length > 1 || filter.status === 'serving') return null;
     if (filter.status !== undefined) return this.#byStatus[filter.status].size;
     return this.#byValue.countOf(filter);
   }
@@ -452,7 +452,7 @@ export class Catalog {
       return [...this.#inOrder(filter)].flatMap((service) => instancesOf(service, filter));
     }
     const byValue = this.#byValue.narrowest(filter);
-    const byStatus = status === undefined ? null : this.#byStatus[status].members;
+    const byStatus = status === undefined || status === 'serving' ? null : this.#byStatus[status].members;
     const lists = byStatus && (!byValue || byStatus.length < byValue.size) ? [byStatus] : byValue?.lists;
     const size = lists?.reduce((sum, { length }) => sum + length, 0) ?? Number.POSITIVE_INFINITY;
     if (!lists || size > Math.min(most, this.#maxCandidates)) return null;

@@ -10,6 +10,7 @@ const lists = [
   '/v1/health/checks/web',
   '/v1/catalog/service/web',
   '/v1/services/web/instances?consistency=stale',
+  '/v1/services/web/instances?consistency=stale&status=serving',
   '/v1/services?consistency=stale',
   '/v1/sd/prometheus?consistency=stale',
 ];

@@ -124,6 +124,14 @@ describe.each(protocols)('a view over %s', (protocol) => {
       expect([ids(), view.state]).toEqual([['expired'], 'live']);
     });
 
+    test('with the filter status=serving waits for a silent instance, unless it drains', async () => {
+      const { clock, ids, fail, recover } = await follow(before, { status: 'serving' });
+      await fail();
+      clock.skippedMs = 2 * minuteMs;
+      await recover(5, turned({ ...silent, draining: true }), ...changes.slice(1));
+      expect(ids()).toEqual(['expired']);
+    });
+
     test.each([
       ['the interruption was short', 0, {}],
       ['keepMs is over', 2 * minuteMs, { keepMs: minuteMs }],

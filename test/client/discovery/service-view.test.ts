@@ -378,10 +378,11 @@ describe.each(protocols)('over %s', (protocol) => {
     });
 
     test.each([
-      ['up', ['one']],
-      ['unhealthy', []],
-    ] as const)('with the filter status=%s keeps %j in a new cluster', async (status, kept) => {
-      const { registry, view } = await follow(stateOf(7, record('web', 'one', 1, status)), { status });
+      ['up', ['one'], 'up'],
+      ['serving', ['one'], 'up'],
+      ['unhealthy', [], 'unhealthy'],
+    ] as const)('with the filter status=%s keeps %j in a new cluster', async (status, kept, own) => {
+      const { registry, view } = await follow(stateOf(7, record('web', 'one', 1, own)), { status });
       const ended = record('web', 'ended', 1, 'unknown');
       registry.say(lost(900), ...current(ended), synced(900), gone(ended, 901));
       await until('the new state', () => view.revision === 901);

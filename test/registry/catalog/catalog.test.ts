@@ -137,7 +137,7 @@ class RandomCatalog {
     };
   }
 
-  filter(): InstanceFilter {
+  filter(): InstanceFilter & { readonly status: QueryableStatus | undefined } {
     const { random } = this;
     const sometimes = <T>(value: T) => (random.integer(3) === 0 ? value : undefined);
     return {

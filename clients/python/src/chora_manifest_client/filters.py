@@ -17,7 +17,8 @@ class InstanceFilters(TypedDict, total=False):
     """Conditions that an instance must meet, all of them.
 
     Attributes:
-        status: ``up``, ``unhealthy`` or ``unknown``.
+        status: ``up``, ``unhealthy`` or ``unknown``. ``serving`` selects the instances to call: those that are up or
+            presumed up, and do not drain.
         tag: one tag, or several that must all be present.
         dependency: only instances that depend on this service.
         environment: ``development``, ``staging`` or ``production``.

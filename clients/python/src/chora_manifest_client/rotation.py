@@ -82,6 +82,11 @@ def is_taken_as_up(record: ServiceRecord) -> bool:
     return traffic_status(record) == "up"
 
 
+def is_serving(record: ServiceRecord) -> bool:
+    """Returns whether an instance meets the filter ``status="serving"``."""
+    return is_taken_as_up(record) and not record.get("draining", False)
+
+
 def list_order(record: ServiceRecord) -> Tuple[bool, int, str]:
     """The order of the instances of a service: healthy ones first, draining ones last, then by id."""
     return record.get("draining", False), health_rank(record), record["id"]

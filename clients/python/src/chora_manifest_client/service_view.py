@@ -16,7 +16,7 @@ from .own_environment import NEAREST, is_usable, widened
 from .read_only import read_only
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
-from .rotation import traffic_status
+from .rotation import is_serving, traffic_status
 from .viewed_service import Records, ViewedService
 from .watch import Watch
 from .watch_events import WatchEvent
@@ -70,13 +70,14 @@ class ServiceView:
         """
         self._max_seconds = max_seconds
         self._calls = calls
-        self._filters = filters
-        self._has_only_up = [value for name, value in filters if name == "status"] == ["up"]
+        statuses = [value for name, value in filters if name == "status"]
+        #: The value of the filter ``status``, if the view applies that filter itself.
+        self._own_status = statuses[0] if statuses in (["up"], ["serving"]) else None
         self._is_nearest = NEAREST in filters
         self._environment = environment
         #: What the registry filters by. It would not report the end of an instance that is ``unknown`` to a watch of those
         #: that are ``up``. For the nearest region, the view needs all regions and chooses among them when it is read.
-        self.query: Query = tuple(each for each in widened(filters) if not self._has_only_up or each[0] != "status")
+        self.query: Query = tuple(each for each in widened(filters) if not self._own_status or each[0] != "status")
         self._has_all = services is None
         self._keep = keep
         self._cut = OwnCut(keep.outage)
@@ -84,9 +85,7 @@ class ServiceView:
         self._has_delivered = False
         self._on_change = on_change
         self._monotonic = calls.environment.monotonic
-        self._services: Dict[str, ViewedService] = {
-            name: ViewedService(self._is_nearest, environment, self._cut) for name in services or ()
-        }
+        self._services: Dict[str, ViewedService] = {name: self._new_service() for name in services or ()}
         self._lock = threading.RLock()
         self._watch: Optional[Watch] = None
         #: The watch does not cover all services, or is that of another cluster.
@@ -116,6 +115,9 @@ class ServiceView:
         self.is_watching = False
         #: Why the watch was interrupted or ended most recently.
         self.problem: Optional[Exception] = None
+
+    def _new_service(self, read_at: float = float("-inf")) -> ViewedService:
+        return ViewedService(self._is_nearest, self._environment, self._own_status == "serving", self._cut, read_at)
 
     def start(self) -> None:
         """Begins the watch, unless it is running or there are no services. Raises ``RuntimeError`` if no thread can start."""
@@ -221,7 +223,7 @@ class ServiceView:
         with self._lock:
             self._cut.note_contact(self._monotonic())
             if name is not None and name not in self._services:
-                self._services[name] = ViewedService(self._is_nearest, self._environment, self._cut, requested_at)
+                self._services[name] = self._new_service(requested_at)
                 self._grow(requested_at)
             if self._latest_revision >= 0 and abs(revision - self._latest_revision) > _MAX_CHANGES:
                 self._is_mixed = True
@@ -260,9 +262,9 @@ class ServiceView:
         known = self._revision_of(name) if self._has_all else self._services[name].revision
         if revision < known and not is_new_cluster:
             return  # a later response or event has arrived
-        service = self._services.setdefault(name, ViewedService(self._is_nearest, self._environment, self._cut))
+        service = self._services.setdefault(name, self._new_service())
         # A service that registers again is up, so a view of another status would not notice.
-        is_lost = is_new_cluster and dict(self._filters).get("status", "up") == "up"
+        is_lost = is_new_cluster and "status" not in dict(self.query)
         if known >= 0 and is_lost:
             # Instances that a restored backup lists and the view does not have ended since. The others are soon `up` again.
             found = [record for record in found if record["status"] != "unknown" or record in service]
@@ -274,16 +276,18 @@ class ServiceView:
             del self._services[name]
 
     def _includes(self, record: ServiceRecord, service: ViewedService) -> bool:
-        """Whether an instance meets a filter by ``up``, and is not in another environment.
+        """Whether an instance meets a filter by ``up`` or ``serving``, and is not in another environment.
 
         After a restart of the whole registry, each instance is ``unknown`` until its next heartbeat. The presumed
-        statuses count, and the other instances that the view already has stay.
+        statuses count, and a view of ``up`` also keeps the other instances that it already has.
         """
         # After a loss of data, an instance of another environment must not count as the return of its service.
         if self._environment is not None and not is_usable(record, self._environment):
             return False
+        if self._own_status == "serving":
+            return is_serving(record)
         status = traffic_status(record)
-        return not self._has_only_up or status == "up" or (status == "unknown" and record in service)
+        return not self._own_status or status == "up" or (status == "unknown" and record in service)
 
     def _grow(self, now: float) -> None:
         """Includes a new service in the watch, and drops those that nobody reads any more."""
@@ -379,7 +383,7 @@ class ServiceView:
         if service is None:
             if not self._has_all:
                 return  # not read any more
-            service = self._services[name] = ViewedService(self._is_nearest, self._environment, self._cut)
+            service = self._services[name] = self._new_service()
         # A watch that began before the latest request repeats what that showed.
         if revision > service.revision:
             record = _listed(event)

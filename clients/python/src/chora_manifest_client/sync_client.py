@@ -352,7 +352,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         """Returns the instances of one service, healthy ones first. The list is empty if there is none.
 
         Args:
-            filters: see ``InstanceFilters``, such as ``status="up"`` or ``tag=["core", "eu"]``.
+            filters: see ``InstanceFilters``, such as ``status="serving"`` or ``tag=["core", "eu"]``.
 
         Raises:
             ValidationError: ``field`` names the wrong filter.
@@ -373,7 +373,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         Args:
             limit: at most this many, up to 1000. By default the client reads all pages, each within its timeout.
             offset: skip this many.
-            filters: see ``Filters``, such as ``status="up"``, ``tag="core"`` or ``version="^1.2"``.
+            filters: see ``Filters``, such as ``status="serving"``, ``tag="core"`` or ``version="^1.2"``.
 
         Raises:
             ValidationError: ``field`` names the wrong filter.

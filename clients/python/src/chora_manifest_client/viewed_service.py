@@ -22,7 +22,8 @@ class ViewedService:
     Copies usually return before local instances register again, and would otherwise draw all traffic to another region.
     """
 
-    def __init__(self, is_nearest: bool, environment: Optional[str], cut: OwnCut, read_at: float = float("-inf")) -> None:
+    def __init__(self, is_nearest: bool, environment: Optional[str], omits_draining: bool, cut: OwnCut, read_at: float) -> None:
+        self._omits_draining = omits_draining
         self._environment = environment
         self._is_nearest = is_nearest
         self._instances: Dict[str, ServiceRecord] = {}
@@ -91,6 +92,9 @@ class ViewedService:
     def _stand_in(self, key: str, latest: Optional[ServiceRecord], matches: bool, now: float) -> Optional[ServiceRecord]:
         before = self._instances.get(key)
         if before is None or region_of(before) in self._missing:
+            return None
+        if self._omits_draining and latest is not None and latest.get("draining"):
+            self._awaited.losses.pop(key, None)
             return None
         return self._awaited.stand_in(before, latest, matches, now)
 

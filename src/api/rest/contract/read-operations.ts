@@ -1,6 +1,6 @@
 import { defaultCapabilityLimit, defaultSearchLimit, longPollParameters } from '../../../model/queries/queries.ts';
 import { catalogFilters, instanceFilters, maxLimit, serviceFilters } from '../../../model/queries/query-parameters.ts';
-import { catalogLimit, searchLimit } from '../../../model/queries/query-schemas.ts';
+import { catalogLimit, catalogStatus, searchLimit } from '../../../model/queries/query-schemas.ts';
 import { operations } from '../../operations.ts';
 import { scrapeKeys } from '../../prometheus-targets.ts';
 import { type Endpoint, readResponses } from './endpoint.ts';
@@ -25,6 +25,9 @@ export const getCatalog = {
     'Returns all services with their versions and the number of instances in each status, sorted by name. status selects services by their own status; tag, interface, environment, version, region and owner select services with an instance that has the value. Here, version must be an exact version, not a range. With environment, the status, the versions and the numbers of instances are those of that environment. datacenter can name one region, but not * or nearest.',
   query: [...catalogFilters, 'limit', 'cursor', 'consistency', ...longPollParameters],
   limit: catalogLimit.default(maxLimit),
+  ownParameters: [
+    { name: 'status', in: 'query', schema: catalogStatus, description: 'Only services with this status.' },
+  ],
   responses: readResponses('Services.', 'Catalog', [
     'X-Total-Count',
     'X-Manifest-Cursor',
@@ -59,7 +62,7 @@ export const listInstances = {
     'X-Manifest-Copy-Age-Ms',
   ]),
   errors: ['not_found', 'rate_limit_exceeded'],
-  example: { status: 'up', tag: ['core'], limit: 100 },
+  example: { status: 'serving', tag: ['core'], limit: 100 },
 } as const satisfies Endpoint;
 
 export const getService = {

@@ -1,7 +1,7 @@
 import semver from 'semver';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
 import { RegistryError } from '../../../model/errors.ts';
-import { matchesAs } from '../../../model/queries/filters.ts';
+import { matchesAs, statusFor } from '../../../model/queries/filters.ts';
 import { filterParameters } from '../../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { allDatacenters, datacenterKeywords, nearestDatacenter } from '../../../model/regions/datacenters.ts';
@@ -41,7 +41,8 @@ export async function exclusionsOf(calls: RegistryCalls, filter: InstanceFilter)
   for (const record of instances) {
     const options = unmetOptions(record, filter);
     if (options.length === 0) continue;
-    lines.add(`${record.name} ${record.version} (${record.status}) does not match ${options.join(', ')}`);
+    const state = filter.status === 'serving' && record.draining ? 'draining' : record.status;
+    lines.add(`${record.name} ${record.version} (${state}) does not match ${options.join(', ')}`);
     if (options.join() === '--version' && semver.satisfies(record.version, version, { includePrerelease: true })) {
       if (semver.prerelease(record.version) === null || semver.valid(version) !== null) continue;
       preReleaseHint ??= `a range omits pre-releases; to include this one, use --version '${version} || ${record.version}'`;
@@ -63,7 +64,7 @@ export async function unknownRegionOf(calls: RegistryCalls, { datacenter }: Inst
 /** The record comes from a requested region, so the region is never the reason. */
 function unmetOptions(record: InstanceRecord, { metadata = {}, datacenter: _, ...others }: InstanceFilter): string[] {
   const isUnmet = (condition: InstanceFilter) =>
-    !matchesAs(record, record.status, { ...condition, datacenter: allDatacenters });
+    !matchesAs(record, statusFor(record, condition), { ...condition, datacenter: allDatacenters });
   const flagOf = (name: string) => Object.values(filterParameters).find(({ field }) => field === name)?.option.flag;
   return [
     ...Object.entries(others).flatMap(([name, value]) => (isUnmet({ [name]: value }) ? `--${flagOf(name)}` : [])),

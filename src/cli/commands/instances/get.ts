@@ -33,8 +33,8 @@ Examples:
   $ chora-manifest get billing --leader --environment production
   $ chora-manifest get billing --datacenter nearest
 
-  The address of an instance that is up, for a script; a draining instance is used only if no other instance is up:
-  $ chora-manifest list billing --status up -o json | jq -r 'sort_by(.draining)[0].interfaces.REST // empty'
+  The address of an instance to call, for a script:
+  $ chora-manifest list billing --status serving -o json | jq -r '.[0].interfaces.REST // empty'
 ${exitCodesHelp}`,
     )
     .action((name: string, id: string | undefined, flags: GetFlags) => get(...nameAndIdOf(name, id), flags, io));

@@ -38,7 +38,7 @@ export function addListCommand(program: Command, io: CommandIo): void {
       `
 Examples:
   $ chora-manifest list
-  $ chora-manifest list billing orchestrator --status up
+  $ chora-manifest list billing orchestrator --status serving
   $ chora-manifest list --tag core --version '^2.1' --metadata zone=b -o wide
   $ chora-manifest list --name bill -o name
   $ chora-manifest list billing --datacenter all

@@ -309,6 +309,9 @@ class RestApi:
     def _catalog(self, call: Call) -> Reply:
         refuse_unknown(call.query, (*_OF_ALL, *_OF_SERVICES, "limit", "cursor", "consistency", *_POLL))
         conditions = _filter(call.query)
+        if conditions.status == "serving":
+            rule = 'must be "up", "unhealthy", "unknown" or "down". To select by "serving", list instances instead of services'
+            raise invalid("status", rule, conditions.status, "invalid_parameter")
         if conditions.version and not re.fullmatch(r"\d+\.\d+\.\d+([-+]\S+)?", conditions.version):
             rule = 'must be an exact version such as "1.2.3", because the catalog accepts no range'
             raise invalid("version", rule, conditions.version, "invalid_parameter")
@@ -716,7 +719,7 @@ def _filter(query: Query, service: Optional[str] = None, is_of_changes: bool = F
     metadata.update({name: one_in(query, name) or "" for name in ("region", "owner") if name in query})
     return Filter(
         datacenter=region_in(one_in(query, "datacenter"), is_of_changes),
-        status=choice_in(query, "status", ("up", "unhealthy", "unknown", "down")),
+        status=choice_in(query, "status", ("serving", "up", "unhealthy", "unknown", "down")),
         tags=tuple(tags),
         environment=choice_in(query, "environment", ENVIRONMENTS),
         dependency=None if dependency is None else valid_name(dependency, "dependency", code),

@@ -10,12 +10,14 @@ import threading
 import time
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Tuple
+from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Tuple, cast
 from urllib.parse import unquote, urlsplit
 
 from .. import clock
 from ..arguments import MAX_REASON_LENGTH
 from ..filters import text_of
+from ..records import ServiceRecord
+from ..rotation import is_serving
 from ..suggestions import question_for
 from .causes import Journal, observed_reason
 from .claims import Claims
@@ -112,10 +114,11 @@ class Filter:
 
     def matches(self, record: Record) -> bool:
         metadata = record["metadata"]
+        is_selected_as_serving = self.status == "serving" and is_serving(cast(ServiceRecord, record))
         return (
             (self.services is None or record["name"] in self.services)
             and record["name"].startswith(self.name)
-            and self.status in (None, record["status"])
+            and (is_selected_as_serving or self.status in (None, record["status"]))
             and self.leader in (None, "leader" in record)
             and self.source in (None, record.get("source"))
             and self.datacenter is None
