@@ -6,6 +6,7 @@ import { encodeCommand } from '../../src/registry/commands.ts';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
+import './invariants.ts';
 
 export const ttl: Ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
 

@@ -14,6 +14,7 @@ import { seededRandom } from '../raft/harness/random.ts';
 import { FaultyFiles } from '../storage/faulty-files.ts';
 import { SteppingClock } from './hand-clock.ts';
 import { testSettings } from './test-context.ts';
+import '../harness/invariants.ts';
 
 export const ids = ['a', 'b', 'c'];
 

@@ -1,3 +1,4 @@
+import { checkInvariants } from '../harness/invariants.ts';
 import { EventQueue } from './event-queue.ts';
 import { hashText } from './random.ts';
 
@@ -95,7 +96,9 @@ export class SimulatedWorld {
    * when nothing is left of what promises had to do.
    */
   runUntil(untilMs: number, afterEach: () => void, isDone: () => boolean = () => false): Promise<void> {
-    return new Promise((resolve, reject) => {
+    // An error would only stop a member, which many worlds expect.
+    checkInvariants((message) => this.violate('state-invariant', message));
+    return new Promise<void>((resolve, reject) => {
       // Node runs its next-tick queue only when no microtask is left, however many of them each other queue. Nothing is
       // awaited here: this happens for every event.
       const whenSettled = () => process.nextTick(goOn);
@@ -109,7 +112,7 @@ export class SimulatedWorld {
         }
       };
       goOn();
-    });
+    }).finally(() => checkInvariants());
   }
 
   /** @returns whether there was something to run */
