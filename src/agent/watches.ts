@@ -1,5 +1,6 @@
 import { get, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { backoffMs, jittered } from '../base/backoff.ts';
 import { runInProcessGroup } from '../base/runtime/process-group.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { shortLine } from '../base/text/printable.ts';
@@ -95,8 +96,8 @@ async function follow(running: Running, agent: URL, options: WatchOptions): Prom
       if (failures === 0) logger.warn({ ...place(), cause: errorText(error) }, 'a watch cannot read, and keeps trying');
       // The cluster may return with lower indexes, so the next read must not wait for the old index.
       index = '';
-      const backoffMs = Math.min(longestBackoffMs, firstBackoffMs * 2 ** failures++);
-      await sleep(facilities, (backoffMs * (1 + facilities.random())) / 2, signal);
+      const pauseMs = backoffMs(firstBackoffMs, longestBackoffMs, failures++);
+      await sleep(facilities, jittered(pauseMs, facilities.random()), signal);
       continue;
     }
     failures = 0;

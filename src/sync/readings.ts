@@ -1,3 +1,4 @@
+import { backoffMs, jittered } from '../base/backoff.ts';
 import { type Facilities, sleep } from '../client/calls/facilities.ts';
 import { OriginError } from './origin-error.ts';
 import { type Log, type Problem, Problems } from './problems.ts';
@@ -79,9 +80,8 @@ export class Reading {
         if (!isRoutine?.(error)) this.failed(error);
         // A watch that opens and breaks at once must not shorten the pause, but one that has lasted does.
         if (facilities.monotonicMs() - beganMs > longestPauseMs) failures = 0;
-        const pauseMs = Math.min(longestPauseMs, firstPauseMs * 2 ** failures++);
-        const jitteredMs = pauseMs * (0.5 + facilities.random() / 2);
-        await sleep(facilities, Math.max(jitteredMs, askedPauseMs?.(error) ?? 0), signal);
+        const pauseMs = jittered(backoffMs(firstPauseMs, longestPauseMs, failures++), facilities.random());
+        await sleep(facilities, Math.max(pauseMs, askedPauseMs?.(error) ?? 0), signal);
       }
     }
   }

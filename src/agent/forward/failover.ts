@@ -1,4 +1,5 @@
 import { outageHeader } from '../../api/access/agent-protocol.ts';
+import { backoffMs, jittered } from '../../base/backoff.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
@@ -89,7 +90,7 @@ export class Failover {
       }
       if (refusal) return refusal;
       // The pause is random, so that the agents of all hosts do not return to the members at once.
-      const delayMs = Math.min(pauseMs.longest, pauseMs.first * 2 ** round) * (0.5 + this.#facilities.random() / 2);
+      const delayMs = jittered(backoffMs(pauseMs.first, pauseMs.longest, round), this.#facilities.random());
       if (this.#facilities.monotonicMs() + delayMs - failingSinceMs >= plan.patienceMs) break;
       await sleep(this.#facilities, delayMs, plan.signal);
     }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { backoffMs } from '../../base/backoff.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
@@ -118,5 +119,5 @@ const stableRunMs = 10_000;
  */
 export function restartDelayMs(previousMs: number | null, ranMs: number): number {
   if (previousMs === null || ranMs >= stableRunMs) return firstRestartMs;
-  return Math.min(lastRestartMs, previousMs * 2);
+  return backoffMs(previousMs, lastRestartMs, 1);
 }

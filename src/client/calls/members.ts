@@ -1,3 +1,4 @@
+import { backoffMs, jittered } from '../../base/backoff.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
 import type { Facilities } from './facilities.ts';
@@ -196,9 +197,9 @@ export class Members<M extends Reachable = Member> {
       known.failures++;
       this.#discoverAtMs = Math.min(this.#discoverAtMs, now + searchAfterMs);
     }
-    const restMs = Math.min(longestRestMs, firstRestMs * 2 ** Math.min(10, known.failures - 1));
+    const restMs = backoffMs(firstRestMs, longestRestMs, known.failures - 1);
     // The pause is random, so that the clients of a member do not return to it all at once.
-    const spreadMs = restMs * (0.5 + this.#facilities.random() / 2);
+    const spreadMs = jittered(restMs, this.#facilities.random());
     known.restsUntilMs = Math.max(known.restsUntilMs, now + askedMs(error) + spreadMs);
   }
 

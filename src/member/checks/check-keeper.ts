@@ -22,6 +22,7 @@
  * name lookups, so hanging targets cannot use up those of the member.
  */
 
+import { backoffMs } from '../../base/backoff.ts';
 import { type Check, type CheckResult, type CheckState, isProbed } from '../../model/checks/checks.ts';
 import { Streak } from '../../model/checks/thresholds.ts';
 import type { Endpoint } from '../../model/endpoints.ts';
@@ -259,7 +260,7 @@ export class CheckKeeper {
   #noteMissingResult(duty: Duty, output: string): void {
     const count = (duty.missing?.count ?? 0) + 1;
     duty.missing = { count, output };
-    duty.dueMs = this.#nowMs + Math.min(retryMs * 2 ** (count - 1), maxRetryMs, duty.check.interval * 1_000);
+    duty.dueMs = this.#nowMs + backoffMs(retryMs, Math.min(maxRetryMs, duty.check.interval * 1_000), count - 1);
     // A check that has no output yet shows the reason at once, if that leaves its status as it is.
     const stored = this.#stateOf(duty);
     const isUnexplained = stored?.output === '' && (stored.status === 'unknown' || stored.status === 'critical');

@@ -1,3 +1,4 @@
+import { backoffMs, jittered } from '../../base/backoff.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { newIdempotencyKey } from '../../client/calls/arguments.ts';
 import { asRegistryError, isMismatch, isUnknown } from '../../client/calls/call-errors.ts';
@@ -404,8 +405,8 @@ export class SourceHolder {
     if (error.code !== this.#failureCode) this.#emit({ type: 'failed', error });
     this.#failureCode = error.code;
     const { facilities } = this.#calls;
-    const longestMs = Math.min(this.#renewalMs / 2, firstBackoffMs * 2 ** this.#failures++);
-    return sleep(facilities, longestMs * (0.5 + facilities.random() / 2), this.#stopping.signal);
+    const pauseMs = backoffMs(firstBackoffMs, this.#renewalMs / 2, this.#failures++);
+    return sleep(facilities, jittered(pauseMs, facilities.random()), this.#stopping.signal);
   }
 
   #idle(delayMs: number): Promise<void> {

@@ -1,3 +1,4 @@
+import { jittered } from '../../../base/backoff.ts';
 import type { Facilities } from '../../../client/calls/facilities.ts';
 import { nodeHeartbeatSeconds } from '../../../model/nodes/node-times.ts';
 import type { HeartbeatTarget } from '../../../model/records.ts';
@@ -68,6 +69,6 @@ export class FormerNode {
       this.instances = this.instances.filter((each) => each !== instance);
       this.#onChange();
     }
-    this.#removeIn(retryMs * (0.5 + this.#facilities.random() / 2));
+    this.#removeIn(jittered(retryMs, this.#facilities.random()));
   }
 }
