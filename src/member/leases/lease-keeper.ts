@@ -244,8 +244,6 @@ function fateOf(
   leaseId: number,
   due: Deadline,
 ): Fate | 'removed' {
-  const lease = state.bareLeases.get(leaseId);
-  if (lease?.kind === 'session') silence.noteSession(lease.session, state, nowMs);
   const instance = state.catalog.entryOfLease(leaseId)?.instance;
   return instance && due.to === 'unhealthy' ? silence.fateOf(instance, due.atLeaseMs, state, nowMs) : due.to;
 }

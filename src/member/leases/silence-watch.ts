@@ -1,4 +1,3 @@
-import type { Session } from '../../model/keys/sessions.ts';
 import type { Command, Instance } from '../../model/machine.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
@@ -34,8 +33,8 @@ export class SilenceWatch {
   #firstSilent: ReadonlySet<string> = new Set();
   #countedMs = Number.NEGATIVE_INFINITY;
   #counting: Generator<void, void> | null = null;
-  /** For each node, when it was last seen with a lock whose session a silence ends. */
-  readonly #lockedMs = new Map<string, number>();
+  /** The nodes that had a lock at the latest census, with a session that a silence ends. */
+  #holders: ReadonlySet<string> = new Set();
 
   constructor(graceMs: number, propose: (command: Command) => void) {
     this.#graceMs = graceMs;
@@ -47,19 +46,6 @@ export class SilenceWatch {
     else if (state.massSilence?.lasts) this.#count(state, nowMs);
   }
 
-  /** Call this before a session expires, because the state does not remember that it had a lock. */
-  noteSession({ id, node, lifeMs, checks }: Session, state: RegistryState, nowMs: number): void {
-    const [key] = state.keys.heldBy(id);
-    if (key === undefined || (lifeMs === null && checks.length === 0)) return;
-    // The map stays in the order of time, so that its old entries come first.
-    this.#lockedMs.delete(node.toLowerCase());
-    this.#lockedMs.set(node.toLowerCase(), nowMs);
-    for (const [name, atMs] of this.#lockedMs) {
-      if (nowMs - atMs < givingUpMs) break;
-      this.#lockedMs.delete(name);
-    }
-  }
-
   /** @param dueMs when the `unhealthy_after` of the instance passed */
   fateOf(instance: Instance, dueMs: number, state: RegistryState, nowMs: number): Fate {
     if (state.position.featureLevel < massSilenceLevel) return 'unhealthy';
@@ -68,9 +54,10 @@ export class SilenceWatch {
     const graceMs = silence?.lasts ? silence.graceMs : this.#graceMs;
     if (!isTakenAsUp(instance) || nowMs >= dueMs + graceMs) return 'unhealthy';
     const hasGrace = silence !== null && nowMs < endOfGrace(silence, instance);
-    if (hasGrace && isSpared(instance)) return 'kept';
+    const mayBeFormerPrimary = this.#mayBeFormerPrimary(instance, state);
+    if (hasGrace && isSpared(instance) && !mayBeFormerPrimary) return 'kept';
     if (this.#countedMs + censusLastsMs < dueMs) return 'undecided';
-    if (this.#mayBeFormerPrimary(instance)) return 'unhealthy';
+    if (mayBeFormerPrimary) return 'unhealthy';
     // The beginning of the silence is on its way through the log.
     if (!silence?.lasts && isMassSilence(this.#census)) return 'undecided';
     return hasGrace && this.#isPartOf(silence, instance) ? 'presumed' : 'unhealthy';
@@ -83,10 +70,11 @@ export class SilenceWatch {
     return leaseRenewedAtMs <= fromLeaseMs && (host === undefined || this.#firstSilent.has(host));
   }
 
-  #mayBeFormerPrimary({ registration, leaseRenewedAtMs }: Instance): boolean {
-    return [nodeNameOf(registration), registration.compat?.consul.agent, hostOf(registration)].some(
-      (name) => name !== undefined && (this.#lockedMs.get(name.toLowerCase()) ?? -1) >= leaseRenewedAtMs,
-    );
+  #mayBeFormerPrimary(instance: Instance, { sessions }: RegistryState): boolean {
+    const { registration } = instance;
+    return [nodeNameOf(registration), registration.compat?.consul.agent, hostOf(registration)]
+      .flatMap((name) => name?.toLowerCase() ?? [])
+      .some((node) => this.#holders.has(node) || sessions.lostLocks.isLostSince(node, instance));
   }
 
   #count(state: RegistryState, nowMs: number): void {
@@ -102,10 +90,12 @@ export class SilenceWatch {
   *#takingCensus(state: RegistryState, nowMs: number): Generator<void, void> {
     const isNeeded = state.massSilence?.lasts || (yield* suspectingSilence(state, nowMs));
     const census = isNeeded ? yield* countingHosts(state, nowMs) : { silent: new Set<string>(), heard: 0 };
-    for (const [count, session] of (isNeeded ? state.sessions.all() : []).entries()) {
+    const holders = new Set<string>();
+    for (const [count, { id, node, lifeMs, checks }] of (isNeeded ? state.sessions.all() : []).entries()) {
       if (count % 2_000 === 1_999) yield;
-      this.noteSession(session, state, nowMs);
+      if ((lifeMs !== null || checks.length > 0) && state.sessions.holdsLock(id)) holders.add(node.toLowerCase());
     }
+    this.#holders = holders;
     this.#census = census;
     this.#countedMs = nowMs;
     this.#record(census, state, nowMs);

@@ -5,6 +5,7 @@ import type { LockKey } from '../../model/locks/locks.ts';
 /** The counters and clocks of the state machine that leases use. */
 export interface Counters {
   nextLeaseId: number;
+  readonly featureLevel: number;
   readonly entryIndex: number;
   readonly wallMs: number;
   readonly leaseMs: number;

@@ -20,12 +20,15 @@ import { isUnchecked } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { isExcused } from '../check-states.ts';
 import type { KeyStore } from '../keys/key-store.ts';
+import { massSilenceLevel } from '../levels.ts';
 import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
+import { LostLocks } from './lost-locks.ts';
 
 const textOfInstance = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 
 /** Consul's sessions. They take their indexes from the key store, as they share one counter with the keys in Consul. */
 export class SessionTable {
+  readonly lostLocks = new LostLocks();
   readonly #leases: BareLeases;
   readonly #counters: Counters;
   readonly #keys: KeyStore;
@@ -58,6 +61,11 @@ export class SessionTable {
   find(id: string): SessionLease | undefined {
     const lease = this.#leases.get(this.#leaseIds.get(id) ?? 0);
     return lease?.kind === 'session' ? lease : undefined;
+  }
+
+  holdsLock(id: string): boolean {
+    const [key] = this.#keys.heldBy(id);
+    return key !== undefined;
   }
 
   /** Returns the sessions with the oldest first. Later entries do not change the list. */
@@ -105,6 +113,9 @@ export class SessionTable {
       if (ids?.delete(id) && ids.size === 0) this.#byInstance.delete(text);
     }
     this.#announce(id);
+    const { featureLevel, leaseMs: atLeaseMs, wallMs: atWallMs } = this.#counters;
+    if (featureLevel >= massSilenceLevel && this.holdsLock(id))
+      this.lostLocks.add({ node: session.node.toLowerCase(), atLeaseMs, atWallMs });
     const delayMs = Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
     const delayedUntilMs = delayMs > 0 ? this.#counters.leaseMs + delayMs : null;
     yield* this.#keys.freeing(id, behavior, delayedUntilMs, (key) => this.#leases.changes.push({ type: 'key', key }));
@@ -150,4 +161,6 @@ export class SessionTable {
   }
 }
 
-export type ReadonlySessionTable = Pick<SessionTable, 'used' | 'index' | 'find' | 'all'>;
+export type ReadonlySessionTable = Pick<SessionTable, 'used' | 'index' | 'find' | 'all' | 'holdsLock'> & {
+  readonly lostLocks: Omit<LostLocks, 'add'>;
+};

@@ -176,3 +176,25 @@ describe.each([0, 600])('with a grace of %i s', (grace) => {
     expect(hosts.states('db')).toEqual(grace ? { unhealthy: 3, 'presumed up': 3 } : { unhealthy: 6 });
   });
 });
+
+describe.each([false, true])('under a leader that is elected just after a lock ended (cold start: %s)', (isCold) => {
+  test.each([
+    ['a silent node gets no traffic', [], { unhealthy: 1, 'presumed up': 5 }],
+    ['a node that was heard afterwards keeps its traffic', upTo(6), { 'presumed up': 6 }],
+  ])('%s', (_, heard, states) => {
+    const hosts = new Hosts(600);
+    for (const host of upTo(6)) hosts.addAgent(host);
+    const session = sessionRequest('primary', { node: 'Node-0', lifeMs: 10_000, checks: [] });
+    hosts.append({ type: 'create-session', session, maxBytes: 1e6 });
+    hosts.append({
+      type: 'transact-keys',
+      operations: [lockStep('primary', 'primary')],
+      quota: { keys: 9, bytes: 1e6 },
+    });
+    hosts.hear(heard, 12);
+    expect(hosts.state.bareLeases.size).toBe(0);
+    hosts.lead(isCold);
+    hosts.hear([], 90);
+    expect(hosts.states('db')).toEqual(states);
+  });
+});

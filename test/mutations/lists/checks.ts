@@ -50,7 +50,7 @@ export const checkMutations: readonly Mutation[] = [
     problem: null,
     title: 'A former primary keeps its traffic in a mass silence',
     file: 'src/member/leases/silence-watch.ts',
-    search: 'if (this.#mayBeFormerPrimary(instance))',
+    search: 'if (mayBeFormerPrimary)',
     replacement: 'if (dueMs < 0)',
     caughtBy: [{ test: 'test/member/leases/mass-silence.test.ts' }],
   },
