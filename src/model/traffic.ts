@@ -5,6 +5,7 @@
 
 import type { CheckState, CheckStatus } from './checks/checks.ts';
 import type { Instance } from './machine.ts';
+import { isEngineSilent } from './nodes/engine-check.ts';
 import type { InstanceRecord, Presumption } from './records.ts';
 
 /** An interface returns the instances with the lowest number that a service has. So 2 is a fallback for 1, and 3 for both. */
@@ -35,7 +36,7 @@ export type TrafficInterface = keyof TrafficRow;
  * - `warning`: the instance is `up`, and one of its checks has a warning, or its source reports one.
  *   It also applies while such an instance is presumed after a restart of the cluster.
  * - `presumed`: the instance was `up` until a restart of the cluster made it `unknown`, and its next heartbeat or result is
- *   not overdue yet. The grace of a mass silence has the same effect.
+ *   not overdue yet. The grace of a mass silence and a silent container engine have the same effect.
  * - `unknown`: the instance was observed before, but nothing shows that it still runs.
  * - `unchecked`: the instance is `unknown`, because one of its checks has never had a result.
  * - `unhealthy`: the instance has this status, or is presumed to be unhealthy after a restart of the cluster.
@@ -125,7 +126,7 @@ export function conditionOf(instance: Instance): Condition {
   const drain = !maintenance?.draining ? null : isInMaintenance(instance) ? 'maintenance' : 'draining';
   if (isTakenAsUp(instance)) {
     const hasWarning = checks ? checks.some(isWarning) : instance.registration.reported?.warning;
-    return { health: runningState(presumed, hasWarning), drain };
+    return { health: runningState(presumed, hasWarning, checks), drain };
   }
   if (status === 'unknown' && !presumed && checks?.some((check) => isUnchecked(check, instance)))
     return { health: 'unchecked', drain };
@@ -142,9 +143,15 @@ export function isServing(instance: Instance | InstanceRecord | null | undefined
   return !!instance && standingOf(instance).serves;
 }
 
-function runningState(presumed: Presumption | undefined, hasWarning: boolean | undefined): HealthState {
+type CheckResult = Pick<CheckState, 'status' | 'output'>;
+
+function runningState(
+  presumed: Presumption | undefined,
+  hasWarning: boolean | undefined,
+  checks: readonly CheckResult[] | undefined,
+): HealthState {
   if (hasWarning || presumed === 'warning') return 'warning';
-  return presumed ? 'presumed' : 'up';
+  return presumed || checks?.some(isEngineSilent) ? 'presumed' : 'up';
 }
 
 /** Returns whether an instance drains because of Consul's maintenance mode. Only such a drain has a `reason`. */
@@ -152,8 +159,8 @@ export function isInMaintenance({ maintenance }: Instance): boolean {
   return maintenance?.reason !== undefined;
 }
 
-function isWarning({ status }: Pick<CheckState, 'status'>): boolean {
-  return status === 'warning';
+function isWarning(check: CheckResult): boolean {
+  return check.status === 'warning' && !isEngineSilent(check);
 }
 
 /** Returns whether a check has never had a result, or none since it was critical before a restart of the cluster. */
@@ -166,7 +173,7 @@ export function isUnchecked({ status, sinceMs }: CheckState, { registeredAtMs, p
 export function conditionOfRecord(record: InstanceRecord): Condition {
   const { status, presumed, draining, maintenance, warning, checks, registered_at } = record;
   const drain = !draining ? null : maintenance ? 'maintenance' : 'draining';
-  if (isTakenAsUp(record)) return { health: runningState(presumed, warning || checks?.some(isWarning)), drain };
+  if (isTakenAsUp(record)) return { health: runningState(presumed, warning || checks?.some(isWarning), checks), drain };
   const isNew = checks?.some((check) => check.status === 'unknown' && check.since <= registered_at);
   if (status === 'unknown' && presumed === undefined && isNew) return { health: 'unchecked', drain };
   return { health: status === 'unknown' && presumed !== 'unhealthy' ? status : 'unhealthy', drain };

@@ -8,6 +8,7 @@
 import type { CheckState } from '../model/checks/checks.ts';
 import { heartbeatsMissing } from '../model/checks/checks.ts';
 import type { Instance } from '../model/machine.ts';
+import { isEngineSilent } from '../model/nodes/engine-check.ts';
 import type { Presumption } from '../model/records.ts';
 import { conditionOf, isUnchecked } from '../model/traffic.ts';
 import { isExcused } from './check-states.ts';
@@ -18,6 +19,8 @@ import { isExcused } from './check-states.ts';
  */
 export function presumptionOf(instance: Instance, coversChecks = false): Presumption | undefined {
   const { health } = conditionOf(instance);
+  // Members of earlier levels take a silent container engine for an ordinary warning.
+  if (!coversChecks && health === 'presumed' && instance.checks?.some(isEngineSilent)) return 'warning';
   if (health === 'up' || health === 'presumed') return 'up';
   return health === 'warning' || (health === 'unhealthy' && (coversChecks || !instance.checks)) ? health : undefined;
 }

@@ -1,6 +1,7 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { endpointText } from '../../model/endpoints.ts';
+import { engineCheckIdOf, engineSilent } from '../../model/nodes/engine-check.ts';
 import { maxCauseCharacters, type RefusedService } from '../../model/nodes/refused-services.ts';
 import type { Probe, Result } from '../services/check-runner.ts';
 import { isEngineCheck, type OwnedService, readCheck, readService } from '../services/definitions.ts';
@@ -20,9 +21,6 @@ const maxShownProblems = 5;
 
 /** The key of the engine's own problem. The other keys are the ids of containers. */
 const engineKey = '';
-
-/** With a warning, an instance stays in DNS, but does not count towards a minimum. */
-const unconfirmed: Result = { status: 'warning', output: 'The engine does not say whether the container runs' };
 
 const unreachable: Result = {
   status: 'critical',
@@ -123,7 +121,7 @@ export class ContainerServices {
     const { inventory, node } = this.#host;
     const probing = inventory.checks.filter(isEngineCheck).map(async (check) => {
       const service = inventory.service(check.serviceId);
-      const isDoubted = () => [unconfirmed.output, unreachable.output].includes(this.#host.resultOf(check).output);
+      const isDoubted = () => [engineSilent.output, unreachable.output].includes(this.#host.resultOf(check).output);
       if (!service?.usesTcp || (service.address || node.address) !== node.address || !isDoubted()) return;
       const options = {
         ...check.options,
@@ -133,7 +131,7 @@ export class ContainerServices {
       } as const;
       const result = await probe({ ...check, kind: 'tcp', options }, signal);
       if (result && !signal.aborted && isDoubted())
-        this.#report(service, result.status === 'critical' ? unreachable : unconfirmed);
+        this.#report(service, result.status === 'critical' ? unreachable : engineSilent);
     });
     await Promise.all(probing);
   }
@@ -194,7 +192,7 @@ export class ContainerServices {
   #doubt(service: OwnedService): void {
     const own = this.#host.inventory.checksFor(service.id).filter(({ serviceId }) => serviceId !== '');
     if (own.every((check) => isEngineCheck(check) && this.#host.resultOf(check).status === 'passing'))
-      this.#report(service, unconfirmed);
+      this.#report(service, engineSilent);
   }
 
   #beginProblem(key: string, name: string, text: string): void {
@@ -236,7 +234,7 @@ function withPlanned(inventory: Inventory, container: string, { id, body, usesTc
   }
   const origin = { isFromFile: false, container };
   const { service, checks } = readService(body, origin);
-  const ofEngine = { ID: `container:${id}`, Name: 'Container', ServiceID: id, TTL: `${compareSeconds}s` };
+  const ofEngine = { ID: engineCheckIdOf(id), Name: 'Container', ServiceID: id, TTL: `${compareSeconds}s` };
   return inventory.withService(
     { service: { ...service, usesTcp, needs }, checks: [readCheck(ofEngine, origin), ...checks] },
     false,

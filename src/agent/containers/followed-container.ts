@@ -36,6 +36,7 @@ interface Run {
   /** An event has shown the start, but no inspection has shown the container running. */
   isUnseen?: boolean;
   askedToStopAtMs?: number;
+  signalledAtMs?: number;
   lackedMemoryAtMs?: number;
   exitCode?: number | undefined;
   /** The container stays unregistered while it shuts down. */
@@ -70,6 +71,7 @@ export class FollowedContainer {
     const nowMs = this.#parts.facilities.monotonicMs();
     const signal = Actor?.Attributes?.signal;
     if (action === 'kill' && signal && signalName(signal) === this.#stopSignal) this.#beginStop(nowMs);
+    else if (action === 'kill') this.#run.signalledAtMs = nowMs;
     else if (action === 'oom') this.#run.lackedMemoryAtMs = nowMs;
     else if (action === 'stop') this.#run.askedToStopAtMs = nowMs;
     else if (action === 'die' || action === 'died') this.#die(exitCodeIn(event));
@@ -157,13 +159,14 @@ export class FollowedContainer {
   }
 
   #reason(state?: ContainerState): string {
-    const { exitCode, askedToStopAtMs, lackedMemoryAtMs } = this.#run;
+    const { exitCode, askedToStopAtMs, signalledAtMs, lackedMemoryAtMs } = this.#run;
     const isWithin = (atMs: number | undefined, durationMs: number) =>
       atMs !== undefined && this.#parts.facilities.monotonicMs() - atMs < durationMs;
     const wasAskedToStop = isWithin(askedToStopAtMs, this.#stopMs);
+    const wasSignalled = isWithin(signalledAtMs, killingMs);
     const lackedMemory = isWithin(lackedMemoryAtMs, memoryMs);
     const hidesStops = this.#parts.hidesStops();
-    return reasonOfEnd({ exitCode, hidesStops, wasAskedToStop, lackedMemory }, state, this.#stopSignal);
+    return reasonOfEnd({ exitCode, hidesStops, wasAskedToStop, wasSignalled, lackedMemory }, state, this.#stopSignal);
   }
 
   #after(delayMs: number, callback: () => void): void {

@@ -2,6 +2,7 @@
 
 import { constants } from 'node:os';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
+import { containerStarting } from '../../model/nodes/engine-check.ts';
 import type { Result } from '../services/check-runner.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
 
@@ -11,11 +12,12 @@ const signals: Readonly<Record<string, number>> = { ...constants.signals };
 const signalBase = 128;
 export const killedCode = 137;
 
-/** These reasons are for an end whose cause nobody knows. The members treat them like a user's own words. */
+/** These reasons show neither a crash nor a requested stop. */
 export const plainReasons = {
-  gone: 'the container no longer runs',
-  changed: 'the container no longer defines this service',
-  disabled: 'the agent was started without --containers',
+  gone: writeReason({ kind: 'container-gone' }),
+  killedOrStopped: writeReason({ kind: 'container-killed-or-stopped' }),
+  changed: writeReason({ kind: 'container-changed' }),
+  disabled: writeReason({ kind: 'containers-disabled' }),
 } as const;
 
 /** What the events have shown about one run of a container. */
@@ -24,6 +26,8 @@ export interface Witnessed {
   /** Whether the engine stops containers without announcing it. */
   readonly hidesStops: boolean;
   readonly wasAskedToStop: boolean;
+  /** Whether somebody has just sent a signal with the command `kill`. Podman does not say which signal. */
+  readonly wasSignalled: boolean;
   readonly lackedMemory: boolean;
 }
 
@@ -33,7 +37,7 @@ export function isAlive({ Running, Paused, Restarting }: ContainerState): boolea
 
 export function resultOf({ Paused, Health }: ContainerState): Result {
   if (Paused) return { status: 'critical', output: 'The container is paused' };
-  if (Health?.Status === 'starting') return { status: 'critical', output: 'The container is starting' };
+  if (Health?.Status === 'starting') return containerStarting;
   if (Health?.Status !== 'unhealthy') return { status: 'passing', output: 'The container is running' };
   const output = Health.Log?.at(-1)?.Output?.trim();
   return { status: 'critical', output: `The container is unhealthy${output ? `: ${output}` : ''}` };
@@ -69,7 +73,7 @@ export function exitCodeIn({ Actor }: EngineEvent): number | undefined {
  * @param state the state after the end, unless the container is gone or runs again
  */
 export function reasonOfEnd(witnessed: Witnessed, state: ContainerState | undefined, stopSignal: string): string {
-  const { exitCode, hidesStops, wasAskedToStop, lackedMemory } = witnessed;
+  const { exitCode, hidesStops, wasAskedToStop, wasSignalled, lackedMemory } = witnessed;
   const code = exitCode ?? state?.ExitCode;
   const stopped = writeReason({ kind: 'stopped', signal: stopSignal });
   if (state?.Status === 'stopping' || code === signalBase + (signals[stopSignal] ?? Number.NaN)) return stopped;
@@ -78,7 +82,7 @@ export function reasonOfEnd(witnessed: Witnessed, state: ContainerState | undefi
     return writeReason({ kind: 'out-of-memory' });
   if (wasAskedToStop && (!code || code === killedCode || hidesStops)) return stopped;
   if (code === undefined) return plainReasons.gone;
-  // A stop that runs into its timeout ends with SIGKILL, so with Podman this code proves no crash.
-  if (code === killedCode && hidesStops) return writeReason({ kind: 'stopped', signal: 'SIGKILL' });
+  // A stop that runs into its timeout ends with SIGKILL, so with Podman this code alone proves no crash.
+  if (code === killedCode && hidesStops && !wasSignalled) return plainReasons.killedOrStopped;
   return writeReason({ kind: 'exit', code: String(code) });
 }

@@ -6,6 +6,7 @@ import { type IndexOrigin, indexOfRevision } from '../../model/consul/indexes.ts
 import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
+import { isEngineSilent } from '../../model/nodes/engine-check.ts';
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import { isHosted, ownerOf } from '../../model/owners.ts';
 import type { Elections } from '../../model/selector/selector.ts';
@@ -165,6 +166,7 @@ function statusOfCheck(state: CheckState | undefined, instance: Instance): strin
   if (state?.status === 'unknown' && instance.presumed && isTakenAsUp(instance))
     return traffic[conditionOf(instance).health].consul;
   if (!state || isUnchecked(state, instance)) return traffic.unchecked.consul;
+  if (isEngineSilent(state)) return traffic.presumed.consul;
   return state.status === 'unknown' ? traffic.unknown.consul : state.status;
 }
 

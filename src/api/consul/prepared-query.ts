@@ -6,6 +6,7 @@
 import { longStep, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
 import { scopeOfService } from '../../model/consul/members-alias.ts';
+import { hasNoAddress } from '../../model/consul/meta.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';
 import { nearestDatacenter } from '../../model/regions/datacenters.ts';
@@ -83,7 +84,7 @@ function nodesView(query: Query, datacenter: string): ListingView<Built<readonly
       const matches = matcherOf(selector, { elections, defaultEnvironment });
       const fits = (instance: Instance) => {
         const entry = matches(instance) ? entryOf(instance, datacenter, origin, null) : null;
-        if (!entry || !hasNames(entry, { name })) return null;
+        if (!entry || !hasNames(entry, { name }) || hasNoAddress(entry.service.meta)) return null;
         return allChecksOf(entry).some(({ Status }) => Status === 'critical') ? null : entry;
       };
       const nearest = yield* findingNearest(instances, fits);

@@ -7,6 +7,7 @@ import {
 } from '../../model/consul/agent-api.ts';
 import { parseFilter, type Shape } from '../../model/consul/filter.ts';
 import type { IndexOrigin } from '../../model/consul/indexes.ts';
+import { hasNoAddress } from '../../model/consul/meta.ts';
 import { nodeOf, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { standsForNodes } from '../../model/nodes/nodes.ts';
@@ -67,6 +68,8 @@ export interface Form<T = unknown> {
   readonly isOfAgent?: true;
   /** Whether the form also gets the entries that stand for nodes. Those come before all services. */
   readonly listsNodes?: true;
+  /** Callers connect to what the form lists, so it omits a service without an address. */
+  readonly isForCallers?: true;
   /** See `ServiceScope.hidesStatus`. */
   readonly hidesStatus?: true;
   /** @param first is the first entry of the same node. Only that entry lists the node, so that a response has it once. */
@@ -103,6 +106,7 @@ const form = <T>(definition: Form<T>): Form<T> => definition;
 export const forms = {
   health: form({
     name: 'health',
+    isForCallers: true,
     shape: { Node: node, Service: service, Checks: [check] },
     elementsOf: (entry, { isPassing }) =>
       [toHealthEntry(entry)].filter(({ Checks }) => !isPassing || Checks.every(({ Status }) => Status === 'passing')),
@@ -121,6 +125,7 @@ export const forms = {
   }),
   catalog: form({
     name: 'catalog',
+    isForCallers: true,
     hidesStatus: true,
     shape: catalogEntry,
     elementsOf: (entry) => [toCatalogEntry(entry)],
@@ -133,6 +138,7 @@ export const forms = {
   }),
   names: form({
     name: 'names',
+    isForCallers: true,
     shape: catalogEntry,
     // This runs for every instance of the cluster, so the full entry is built only if a filter needs it.
     elementsOf: (entry, { filter }) => [
@@ -244,8 +250,11 @@ function* encoding<T>(
   const regions = new Set<string>();
   const elections = electionsAmong(instances);
   const matches = matcherOf(selectorOfTags(selection.tags ?? []), { elections, defaultEnvironment });
+  const isOmitted = ({ registration: { compat } }: Instance) =>
+    compat &&
+    ((selection.isForHostAgent && compat.consul.external) || (form.isForCallers && hasNoAddress(compat.consul.meta)));
   const entryIfMatching = (instance: Instance) =>
-    matches(instance) && !(selection.isForHostAgent && instance.registration.compat?.consul.external)
+    matches(instance) && !isOmitted(instance)
       ? (entryOf(instance, selection.datacenter, origin, form.isOfAgent ? null : elections) ??
         (form.listsNodes ? nodeEntryOf(instance, selection.datacenter, origin) : null))
       : null;

@@ -35,6 +35,12 @@ interface Fields {
   'out-of-memory': object;
   /** The process was asked to end. */
   stopped: { signal: string };
+  /** The container was removed before its agent could learn how it had ended. */
+  'container-gone': object;
+  /** SIGKILL ended a container whose engine does not announce every stop. */
+  'container-killed-or-stopped': object;
+  'container-changed': object;
+  'containers-disabled': object;
   'no-heartbeat': object;
   'mass-silence': object;
   'agent-silent': { node: string };
@@ -103,6 +109,10 @@ const wordings: { readonly [K in ReasonKind]: Wording<K> } = {
   exception: worded(({ name }) => `exception ${name}`, /^exception (?<name>\S+)$/),
   'out-of-memory': fixed('out of memory'),
   stopped: worded(({ signal }) => `stopped by ${signal}`, /^stopped by (?<signal>SIG[A-Z0-9]+)$/),
+  'container-gone': fixed('the container no longer runs'),
+  'container-killed-or-stopped': fixed('the container was killed, or its stop timed out'),
+  'container-changed': fixed('the container no longer defines this service'),
+  'containers-disabled': fixed('the agent was started without --containers'),
   'no-heartbeat': fixed('no heartbeat'),
   'mass-silence': fixed('most hosts fell silent together'),
   'agent-silent': worded(({ node }) => silenceText(node), /^the agent of (?<node>.+) stopped sending heartbeats$/),

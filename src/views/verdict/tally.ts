@@ -136,7 +136,8 @@ function count(instance: Instance, tally: Tally): void {
   const { name, id, metadata } = registration;
   const { serves, countsTowardsMinimum, hasFailed } = standingOf(instance);
   tally.minUp = Math.max(tally.minUp, minUpOf(metadata) ?? 0);
-  if (countsTowardsMinimum || (serves && conditionOf(instance).health === 'presumed')) tally.counting++;
+  if (countsTowardsMinimum || (serves && instance.presumed && conditionOf(instance).health === 'presumed'))
+    tally.counting++;
   if (instance.leaderToken !== undefined) tally.hasLeader = true;
   if (serves && registration.candidate)
     tally.candidateSinceMs = Math.min(tally.candidateSinceMs, instance.registeredAtMs);

@@ -3,8 +3,10 @@ import { readReason } from '../../model/causes/recorded-reasons.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
+import { containerStarting, engineCheckIdOf } from '../../model/nodes/engine-check.ts';
 import { instanceLabel, statedVersion } from '../../model/nodes/instance-names.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
+import { isHosted } from '../../model/owners.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { failingCheckOf, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
@@ -65,6 +67,11 @@ export function clauseOf({ kind, instance, event }: Loss): string {
       return `${subject} ${crashText(event?.reason)}`;
     case 'check': {
       const { id = '', type, target, output } = failingCheckOf(instance) ?? {};
+      if (id === engineCheckIdOf(instance.registration.compat?.consul.id ?? '')) {
+        if (output === containerStarting.output) return `the container of ${subject} was still starting`;
+        // A registration has only the status of a check, and its output follows with the next write.
+        if (!output) return `the container of ${subject} had not been reported as ready yet`;
+      }
       if (nodeNameOf(instance.registration) !== undefined) {
         const result = output ? ` with ${quoted(output)}` : '';
         return `the check ${shortLine(id, maxQuotedCharacters)} of ${subject} failed${result}`;
@@ -111,10 +118,31 @@ export function removalClauseOf(event: RegistryEvent): string {
   }
   if (type !== 'deregistered') return `${subject} was moved to another environment${byWhom(event)}`;
   if (isCrash(event)) return `${subject} ${crashText(reason)}`;
+  const ofAgent = isHosted(instance.registration) && agentEndingText(reason);
+  if (ofAgent) return `${subject} ${ofAgent}`;
   const kind = readReason(reason)?.kind;
   if (kind === 'exit') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
   if (kind === 'stopped') return `${subject} was ${reason}, and deregistered${byWhom(event)}`;
   return `${subject} was deregistered${byWhom(event)}${withReason(reason)}`;
+}
+
+/** A host agent only reports these ends, so its address or its token would name the wrong actor. */
+function agentEndingText(reason: string | undefined): string | undefined {
+  switch (readReason(reason)?.kind) {
+    case 'exit':
+      return `ended with ${reason}`;
+    case 'stopped':
+      return `was ${reason}`;
+    case 'container-gone':
+      return 'lost its container, and the agent does not know whether it crashed or was stopped';
+    case 'container-killed-or-stopped':
+      return 'ended with exit code 137, and the engine does not say whether it was killed or a stop timed out';
+    case 'container-changed':
+    case 'containers-disabled':
+      return `was removed, since ${reason}`;
+    default:
+      return undefined;
+  }
 }
 
 function crashText(reason = ''): string {

@@ -140,6 +140,9 @@ export class Timeline {
     // An instance that moves to another environment has left this one.
     const kind = isIncluded ? kindOfChange(event) : 'stop';
     const loss = kind ? this.#lose(kind, event, isServing(before)) : this.#serve(event);
+    // As in the verdict, a repair ends a partial outage when it is ready, although its restart still keeps it drained.
+    if (loss?.kind === 'drain' && isTakenAsUp(instance) && this.#starting.has(id) && this.serving > 0)
+      this.#endWithdrawn(event);
     if (!after) this.#remove(event);
     this.#noteDowntime(event, loss);
   }
@@ -169,7 +172,11 @@ export class Timeline {
     const isNew = this.#starting.delete(id);
     const own = this.#open.get(id);
     if (own) this.#end(own, event);
-    if (isNew) for (const loss of this.#withdrawn.splice(0)) if (!loss.end) this.#end(loss, event);
+    if (isNew) this.#endWithdrawn(event);
+  }
+
+  #endWithdrawn(event: RegistryEvent): void {
+    for (const loss of this.#withdrawn.splice(0)) if (!loss.end) this.#end(loss, event);
   }
 
   /** Returns the loss that the event begins, or `undefined` if the event only continues an earlier loss. */

@@ -8,6 +8,8 @@ import { inFile, TestHost } from '../services/test-host.ts';
 import { ScriptedEngine } from './scripted-engine.ts';
 import { composed } from './served-engine.ts';
 
+const killedOrStopped = 'the container was killed, or its stop timed out';
+
 let member: Secured;
 let services = 0;
 
@@ -54,7 +56,8 @@ describe('the reason for the end of a container', () => {
     { how: 'a crash after a reload', event: 'kill', signal: '1', code: 1, reason: 'exit code 1' },
     { how: 'the event oom', event: 'oom', code: 137, reason: 'out of memory' },
     { how: 'the flag OOMKilled', state: { OOMKilled: true }, code: 137, reason: 'out of memory' },
-    { how: "Podman's timeout", details: { containerExitCode: '137' }, code: 137, reason: 'stopped by SIGKILL' },
+    { how: "Podman's timeout", details: { containerExitCode: '137' }, code: 137, reason: killedOrStopped },
+    { how: "Podman's kill", event: 'kill', details: { containerExitCode: '137' }, code: 137, reason: 'exit code 137' },
   ])('is "$reason" after $how', async ({ event, signal = '', code, state, details, reason }) => {
     const { host, engine, name, reasons } = await running();
     if (event) engine.emit(name, event, { signal });
@@ -147,7 +150,7 @@ describe('the reason for the end of a container', () => {
 
   test.each([
     ['Docker', {}, 'exit code 137'],
-    ['Podman', { containerExitCode: '0' }, 'stopped by SIGKILL'],
+    ['Podman', { containerExitCode: '0' }, killedOrStopped],
   ])('is found by the next list if an event of %s is lost', async (_, details, reason) => {
     const { host, engine, name, reasons } = await running();
     engine.emit('other', 'create', details);
@@ -156,6 +159,51 @@ describe('the reason for the end of a container', () => {
     await host.pass(10);
     expect(await reasons()).toEqual([reason]);
   });
+});
+
+describe('why says only what is known about a container that', () => {
+  test.each<[string, (engine: ScriptedEngine, name: string) => unknown, RegExp]>([
+    ['was stopped', (engine, name) => engine.die(name, 143), /was stopped by SIGTERM\./],
+    ['has finished', (engine, name) => engine.die(name, 0), /ended with exit code 0\./],
+    ['was removed unseen', (engine) => engine.containers.clear(), /does not know whether it crashed or was stopped/],
+    [
+      'Podman has ended',
+      (engine, name) => engine.die(name, 137, {}, { containerExitCode: '137' }),
+      /whether it was killed or a stop timed out/,
+    ],
+    [
+      'is starting',
+      (engine, name) => engine.start(name, {}, { Health: { Status: 'starting' } }),
+      /still starting|ready yet/,
+    ],
+  ])('%s', async (_, act, words) => {
+    const { host, engine, name, read } = await running();
+    act(engine, name);
+    await host.pass(10);
+    const { summary } = await read(`why/${name}`);
+    expect(summary).toMatch(words);
+    expect(summary).not.toMatch(/deregistered|failed/);
+  });
+});
+
+test("Consul's API gives callers no container without a published port", async () => {
+  const { host, name, read, changes } = await running({ 'manifest.port': '81' });
+  for (const path of [`health/service/${name}`, `catalog/service/${name}`]) expect(await read(path)).toEqual([]);
+  expect(await read('catalog/services')).not.toHaveProperty(name);
+  expect((await read(`query/${name}/execute`)).Nodes).toEqual([]);
+  expect([await host.listed(), (await changes())[0]?.record.status]).toEqual([[name], 'up']);
+});
+
+test('a container whose engine is silent does not count towards a minimum', async () => {
+  const labels = { 'manifest.service': 'doubted', 'manifest.min_up': '1' };
+  await running(labels);
+  const sound = (await member.member.registry.list({})).value.instances.find(({ name }) => name === 'doubted');
+  const { host, engine, read } = await running(labels);
+  engine.beforeResponse = () => Promise.reject(new Error('refused'));
+  await host.pass(15);
+  expect(await read('health/service/doubted?passing')).toHaveLength(2);
+  const path = `/v1/services/doubted/${sound?.id}/maintenance`;
+  expect((await member.ask(adminToken, 'PATCH', path, { draining: true })).status).toBe(409);
 });
 
 test('a container leaves at its stop signal, and returns if it keeps running', async () => {
@@ -252,13 +300,13 @@ test.each([
   ['fails', () => Promise.reject(new Error('refused'))],
   ['hangs', () => new Promise(() => {})],
 ])(
-  'an engine that %s is reported, and its containers stay with a warning while their port is open',
+  'an engine that %s is reported, and its containers keep their traffic while their port is open',
   async (_, failure) => {
     const { host, engine, port, check, problem } = await running();
     engine.beforeResponse = failure;
     await host.pass(15);
     expect([(await check()).Status, await problem()]).toEqual([
-      'warning',
+      'passing',
       expect.stringContaining('engine does not respond'),
     ]);
     port.isOpen = false;

@@ -53,7 +53,7 @@ export const steps: readonly Step[] = [
     ...dbDown(/exit code 7/),
   },
   { ...start('start after the crash'), why: upAgain },
-  { title: 'kill', act: (engine) => engine.docker('kill', db), ...dbDown(/exit code 137|SIGKILL/) },
+  { title: 'kill', act: (engine) => engine.docker('kill', db), ...dbDown(/crashed with exit code 137/) },
   { ...start('start after the kill'), why: upAgain },
   { title: 'recreate', act: (engine) => up(engine, 2, '--force-recreate'), ...allUp, why: upAgain },
 ];

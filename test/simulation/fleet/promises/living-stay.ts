@@ -34,10 +34,10 @@ export class LivingStay {
     this.#had = [];
   }
 
-  /** Whether nothing has happened to the place, other than a cut that the caller has shared. */
+  /** Whether nothing has happened to the place, other than a silence of its engine, or a cut that the caller has shared. */
   #isOwed(place: Place): boolean {
     const { truth } = this.#fleet;
-    if (tracesAt(truth, place, truth.nowMs).some((kind) => kind !== 'cut')) return false;
+    if (tracesAt(truth, place, truth.nowMs).some((kind) => kind !== 'cut' && kind !== 'engine')) return false;
     const { cuts } = this.#caller.machine;
     return place
       .since(truth.nowMs - reconnectMs, ['cut'])
