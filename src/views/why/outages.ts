@@ -3,6 +3,7 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import { expiredMs } from '../service-past.ts';
+import { namesOf } from '../verdict/replacements.ts';
 import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
 import { findingStalled } from './stalled.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
@@ -197,10 +198,7 @@ function* describingDowntime(timeline: Timeline, position: number, isCurrent: bo
   const { downtimes } = timeline;
   const continuesAt = (at: number) => {
     const [earlier, later] = [downtimes[at - 1], downtimes[at]];
-    if (!earlier?.end || !later || !isFailureKind(later.loss.kind) || earlier.loss.kind !== later.loss.kind)
-      return false;
-    const isSameVersion = earlier.loss.instance.registration.version === later.loss.instance.registration.version;
-    return isSameVersion && earliestMsOf(later.loss) - earlier.end.atMs <= loopGapMs;
+    return earlier?.end && later && failsAgain(earlier.loss, earlier.end, later.loss);
   };
   let [from, to] = [position, position];
   for (; continuesAt(from); from--) if (slice.isOver()) yield;
@@ -248,7 +246,32 @@ function* describingPartial(
     if (loss.kind === chosen.kind) end = end && loss.end && (loss.end.revision > end.revision ? loss.end : end);
   }
   const loss = losses.find(({ kind }) => kind === chosen.kind) ?? chosen;
-  return { isPartial: true, loss, losses, begin: loss.event, end, isCurrent };
+  const failures = end ? yield* findingLoop(timeline, loss) : [];
+  const first = failures.at(-1) ?? loss;
+  const loop = first === loss ? undefined : { failures: failures.length, latest: loss };
+  const all = loop ? [first, ...losses.filter((each) => each !== loss)] : losses;
+  return { isPartial: true, loss: first, losses: all, begin: first.event, end, isCurrent, loop };
+}
+
+/** Returns the failures of one process in the crash loop that has led to a loss, with the latest first. */
+function* findingLoop({ losses }: Timeline, latest: Loss): Sliced<readonly Loss[]> {
+  const names = namesOf(latest.instance);
+  const failures = [latest];
+  for (let at = losses.lastIndexOf(latest) - 1; at >= 0; at--) {
+    if (slice.isOver()) yield;
+    const [earlier, later] = [losses[at] as Loss, failures.at(-1) as Loss];
+    if (earlier.isStart || !earlier.end || earlier.end.revision > (later.event?.revision ?? 0)) continue;
+    if (failsAgain(earlier, earlier.end, later) && namesOf(earlier.instance).some((name) => names.includes(name)))
+      failures.push(earlier);
+  }
+  return failures.length < leastLoopFailures ? [] : failures;
+}
+
+/** Returns whether the same version has failed in the same way soon after its recovery. */
+function failsAgain(earlier: Loss, recovery: RegistryEvent, later: Loss): boolean {
+  if (!isFailureKind(later.kind) || earlier.kind !== later.kind) return false;
+  const isSameVersion = earlier.instance.registration.version === later.instance.registration.version;
+  return isSameVersion && earliestMsOf(later) - recovery.atMs <= loopGapMs;
 }
 
 /** Works like `findLastIndex`, in slices. */

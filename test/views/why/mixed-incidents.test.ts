@@ -108,3 +108,18 @@ test('mentions a recent time without a leader although the service stayed up', a
   stage.newTerm(false, 25_000);
   expect((await stage.why('web')).summary).toContain('But the registry had no leader from');
 });
+
+test('gives the whole length of a repaired crash loop beside an instance that serves', async () => {
+  stage.start('web/b');
+  stage.start('web');
+  for (let round = 0; round < 4; round++) {
+    stage.wait(5);
+    stage.crash('web');
+    stage.wait(5);
+    stage.start('web');
+  }
+  stage.wait(1_200);
+  const { began_at = '', ended_at = '', summary } = await stage.why('web');
+  expect(Date.parse(ended_at) - Date.parse(began_at)).toBe(35_000);
+  expect(summary).toContain('It failed 4 times in a row');
+});
