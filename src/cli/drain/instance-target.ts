@@ -1,6 +1,6 @@
 import { sleep } from '../../client/calls/facilities.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
-import { sharesAddress } from '../../model/drains/addresses.ts';
+import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
 import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
 import { shortFailureMs } from '../../model/drains/runs.ts';
@@ -335,7 +335,7 @@ export class InstanceTarget implements RestartTarget {
   #keep(own: InstanceRecord, others: readonly InstanceRecord[]): void {
     this.#latest = own;
     this.#sharesAddress ||=
-      sharesAddress(own, others) || (!needsHeartbeats(own) && successorOf(own, others) !== undefined);
+      hasPeerAtAddress(own, others) || (!needsHeartbeats(own) && successorOf(own, others) !== undefined);
   }
 
   #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {

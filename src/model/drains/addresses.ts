@@ -2,10 +2,12 @@
 
 import { isLoopback } from '../../base/loopback.ts';
 import { owningNodeOf } from '../access/node-limits.ts';
+import { needsHeartbeats } from '../checks/checks.ts';
 import { endpointsOf, endpointText } from '../endpoints.ts';
 import type { Instance } from '../machine.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type InstanceRecord } from '../records.ts';
+import { conditionOfAny } from '../traffic.ts';
 import { environmentOf, minimumOf } from './guard.ts';
 
 /** Returns `host:port` of an instance's main interface. */
@@ -39,6 +41,19 @@ export function sharesAddress<Each extends Instance | InstanceRecord>(own: Each,
       .map(lifeOf)
       .some((each) => each.id !== id && each.site === site && each.from <= until && from <= each.until)
   );
+}
+
+/**
+ * Like `sharesAddress`, for instances that are all listed now. Nothing shows when an instance without heartbeats last ran,
+ * so it counts as running unless it drains, as it does once a successor has replaced it.
+ */
+export function hasPeerAtAddress<Each extends Instance | InstanceRecord>(own: Each, listed: readonly Each[]): boolean {
+  const { id, site } = lifeOf(own);
+  const isSilentPeer = (each: Instance | InstanceRecord): boolean => {
+    const other = 'registration' in each ? each.registration : each;
+    return other.id !== id && !needsHeartbeats(other) && !conditionOfAny(each).drain && siteOf(other) === site;
+  };
+  return sharesAddress(own, listed) || (site !== undefined && listed.some(isSilentPeer));
 }
 
 /** Where and when an instance is known to have run. The times of a record are timestamps, which sort as text. */

@@ -1,5 +1,5 @@
 import { crossingOf } from '../../model/access/environments.ts';
-import { sharesAddress } from '../../model/drains/addresses.ts';
+import { hasPeerAtAddress } from '../../model/drains/addresses.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import type { CommandRefusal, CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
 import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
@@ -60,7 +60,7 @@ export class InstanceDrains {
   #withSharing(instance: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
     if (!stored?.run || stored.run.sharesAddress) return stored;
     const entries = this.#catalog.service(instance.registration.name)?.entries() ?? [];
-    const isShared = sharesAddress(
+    const isShared = hasPeerAtAddress(
       instance,
       Array.from(entries, (each) => each.instance),
     );

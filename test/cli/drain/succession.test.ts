@@ -102,3 +102,18 @@ it.each([
   await pass(1_000);
   expect(registry.draining).toEqual([id]);
 });
+
+it('a probed peer that registers again at the same address does not end a restart', async () => {
+  const probed = { checks: [{ id: 'http', type: 'http', interval: 1, timeout: 1, status: 'passing' }] };
+  for (const id of ['b-2', 'b-1']) {
+    registry.deregister(id);
+    start(id, 1, 80, probed);
+    await pass(1_000);
+  }
+  const run = registry.start();
+  await pass(6_000);
+  for (const id of ['b-1', 'b-2']) registry.deregister(id);
+  start('b-2', 1, 80, probed);
+  await pass(10_000);
+  expect(run).toMatchObject({ commands: 1, end: null });
+});

@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import { completeChecks } from '../../../src/model/checks/check-schemas.ts';
 import { shortfallText } from '../../../src/model/drains/refusal.ts';
 import type { RestartRun } from '../../../src/model/drains/runs.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance } from '../../../src/model/machine.ts';
@@ -34,6 +35,13 @@ export class DrainDriver extends MachineDriver {
   start(id: string, host: number, leaseId?: number): Instance {
     const interfaces = { REST: `http://192.0.2.${host}:80` };
     return this.#add({ ...registration('web', id, { min_up: 2 }), interfaces }, leaseId);
+  }
+
+  /** Registers an instance that sends no heartbeats, a second after the previous command. */
+  startProbed(id: string, host: number): Instance {
+    const own = { ...registration('web', id), interfaces: { REST: `http://192.0.2.${host}:80` } };
+    this.wallMs += 1_000;
+    return this.#add({ ...own, checks: completeChecks([{ type: 'http' }], own.interfaces, own.ttl) });
   }
 
   /** Registers `web` as the agent of the node h1 does, with a check whose initial status is `passing`. */

@@ -51,6 +51,28 @@ test.each(['listed', 'deregistered'])('a %s instance keeps its drain when a peer
   expect(machine.start('web-1', 1).maintenance?.draining).toBe(true);
 });
 
+test.each([
+  ['older', 'newer'],
+  ['newer', 'older'],
+])('the %s of two probed instances at one address keeps its drain', (own, peer) => {
+  const machine = new DrainDriver();
+  for (const id of ['older', 'newer']) machine.startProbed(id, 7);
+  machine.set(own, ofRun('run'));
+  for (const id of [own, peer]) machine.deregister('web', id);
+  for (const id of [peer, own]) machine.startProbed(id, 7);
+  expect([machine.drains(own), machine.drains(peer)]).toEqual([true, false]);
+});
+
+test('a probed instance that its successor has replaced is no peer in the next restart', () => {
+  const machine = new DrainDriver();
+  machine.startProbed('life-0', 7);
+  for (const life of [1, 2]) {
+    machine.set(`life-${life - 1}`, ofRun(`run-${life}`));
+    expect(machine.startProbed(`life-${life}`, 7).maintenance?.draining).toBe(true);
+    machine.set(`life-${life}`, endOf(`run-${life}`));
+  }
+});
+
 test('a caller from another environment cannot register a removed id that has a drain', () => {
   const machine = new DrainDriver();
   machine.set('web-1', ofRun('run'));
