@@ -5,10 +5,9 @@
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
-import { clusterSecret } from '../../test/harness/cluster.ts';
+import { agentLookups, agentServices, containers, drains, externalNodes, nodes } from './host-loads.ts';
 import { dnsOverTcp, dnsOverUdp, grpcWatches, longPolls, restWatches, xdsStreams } from './socket-loads.ts';
-import { anyOf, eventually, fresh, newInstance, pathOf, send, type World } from './world.ts';
+import { anyOf, asAdmin, bearer, eventually, fresh, newInstance, pathOf, send, type World } from './world.ts';
 
 export interface Load {
   /** How many rounds begin in a second. */
@@ -43,6 +42,12 @@ export const loads: readonly Load[] = [
   { perSecond: 0.5, run: tokens },
   { perSecond: 0.1, run: sources },
   { perSecond: 0.1, run: metrics },
+  { perSecond: 0.25, run: nodes },
+  { perSecond: 0.1, run: externalNodes },
+  { perSecond: 0.25, run: drains },
+  { perSecond: 0.5, run: containers },
+  { perSecond: 0.1, run: agentServices },
+  { perSecond: 1, run: agentLookups },
 ];
 
 async function lifeOverRest(url: string, world: World): Promise<void> {
@@ -224,9 +229,6 @@ async function mcp({ member, present }: World): Promise<void> {
   assert.ok(found.includes(present.name) && !found.includes('isError'), found);
   await ask('resources/read', { uri: `manifest://services/${fresh('missing')}` });
 }
-
-const bearer = (token: string): Record<string, string> => ({ authorization: `Bearer ${token}` });
-const asAdmin = { headers: bearer(adminTokenOf(clusterSecret)) };
 
 /** Each token adds two of the audit's 10,000 changes. Writes that arrive together share the work of the log. */
 const tokensPerRound = 9;

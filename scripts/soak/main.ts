@@ -135,7 +135,7 @@ function printSettings(): void {
 
 async function soak(processes: Processes): Promise<boolean> {
   printSettings();
-  const world = new World(await processes.start());
+  const world = new World(await processes.start(), processes.engine);
   await world.open();
   const ending = new AbortController();
   const running = loads.map(async (load) => [load.run.name, await keepRunning(load, world, ending.signal)] as const);

@@ -1,12 +1,15 @@
 /** This file starts the processes of a soak, and measures them. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type Cluster, fastProgram, freePorts, startCluster } from '../../test/harness/cluster.ts';
 import { call } from '../../test/harness/rest.ts';
+import { ScriptedEngine } from '../../test/harness/scripted-engine.ts';
 import { waitFor } from '../../test/harness/wait-for.ts';
+import { serveEngine } from './engine-server.ts';
 import { mebibyte, type Sample } from './verdict.ts';
 
 /** With V8's young generation, this gives 256 MiB, the smallest supported heap. Most caches are a share of the heap. */
@@ -40,6 +43,9 @@ export interface Addresses {
   readonly gatewayXds: string;
   /** The REST address of the only member of the region `abroad`. */
   readonly abroad: string;
+  /** The HTTP address of the host agent in the region `home`. */
+  readonly agent: string;
+  readonly agentDns: string;
 }
 
 class MeasuredProcess {
@@ -95,7 +101,7 @@ const inMiB = (bytes: number): number => Math.round((100 * bytes) / mebibyte) / 
 function bytesIn(directory: string): number {
   return readdirSync(directory).reduce((bytes, name) => {
     const path = join(directory, name);
-    // The member deletes files while they are counted.
+    // The process deletes files while they are counted.
     const file = statSync(path, { throwIfNoEntry: false });
     return bytes + (file?.isDirectory() ? bytesIn(path) : (file?.size ?? 0));
   }, 0);
@@ -109,8 +115,10 @@ function seriesAt(url: string): Promise<number> {
   return waitFor(count, { timeoutMs: 20_000, everyMs: 500, what: `the metrics of ${url}` });
 }
 
-/** Two regions that copy each other, and a gateway in front of the larger one. */
+/** Two regions that copy each other, and a gateway and a host agent in front of the larger one. */
 export class Processes {
+  readonly engine = new ScriptedEngine();
+  #engineServer: Server | undefined;
   readonly #clusters: Cluster[] = [];
   readonly #all: MeasuredProcess[] = [];
 
@@ -132,7 +140,16 @@ export class Processes {
       await waitFor(hasCopy, { timeoutMs: 60_000, everyMs: 250, what: `a copy of the region ${region} at ${url}` });
     }
     const gatewayXds = `127.0.0.1:${xdsPort}`;
-    return { members: home.urls, grpc: home.grpcAddresses, dnsPorts, gateway, gatewayXds, abroad: abroad.url(0) };
+    const host = await this.#startAgent(home);
+    return {
+      ...host,
+      members: home.urls,
+      grpc: home.grpcAddresses,
+      dnsPorts,
+      gateway,
+      gatewayXds,
+      abroad: abroad.url(0),
+    };
   }
 
   async #startRegion(name: string, nodes: number, dnsPorts: readonly number[]): Promise<Cluster> {
@@ -153,12 +170,27 @@ export class Processes {
     return cluster;
   }
 
-  #run(name: string, words: readonly string[], url?: string): void {
+  async #startAgent({ directory, urls }: Cluster): Promise<Pick<Addresses, 'agent' | 'agentDns'>> {
+    const [http, dns] = await freePorts(2);
+    const socket = join(directory, 'engine.sock');
+    this.#engineServer = await serveEngine(this.engine, socket);
+    const [file, data] = [join(directory, 'agent.json'), join(directory, 'agent')];
+    writeFileSync(file, JSON.stringify({ node_name: 'host', advertise_addr: '127.0.0.7', ports: { http, dns } }));
+    const flags = ['--url', urls.join(), '--config-file', file, '--data-dir', data, '--containers', socket];
+    // The agent forwards `/v1/metrics` to a member, so its series are not counted.
+    this.#run('agent', ['agent', ...flags], undefined, data);
+    const agent = `http://127.0.0.1:${http}`;
+    const node = async (): Promise<unknown> => (await call(agent, 'GET', '/v1/catalog/node/host')).body?.Node;
+    await waitFor(node, { timeoutMs: 60_000, everyMs: 250, what: 'the node of the host agent' });
+    return { agent, agentDns: `127.0.0.1:${dns}` };
+  }
+
+  #run(name: string, words: readonly string[], url?: string, directory?: string): void {
     const child = spawn(process.execPath, [fastProgram(), ...words], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { NODE_OPTIONS },
     });
-    this.#all.push(new MeasuredProcess(name, child, url));
+    this.#all.push(new MeasuredProcess(name, child, url, directory));
   }
 
   /** The processes collect their garbage one after the other, so that the cluster keeps its majority. */
@@ -170,6 +202,7 @@ export class Processes {
 
   async stop(): Promise<void> {
     await Promise.all(this.#all.map((each) => each.stop()));
+    this.#engineServer?.close();
     for (const cluster of this.#clusters) await cluster.stop();
   }
 }

@@ -3,8 +3,11 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
+import { clusterSecret } from '../../test/harness/cluster.ts';
 import { call, type RestAnswer } from '../../test/harness/rest.ts';
+import type { ScriptedEngine } from '../../test/harness/scripted-engine.ts';
 import { waitFor } from '../../test/harness/wait-for.ts';
 import type { Addresses } from './processes.ts';
 
@@ -50,6 +53,9 @@ export function newInstance(dependency: string = fresh('missing')): Instance {
 
 export const pathOf = ({ name, id }: Pick<Instance, 'name' | 'id'>): string => `/v1/services/${name}/${id}`;
 
+export const bearer = (token: string): Record<string, string> => ({ authorization: `Bearer ${token}` });
+export const asAdmin = { headers: bearer(adminTokenOf(clusterSecret)) };
+
 interface Expectation {
   /** By default, any status from 200 to 299 is right. */
   readonly status?: number;
@@ -76,6 +82,8 @@ export async function eventually(what: string, step: () => Promise<unknown>): Pr
 
 export class World {
   readonly addresses: Addresses;
+  /** The container engine that the host agent follows. */
+  readonly engine: ScriptedEngine;
   /** There is one client for each member, so that all members get gRPC calls. */
   readonly clients: readonly ManifestClient[];
   /** An instance of the region `home` that stays `up` for several more seconds. The load `expiries` replaces it. */
@@ -84,7 +92,8 @@ export class World {
   /** The load of checks waits here for the probe of a path. */
   readonly probed = new Map<string, () => void>();
 
-  constructor(addresses: Addresses) {
+  constructor(addresses: Addresses, engine: ScriptedEngine) {
+    this.engine = engine;
     this.addresses = addresses;
     this.clients = addresses.grpc.map((address) => new ManifestClient(address));
     this.#mock.on('request', ({ url = '' }) => this.probed.get(url)?.());

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import type { Labels } from '../../../src/agent/containers/engine.ts';
 import type { PastChange } from '../../../src/model/history.ts';
 import type { NodeProblem } from '../../../src/model/nodes/node-problems.ts';
+import { ScriptedEngine } from '../../harness/scripted-engine.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';
 import { inFile, TestHost } from '../services/test-host.ts';
-import { ScriptedEngine } from './scripted-engine.ts';
 import { composed } from './served-engine.ts';
 
 const killedOrStopped = 'the container was killed, or its stop timed out';

@@ -6,7 +6,7 @@ import type {
   InspectedContainer,
   Labels,
   ListedContainer,
-} from '../../../src/agent/containers/engine.ts';
+} from '../../src/agent/containers/engine.ts';
 
 /** An engine whose containers and events a test sets. The id of a container is its name. */
 export class ScriptedEngine implements Engine {
@@ -21,7 +21,9 @@ export class ScriptedEngine implements Engine {
     this.containers.set(name, {
       ...{ Id: name, Name: `/${name}`, Config: { Labels: { 'manifest.service': name, ...labels } } },
       State: { Status: 'running', Running: true, ExitCode: 0, StartedAt: String(++this.#starts), ...state },
-      NetworkSettings: { Ports: { '80/tcp': [{ HostIp: '0.0.0.0', HostPort: String(20_000 + this.#starts) }] } },
+      NetworkSettings: {
+        Ports: { '80/tcp': [{ HostIp: '0.0.0.0', HostPort: String(20_000 + (this.#starts % 10_000)) }] },
+      },
     });
     this.emit(name, 'start');
   }
