@@ -253,7 +253,7 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['client/grpc/later-fields', 'process/python-client', 'process/python-stubs'],
     knownBug: null,
   },
-  ...['clients', 'data', 'surface'].map((name) => ({
+  ...['agent', 'clients', 'data', 'surface', 'syncs'].map((name) => ({
     file: `process/released-packages/${name}`,
     coveredBy: ['process/released-data', 'process/first-release', 'process/migration', 'proto/proto'],
     knownBug: null,

@@ -1,12 +1,14 @@
 /** Each published build writes data and a backup now. The archives in `released-data` can be older than these builds. */
 
-import { rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Cluster, clusterSecret, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
-import { contentOf } from '../../harness/released-data.ts';
+import { contentOf, currentArchive } from '../../harness/released-data.ts';
 import { call, registration } from '../../harness/rest.ts';
+import { expectExternalNodes, expectInvitations } from '../released-level-11.ts';
 import { buildPackage, builds, commandOf, programOf } from './packages.ts';
 
 test.each(Object.entries(builds))('the data and the backup that the build of %s writes open', async (build, commit) => {
@@ -46,4 +48,36 @@ test.each(Object.entries(builds))('the data and the backup that the build of %s 
   cluster.startMember(0, { MANIFEST_PEERS: '' });
   await cluster.leader(60_000);
   expect(await contentOf(cluster.url(0))).toMatchObject(written);
+});
+
+test('the command line of 0.3.0 reads the state of the latest feature level, and saves a whole backup of it', async () => {
+  const old = await buildPackage(builds['level 10']);
+  const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+  onTestFinished(() => cluster.stop());
+  const at = (name: string) => join(cluster.directory, name);
+  const read = (name: string) => JSON.parse(readFileSync(at(name), 'utf8'));
+  const env = { MANIFEST_CLUSTER_SECRET: clusterSecret, MANIFEST_URL: cluster.url(0) };
+  const startFrom = async (backup: string) => {
+    rmSync(at('node-1'), { recursive: true });
+    await commandOf(projectDirectory, ['snapshot', 'restore', at(backup), '--data-dir', at('node-1')], env);
+    cluster.startMember(0, { MANIFEST_PEERS: '' });
+    await cluster.ready();
+  };
+  execFileSync('tar', ['-xzf', currentArchive, '--no-same-owner', '-C', cluster.directory]);
+  await startFrom('backup.snapshot');
+  for (const [line, shown] of Object.entries({
+    list: 'external-in-log',
+    services: 'external-in-log',
+    nodes: 'rebooted-in-log',
+    'token list': 'owned-in-log',
+  })) {
+    expect(await commandOf(old, line.split(' '), env)).toContain(shown);
+  }
+  await commandOf(old, ['snapshot', 'save', at('saved.snapshot')], env);
+
+  await cluster.kill(0);
+  await startFrom('saved.snapshot');
+  expect(await contentOf(cluster.url(0))).toMatchObject(read('expected.json'));
+  await expectInvitations(cluster.url(0), read('invitations.json'));
+  await expectExternalNodes(cluster.url(0));
 });
