@@ -36,6 +36,18 @@ test('each guarantee of the consistency page names tests that the gate runs', ()
   }
 });
 
+test('each claim of the README names tests, in the column of the suite that runs them', () => {
+  const rows = [
+    ...sectionOf('internals/testing.md', 'The tests of each claim').matchAll(/^\| (.+) \| (`.*) \|(.*)\|$/gm),
+  ];
+  expect(rows.map(([, claim]) => claim)).toEqual(read('README.md').match(/(?<=^- \*\*).+?(?=\.\*\*)/gm));
+  const namesIn = (cell = '') => cell.match(/(?<=`)[\w/-]+(?=`)/g) ?? [];
+  for (const [, , ofGate, ofLongChecks] of rows) {
+    expect(namesIn(ofGate).filter((name) => !isInGate(name))).toEqual([]);
+    expect(namesIn(ofLongChecks).filter((name) => !exists(name) || isInGate(name))).toEqual([]);
+  }
+});
+
 test('the lists name files that exist', () => {
   const names = [...isolated, ...firstProcesses, ...slow, ...onEachNode, ...onRequest.map(({ file }) => file)];
   expect(names.filter((name) => !exists(name))).toEqual([]);
