@@ -33,7 +33,7 @@ Examples:
   $ chora-manifest get billing --leader --environment production
   $ chora-manifest get billing --datacenter nearest
 
-  The address of an instance to call, for a script:
+  The address of an instance to call, for a script; the output is empty if every instance has failed or drains:
   $ chora-manifest list billing --status serving -o json | jq -r '.[0].interfaces.REST // empty'
 ${exitCodesHelp}`,
     )

@@ -41,7 +41,7 @@ it.skipIf(!hasJq)('drains an instance also for scripts that use the example in "
   await drain('billing', 'billing-1');
   expect(await address()).toBe('http://billing-2\n');
   await drain('billing', 'billing-2');
-  expect(await address()).toBe('http://billing-1\n');
+  expect(await address()).toBe('');
 });
 
 it('warns if clients have no other instance, and names the interfaces that have none at all', async () => {
