@@ -61,19 +61,21 @@ test.each([['--container-variables'], ['--containers=ssh://']])('the agent refus
   expect(await dryRun(flag)).toMatchObject({ code: 2, err: expect.stringContaining('--containers') });
 });
 
-test('a container without a published port is listed, but is not in DNS', async () => {
+test('a container without a published port is listed, but callers get it neither from DNS nor from Consul', async () => {
   const [http = 0, dns = 0] = await freePorts(2);
   const { address, requests } = await serveEngine(containers);
   const engine = new SocketEngine(address, { readsVariables: true });
   const { memberPort } = await startAgent({ ports: { http, dns } }, { engine, readsVariables: true });
   const passing = async (name: string) => (await send(memberPort, `/v1/health/service/${name}?passing`)).text;
+  const listed = async () => (await send(memberPort, '/v1/services/pg/instances?status=up')).text;
   await vi.waitFor(async () => {
-    expect(await passing('pg')).toContain('db-1');
+    expect(await listed()).toContain('db-1');
     expect(await passing('web')).toContain('"dependencies":"pg"');
   }, 15_000);
   expect((await askDns(dns, queryOf('web.service.consul'))).answers).toMatchObject([{ data: '127.0.0.1' }]);
   expect((await askDns(dns, queryOf('pg.service.consul'))).answers).toEqual([]);
-  expect((await passing('pg')) + (await send(http, '/v1/agent/services')).text).not.toContain('hunter2');
+  expect(await passing('pg')).toBe('[]');
+  expect((await listed()) + (await send(http, '/v1/agent/services')).text).not.toContain('hunter2');
   await send(http, '/containers/id-web-1/kill', { method: 'POST' });
   expect(requests.filter((each) => !each.startsWith('GET ') || each.includes('kill'))).toEqual([]);
 });
