@@ -6,12 +6,13 @@ test('an idle member ends a handover that nobody confirms', async () => {
   onTestFinished(stop);
   const { registry } = member;
   const ttl = { heartbeat_interval: 1, unhealthy_after: 3, remove_after: 600 };
+  // Real time also moves this clock, so the steps alone do not give the length of the wait.
+  const beganMs = clock.monotonicMs();
   await register('jobs', 'old', '10.0.0.1:80', { permanent: false, candidate: true, confirms_handover: true, ttl });
   await register('jobs', 'next', '10.0.0.2:80', { candidate: true });
   await registry.deregister({ name: 'jobs', id: 'old' });
   const leaders = async () => (await registry.getInstances('jobs', { leader: true })).value.map(({ id }) => id);
-  let waitedMs = 0;
-  for (; waitedMs < 6_000 && (await leaders()).length === 0; waitedMs += 100) await clock.advance(100);
+  for (let step = 0; step < 60 && (await leaders()).length === 0; step++) await clock.advance(100);
   expect(await leaders()).toEqual(['next']);
-  expect(waitedMs).toBeGreaterThanOrEqual(3_000);
+  expect(clock.monotonicMs() - beganMs).toBeGreaterThanOrEqual(3_000);
 });
