@@ -1,14 +1,14 @@
 /** These tests check the parts of the Linux packages without building them. `process/linux-packages` installs them. */
 
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { project } from '../../scripts/release/artifacts.ts';
-import { controlFile, requireDpkgDeb } from '../../scripts/release/linux/debian.ts';
+import { addDebianFiles, controlFile, requireDpkgDeb } from '../../scripts/release/linux/debian.ts';
 import { packagesOfLibraries } from '../../scripts/release/linux/runtime.ts';
-import { programFolder, runtimeProgram, units, writeInto } from '../../scripts/release/linux/tree.ts';
+import { programFolder, runtimeProgram, units, writeInto, zshCompletion } from '../../scripts/release/linux/tree.ts';
 
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
 const lddOutput = (...names: string[]) =>
@@ -20,6 +20,16 @@ test('the Debian package depends on the libraries of its Node.js, and sorts a pr
   const control = controlFile({ version: '1.0.0-rc.1', runtime, glibc: '2.28', installedKiB: 1 });
   expect(control).toContain('\nVersion: 1.0.0~rc.1\nArchitecture: arm64\n');
   expect(control).toContain('\nDepends: libc6 (>= 2.28), libstdc++6, systemd |');
+});
+
+test('the Debian package has no file in /etc, so dpkg asks no question about an edited file in an upgrade', () => {
+  const root = mkdtempSync(join(tmpdir(), 'manifest-debian-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  for (const file of [zshCompletion, runtimeProgram, `${programFolder}/LICENSE`]) writeInto(root, `usr/${file}`, '');
+  cpSync(join(project, 'deploy/linux'), join(root, 'usr', programFolder, 'deploy/linux'), { recursive: true });
+
+  addDebianFiles(root, '1.0.0', { program: '', licence: '', architecture: 'amd64', libraries: [] });
+  expect(readdirSync(root).sort()).toEqual(['DEBIAN', 'usr']);
 });
 
 test('the build refuses a Node.js that needs the libraries of its distribution', () => {

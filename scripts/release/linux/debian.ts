@@ -1,4 +1,4 @@
-/** This file adds what only the Debian package has: its control files, its files in /etc, and its copyright. */
+/** This file adds what only the Debian package has: its control files and its copyright. */
 
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -6,7 +6,7 @@ import { readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { neededGlibc, type Runtime, UnsuitableMachine } from './runtime.ts';
-import { filesBelow, programFolder, runtimeProgram, units, writeInto, zshCompletion } from './tree.ts';
+import { filesBelow, programFolder, runtimeProgram, writeInto, zshCompletion } from './tree.ts';
 
 /** The format requires an address, and the project has no mailbox. */
 const maintainer = 'The Manifest authors <authors@manifest.invalid>';
@@ -61,8 +61,6 @@ export function addDebianFiles(root: string, version: string, runtime: Runtime):
   const md5Of = (file: string) => createHash('md5').update(readFileSync(file)).digest('hex');
   writeInto(root, 'DEBIAN/md5sums', files.map((file) => `${md5Of(file)}  ${relative(root, file)}\n`).join(''));
 
-  for (const unit of units) writeInto(root, `etc/default/${unit}`, inProgram(`deploy/linux/${unit}.default`), 0o600);
-  writeInto(root, 'DEBIAN/conffiles', units.map((unit) => `/etc/default/${unit}\n`).join(''));
   for (const script of ['postinst', 'prerm', 'postrm']) writeInto(root, `DEBIAN/${script}`, source(script), 0o755);
 
   const glibc = neededGlibc([join(usr, runtimeProgram), ...files.filter((file) => file.endsWith('.node'))]);
