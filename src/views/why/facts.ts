@@ -80,7 +80,7 @@ export function* collectingFacts({
     timeline.losses[
       yield* findingLast(timeline.losses, (each) => isPlanned(each) && !losses.slice(-maxOfSort).includes(each))
     ];
-  if (planned) addLoss('change', planned);
+  if (planned) addLoss('change', { ...planned, event: yield* findingBeginning(planned, events) });
   if (
     planned?.kind === 'drain' &&
     planned.end &&
@@ -123,6 +123,19 @@ export function* collectingFacts({
   return [...factsOfRegistry(ofRegistry), ...refused, ...ofServices].sort(
     (one, other) => Date.parse(one.at) - Date.parse(other.at),
   );
+}
+
+/** A failure during a drain splits the drain into several losses, so the event of a loss need not have begun the drain. */
+function* findingBeginning(loss: Loss, events: readonly RegistryEvent[]): Sliced<RegistryEvent | undefined> {
+  const { kind, event } = loss;
+  if (kind !== 'drain' || !event?.previous?.maintenance?.draining) return event;
+  const begins = ({ revision, instance, previous }: RegistryEvent): boolean =>
+    revision < event.revision &&
+    instance.registration.id === loss.instance.registration.id &&
+    previous !== null &&
+    !previous.maintenance?.draining &&
+    !!instance.maintenance?.draining;
+  return events[yield* findingLast(events, begins)];
 }
 
 function endClauseOf({ type, instance, previous, actor }: RegistryEvent): string {

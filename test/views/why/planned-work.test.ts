@@ -246,3 +246,20 @@ describe('a drained node', () => {
     expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');
   });
 });
+
+test('the facts of an outage give the beginning of an earlier drain, although the instance restarted during it', async () => {
+  stage.drain('api/a');
+  const drainedAt = stage.now;
+  for (const result of ['critical', 'passing'] as const) {
+    stage.wait(5);
+    stage.report('api/a', result);
+  }
+  stage.drain('api/a', false);
+  stage.wait(60);
+  for (const id of 'abc') stage.report(`api/${id}`, 'critical');
+
+  const { facts } = await stage.why('api');
+  expect(facts.filter(({ text }) => text.includes('was drained'))).toMatchObject([
+    { at: drainedAt, actor: 'ops (10.0.0.8)' },
+  ]);
+});
