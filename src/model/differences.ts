@@ -61,7 +61,7 @@ export function fieldsOf(field: string, value: unknown): ReadonlyMap<string, str
 
 /** Formats the result of a check, for example as `critical (HTTP 503)`. */
 export function resultText({ status, output }: CheckResult): string {
-  return output ? `${status} (${output})` : status;
+  return output ? `${status} (${output.replace(/\s+/g, ' ')})` : status;
 }
 
 /**

@@ -147,6 +147,6 @@ it('shows the worst check first, and its output as text', async () => {
   const member = await ScriptedMember.start(() => ({ body: [recordOf('db', 'db', { checks })] }));
   onTestFinished(() => member.stop());
   expect((await run(['get', 'db', '--url', member.url])).out).toContain(
-    'b is critical (one\uFFFD\uFFFD[2Jtwo), and 1 more\n',
+    'b is critical (one \uFFFD[2Jtwo), and 1 more\n',
   );
 });
