@@ -9,6 +9,7 @@ import type { MemberOptions } from './member-options.ts';
 import { optionRules } from './option-rules.ts';
 import { type OptionName, type OptionSpec, type OptionValues, optionTable } from './option-table.ts';
 import type { FileUse } from './owner-rights.ts';
+import { secretsOfRootMember } from './root-member.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
 import { anonymousOf, needsClusterSecret, schemeOf } from './security.ts';
 
@@ -39,8 +40,9 @@ export function readOptions(sources: OptionSources): MemberOptions {
   const values = parseValues(given, problems, warnings);
   problems.push(...brokenRules(values, given));
   const files = { values: withStoredSecret(values), given, isServing: sources.isServing };
-  const tokens = readSecretFile('auth-token-file', readTokenFile, files, problems, warnings);
   const secrets = readSecretFile('cluster-secret-file', readClusterSecretFile, files, problems, warnings);
+  const withSecrets = { ...files, clusterSecrets: secrets ?? values['cluster-secret'] ?? [] };
+  const tokens = readSecretFile('auth-token-file', readTokenFile, withSecrets, problems, warnings);
   if (problems.length > 0) throw new OptionsError(problems);
   // Without problems every option has its value.
   const options = assemble(values as OptionValues, tokens, secrets);
@@ -102,24 +104,27 @@ function withStoredSecret(values: Partial<OptionValues>): Partial<OptionValues> 
 interface SecretSources extends Pick<OptionSources, 'isServing'> {
   readonly values: Partial<OptionValues>;
   readonly given: ReadonlyMap<string, GivenOption>;
+  readonly clusterSecrets?: readonly string[];
 }
 
 /** Reads the file that an option names. Returns `null` if the option is not set, or if the file has a problem. */
 function readSecretFile<T>(
   name: 'auth-token-file' | 'cluster-secret-file',
   read: (file: string, warn: (problem: string) => void, use: FileUse) => T,
-  { values, given, isServing }: SecretSources,
+  { values, given, isServing, clusterSecrets }: SecretSources,
   problems: string[],
   warnings: string[],
 ): T | null {
   const file = values[name];
   if (!file) return null;
+  const option = given.get(name);
+  const source = option?.text ? asWritten(name, option) : `the cluster secret ${file}`;
   try {
-    const option = given.get(name);
     const namedIn = configOf(option?.text ? option : given.get('data-dir'));
-    return read(file, (problem) => warnings.push(`${asWritten(name, option)}: ${problem}`), { namedIn, isServing });
+    const isEntrusted = secretsOfRootMember(values['data-dir'] ?? '', clusterSecrets);
+    return read(file, (problem) => warnings.push(`${source}: ${problem}`), { namedIn, isServing, isEntrusted });
   } catch (error) {
-    problems.push(`${asWritten(name, given.get(name))}: ${errorText(error)}`);
+    problems.push(`${source}: ${errorText(error)}`);
     return null;
   }
 }

@@ -5,13 +5,15 @@
 
 import { closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, realpathSync, type Stats } from 'node:fs';
 import { userInfo } from 'node:os';
-import { dirname, isAbsolute, join } from 'node:path';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
 
 export interface FileUse {
   /** The configuration file that names the file or its directory. */
   readonly namedIn?: string | undefined;
   /** A member that is run as root does all that its configuration says as root, so the rule could not protect it. */
   readonly isServing?: boolean | undefined;
+  /** Whether root has already given this user control of the secret at `path`. */
+  readonly isEntrusted?: ((uid: number, path: string) => boolean) | undefined;
 }
 
 /** With `O_PATH`, Linux only locates a file, so opening a device has no effect. */
@@ -23,36 +25,52 @@ const maxLinks = 40;
  * Calls `read` with a path to `file` that nobody can redirect after the check.
  * @throws Error if this process is root's, and a user who can choose the file has no right to it
  */
-export function withOwnerRights<T>(file: string, { namedIn, isServing }: FileUse, read: (path: string) => T): T {
-  if (process.geteuid?.() !== 0 || isServing) return read(file);
+export function withOwnerRights<T>(given: string, use: FileUse, read: (path: string) => T): T {
+  const { namedIn, isServing, isEntrusted } = use;
+  if (process.geteuid?.() !== 0 || isServing) return read(given);
+  const file = absolute(given);
   const trusted = [0, Number(process.env.SUDO_UID)];
-  const owners = new Set([...ownersAlong(file), ...(namedIn ? ownersAlong(namedIn) : [])]);
-  const users = [...owners].filter((uid) => !trusted.includes(uid));
+  const owners = new Map([...(namedIn ? ownersAlong(namedIn) : []), ...ownersAlong(file)]);
+  const users = [...owners.keys()].filter((uid) => !trusted.includes(uid));
   if (users.length === 0) return read(file);
   const descriptor = openSync(file, locateOnly);
   try {
     const [found, pinned] = [fstatSync(descriptor), `/dev/fd/${descriptor}`];
     const place = process.platform === 'linux' ? readlinkSync(pinned) : realpathSync(file);
-    const refused = users.find((uid) => !belongsTo(uid, found, place) && !canRead(uid, found, place));
+    // Except on Linux, all readers of `pinned` share one position in the file.
+    const probed = process.platform === 'linux' ? pinned : place;
+    const hasRight = (uid: number): boolean =>
+      belongsTo(uid, found, place) ||
+      canRead(uid, found, place) ||
+      (found.isFile() && isEntrusted?.(uid, probed) === true);
+    const refused = users.find((uid) => !hasRight(uid));
     if (refused === undefined) return read(pinned);
+    const remedy = ownersAlong(place).has(refused)
+      ? 'use a copy of it, because that user may have made this hard link'
+      : 'give its real path on the command line, or use a configuration and directories that only root owns';
     throw new Error(
-      `EACCES: the user ${refused} can choose this file with a configuration or a link, but may not read it, so root does not read it either. ` +
-        'If it is the right file, let that user read it, or give its real path on the command line',
+      `EACCES: root does not read ${place}, because the user ${refused} can choose this file as the owner of ${owners.get(refused)}, but may not read it. ` +
+        `If it is the right file, ${remedy}`,
     );
   } finally {
     closeSync(descriptor);
   }
 }
 
-/** Follows a path as the kernel does, and returns the owner of each directory, link and file on the way. */
-function ownersAlong(path: string): readonly number[] {
-  const names = (isAbsolute(path) ? path : `${process.cwd()}/${path}`).split('/');
-  const owners: number[] = [];
+/** Resolves only leading dots, since the working directory has no links. The directories that they leave choose nothing. */
+function absolute(path: string): string {
+  return isAbsolute(path) ? path : path.replace(/^(\.\.?\/+)*/, (dots) => join(resolve(dots), '/'));
+}
+
+/** Follows a path as the kernel does, and returns each owner on the way with its first directory, link or file. */
+export function ownersAlong(path: string): ReadonlyMap<number, string> {
+  const names = absolute(path).split('/');
+  const owners = new Map<number, string>();
   let [reached, links] = ['/', 0];
   for (let name = names.shift(); name !== undefined; name = names.shift()) {
     const next = join(reached, name);
     const found = lstatSync(next);
-    owners.push(found.uid);
+    if (!owners.has(found.uid)) owners.set(found.uid, next);
     // A descriptor of this process, such as a pipe, is open already, and may have no path.
     if (!found.isSymbolicLink() || /^\/proc\/\d+\/fd$/.test(reached)) {
       reached = next;
@@ -71,7 +89,7 @@ function ownersAlong(path: string): readonly number[] {
  * does not count, because the user may have made it.
  */
 function belongsTo(uid: number, found: Stats, place: string): boolean {
-  return found.uid === uid || (found.isFile() && found.nlink === 1 && ownersAlong(dirname(place)).includes(uid));
+  return found.uid === uid || (found.isFile() && found.nlink === 1 && ownersAlong(dirname(place)).has(uid));
 }
 
 function canRead(uid: number, found: Stats, place: string): boolean {
@@ -80,9 +98,20 @@ function canRead(uid: number, found: Stats, place: string): boolean {
     const { dev, ino } = fstatSync(descriptor);
     closeSync(descriptor);
     return dev === found.dev && ino === found.ino;
-  } catch {
-    return false;
+  } catch (error) {
+    // Root cannot become another user without capabilities, as in a container with `cap_drop: ALL`.
+    return (
+      (error as NodeJS.ErrnoException).syscall !== 'open' &&
+      (found.mode & constants.S_IROTH) !== 0 &&
+      canAllEnter(dirname(place))
+    );
   }
+}
+
+function canAllEnter(directory: string): boolean {
+  return (
+    (lstatSync(directory).mode & constants.S_IXOTH) !== 0 && (directory === '/' || canAllEnter(dirname(directory)))
+  );
 }
 
 type UnixProcess = Required<NodeJS.Process> & { initgroups(user: number, group: number): void };

@@ -1,13 +1,14 @@
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { isLoopback } from '../../base/loopback.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
-import { configOf, type GivenOption, gatherOptions } from '../../config/given-options.ts';
+import { asWritten, configOf, type GivenOption, gatherOptions } from '../../config/given-options.ts';
 import { isInherited } from '../../config/inheritance.ts';
 import { configVariable } from '../../config/option-table.ts';
 import { withOwnerRights } from '../../config/owner-rights.ts';
 import { peerList } from '../../config/peers.ts';
+import { secretsOfRootMember } from '../../config/root-member.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from '../../config/secret-files.ts';
 import type { MemberPlace } from '../../member/backup/backup.ts';
 import type { Backup } from '../../member/backup/backup-files.ts';
@@ -17,6 +18,9 @@ import { restorePauseMs } from '../../registry/locks/locks.ts';
 import { publicAddress } from '../../server/inviter.ts';
 import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
 import { writeSecretFile } from '../../server/secret-file.ts';
+import { logFolder } from '../../storage/log-recovery.ts';
+import { memberPath } from '../../storage/member-file.ts';
+import { snapshotFolder } from '../../storage/snapshot-file.ts';
 import { givenFlags, type ServeFlags, withoutEmptiedConfig } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { clientTokenVariables, ignoredTokenText, withoutClientToken } from './client-token.ts';
@@ -33,6 +37,19 @@ const secretFiles = [
   { option: 'cluster-secret-file', name: 'cluster-secret', read: readClusterSecretFile },
   { option: 'auth-token-file', name: 'auth-token', read: readTokenFile },
 ] as const;
+
+/** @throws CommandError if a link among the old data leads root to a file that is closed to the link's owner */
+function checkLinksIn(directory: string): void {
+  const folders = [logFolder, snapshotFolder].map((name) => join(directory, name)).filter(existsSync);
+  const inFolders = folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)));
+  for (const file of [restoreFileIn(directory), join(directory, memberPath), ...inFolders].filter(existsSync)) {
+    try {
+      if (realpathSync(file) !== file) withOwnerRights(file, {}, () => {});
+    } catch (error) {
+      throw new CommandError(`${file}: ${(error as Error).message}`, exitCodes.usage);
+    }
+  }
+}
 
 /**
  * Stores the options and secrets of a member that is restored from a backup. The member starts as a cluster of one, and
@@ -66,18 +83,21 @@ export class RestoredMember {
     };
     this.#given = gatherOptions(sources, problems);
     if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
+    if (oldDirectory !== null) checkLinksIn(realpathSync(oldDirectory));
     const besideConfig = this.#config && existsSync(this.#config) ? [dirname(realpathSync(this.#config))] : [];
     for (const { option, name, read } of secretFiles) {
       const given = this.#given.get(option);
       const copied = this.#fileToCopy(option, name, [...besideConfig, ...directories]);
       const file = copied ?? given?.text ?? '';
-      const use = { namedIn: given ? configOf(given) : this.#configLeadingTo(file) };
+      const isEntrusted = secretsOfRootMember(oldDirectory ?? this.#dataDir, this.#secrets.get('cluster-secret'));
+      const use = { namedIn: given ? configOf(given) : this.#configLeadingTo(file), isEntrusted };
       try {
         if (copied) this.#secrets.set(name, read(file, undefined, use));
         // The new options will name this file, and they belong to root.
         else if (existsSync(file)) withOwnerRights(file, use, () => {});
       } catch (error) {
-        throw new CommandError(`--${option} "${file}": ${(error as Error).message}`, exitCodes.usage);
+        const source = given ? asWritten(option, { ...given, text: file }) : `the cluster secret ${file}`;
+        throw new CommandError(`${source}: ${(error as Error).message}`, exitCodes.usage);
       }
     }
   }

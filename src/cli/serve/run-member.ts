@@ -8,6 +8,7 @@ import { gatherOptions } from '../../config/given-options.ts';
 import { createLogger } from '../../config/logger.ts';
 import { configVariable } from '../../config/option-table.ts';
 import type { MemberOptions } from '../../config/options.ts';
+import { rootNoteOf } from '../../config/root-member.ts';
 import { readClusterSecretFile, secretFileIn } from '../../config/secret-files.ts';
 import { needsClusterSecret } from '../../config/security.ts';
 import { invitationFileIn } from '../../server/member-files.ts';
@@ -48,7 +49,7 @@ export async function runMember(
 
   void signals.again.then((signal) => endAtOnce(`ended at once after a second signal (${signal})`));
   const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
-  const starting = start(options, logger, isFromSetup || isInDataDir(flags, options)).then((member) => {
+  const starting = start(options, config, logger, isFromSetup || isInDataDir(flags, options)).then((member) => {
     logger.info({ rest: options.restAddress, grpc: options.grpcAddress }, 'serving');
     const { dataDir, storage } = options;
     if (storage === 'disk' && isOpenToOthers(dataDir)) {
@@ -127,7 +128,12 @@ function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
   );
 }
 
-async function start(given: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {
+async function start(
+  given: MemberOptions,
+  config: string,
+  logger: Logger,
+  needsDataDir: boolean,
+): Promise<RunningMember> {
   const options = { ...given, host: await availableHost(given.host), peerHost: await availableHost(given.peerHost) };
   // A cluster of one member opens its peer port only if it has a cluster secret, with which other members can join.
   const ports = portsOf(options, options.peers.size > 1 || options.clusterSecrets !== null);
@@ -135,7 +141,7 @@ async function start(given: MemberOptions, logger: Logger, needsDataDir: boolean
   // The server is loaded after the options and ports are checked, so that mistakes are reported sooner.
   const { serveMember } = await import('../../server/serve-member.ts');
   try {
-    return await serveMember(options, logger, needsDataDir);
+    return await serveMember(options, logger, needsDataDir, rootNoteOf(config, options));
   } catch (error) {
     logger.debug({ err: error }, 'could not start');
     throw explainStartFailure(error, ports, options.host);

@@ -1,12 +1,15 @@
 import { randomInt } from 'node:crypto';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { waitFor } from '../../harness/wait-for.ts';
 import { canRunAsNobody, Machine } from './machine.ts';
 
 const secret = 'a-secret-that-only-root-may-read-on-this-machine';
 const naming = (option: string, file: string, config = 'own/options.json') =>
   `echo '{"${option}": "${file}"}' >${config}; chown nobody ${config}`;
+const configuring = (dataDir: string, file = 'private/cluster-secret') =>
+  `echo '{"data-dir": "${dataDir}", "cluster-secret-file": "${file}"}' >own/options.json`;
 const link = (target: string, path: string) => `ln -s ${target} ${path}; chown -h nobody ${path}`;
+const withoutCapabilities = 'setpriv --bounding-set=-all --inh-caps=-all';
 const restore = 'snapshot restore backup --data-dir new';
 const recover = 'recover --from old --data-dir new';
 
@@ -22,6 +25,7 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     machine = new Machine();
     const host = `127.${randomInt(1, 255)}.${randomInt(255)}.1`;
     machine.write('private/cluster-secret', secret, 0o600);
+    machine.write('private/other', `another-${secret}`, 0o600);
     machine.write('private/options.json', JSON.stringify({ 'cluster-secret': secret }), 0o600);
     machine.write('run/manifest.sh', `cd ..; exec chora-manifest serve --config served --data-dir data --host ${host}`);
     await succeeds(`${naming('cluster-secret-file', 'private/cluster-secret', 'served')}; systemctl start manifest`);
@@ -48,6 +52,10 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     ['a link to a directory', link('../private', 'own/data'), 'ca --cluster-secret-file own/data/cluster-secret'],
     ['a hard link', 'ln private/cluster-secret own/secret', 'ca --cluster-secret-file own/secret'],
     ["a file behind root's links", `${named}; ln -s ../own/options.json old/a; ln -s a old/b`, 'ca --config old/b'],
+    ['a link to recorded options', `rm old/restore.json; ${link('../data/restore.json', 'old/restore.json')}`, recover],
+    ['a link to a log', `rm -r old/log; ${link('../data/log', 'old/log')}`, recover],
+    ["a secret that root's member does not use", configuring('data', 'private/other'), 'ca --config own/options.json'],
+    ["a secret that only the user's own data records", configuring('old'), 'ca --config own/options.json'],
   ])("refuse %s, which the member's user has chosen but cannot read", async (_, preparation, command) => {
     await succeeds(preparation);
     const { code, out, err } = await machine.run(`chora-manifest ${command}`);
@@ -63,6 +71,59 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     );
     expect(machine.read('own/cluster-secret').trim()).toBe(secret);
     await succeeds('chora-manifest ca --config own/options.json');
+  });
+
+  test.each([
+    ['its secret in its data directory', { secure: true }],
+    [
+      'a secret and a token elsewhere',
+      { 'cluster-secret-file': 'private/cluster-secret', 'auth-token-file': 'private/other' },
+    ],
+    ['only a token', { 'auth-token-file': 'private/other' }],
+  ])("work with a member that root runs with the user's configuration and %s", async (_, options) => {
+    const host = `127.${randomInt(1, 255)}.${randomInt(255)}.2`;
+    machine.write('own/config.json', JSON.stringify({ host, 'data-dir': 'new', ...options }));
+    machine.write('run/manifest.sh', 'cd ..; exec chora-manifest serve --config own/config.json');
+    await succeeds('systemctl start manifest');
+    onTestFinished(() => succeeds('systemctl stop manifest'));
+    const program = 'MANIFEST_CONFIG=own/config.json chora-manifest';
+    await waitFor(() => succeeds(`${program} list`).then(() => true), { timeoutMs: 30_000, what: 'a list' });
+    if ('secure' in options || 'cluster-secret-file' in options) await succeeds(`${program} snapshot save own/backup`);
+    await succeeds(`systemctl stop manifest; rm -r old; mv new old; ${program} recover --from old`);
+  });
+
+  test("read the secret of root's member for no other user, unless its release noted no users", async () => {
+    const ca = 'chora-manifest ca --config own/options.json';
+    await succeeds(`cp -r data new; ${configuring('new')}; ${ca}; chown 1234 own`);
+    expect((await machine.run(ca)).err).toContain('the user 1234 can choose this file');
+    machine.write(
+      'new/restore.json',
+      JSON.stringify({ ...JSON.parse(machine.read('new/restore.json')), asRoot: undefined }),
+    );
+    await succeeds(ca);
+  });
+
+  test('read without capabilities only what everybody can read', async () => {
+    await succeeds('mkdir -m 755 new; install -m 444 private/cluster-secret new/secret');
+    await succeeds(`${naming('cluster-secret-file', 'new/secret')}; chmod -R a+rX own`);
+    const ca = `${withoutCapabilities} chora-manifest ca --config own/options.json`;
+    await succeeds(ca);
+    for (const closing of ['chmod 700 new', 'chmod 755 new; chmod 400 new/secret'])
+      expect((await machine.run(`${closing}; ${ca}`)).err).toContain('the user 65534 can choose this file');
+  });
+
+  test("read a path that leaves the user's directory", async () => {
+    await succeeds('cd own; chora-manifest ca --cluster-secret-file ../private/cluster-secret');
+  });
+
+  test('name the refused file, the path of the user and a safe remedy', async () => {
+    const { err } = await machine.run(`${naming('data-dir', 'private')}; chora-manifest ca --config own/options.json`);
+    expect(err).toContain(`does not read ${machine.root}/private/cluster-secret`);
+    expect(err).toContain(`the owner of ${machine.root}/own,`);
+    expect(err).not.toMatch(/--cluster-secret-file|let that user/);
+    const ca = 'chora-manifest ca --cluster-secret-file';
+    expect((await machine.run(`ln private/cluster-secret own/a; ${ca} own/a`)).err).toContain('use a copy');
+    await succeeds(`cp own/a own/b; ${ca} own/b`);
   });
 
   test('read a file that a flag, a pipe or the caller of sudo names, or that the user can read', async () => {

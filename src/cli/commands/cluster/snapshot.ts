@@ -142,7 +142,7 @@ Examples:
   $ chora-manifest recover --from /var/lib/manifest.old --data-dir /var/lib/manifest --config /etc/manifest/manifest.json
 
   Recover from the disk of another machine, into the data directory of a configured member:
-  $ chora-manifest recover --from /mnt/node-2/manifest --config /etc/manifest/manifest.json
+  $ chora-manifest recover --from /mnt/node-2/manifest --data-dir /var/lib/manifest --config /etc/manifest/manifest.json
 
 For all steps, see "Recover from a lost majority" in docs/recovery.md.
 ${exitCodesHelp}`,
