@@ -10,18 +10,23 @@ const delayMs = 1;
 
 type Call = <T>(options: CallOptions | undefined, operation: (member: RunningMember) => Promise<T>) => Promise<T>;
 
+/** The real transports send the key in a header. Without it, two attempts of one write could both take effect. */
+const keyOf = ({ idempotencyKey }: CallOptions = {}) => ({ idempotencyKey });
+
 /** Returns a member as the client core sees it. `call` carries each request to the running member, and its response back. */
 export function memberOver(call: Call, watch: Member['watch']): Member {
   return {
-    register: (input, options) => call(options, ({ registry }) => registry.register(input)),
+    register: (input, options) => call(options, ({ registry }) => registry.register(input, keyOf(options))),
     heartbeat: (target, options) => call(options, ({ registry }) => registry.heartbeat(target)),
     heartbeats: (targets, options) => call(options, ({ registry }) => registry.heartbeats(targets)),
-    deregister: (target, options) => call(options, ({ registry }) => registry.deregister(target)),
+    deregister: (target, options) => call(options, ({ registry }) => registry.deregister(target, keyOf(options))),
     getInstances: (name, filter, options) => call(options, async ({ registry }) => registry.getInstances(name, filter)),
-    update: (update, options) => call(options, ({ registry }) => registry.update(update)),
-    setMaintenance: (update, options) => call(options, ({ registry }) => registry.setMaintenance(update)),
-    setNodeMaintenance: (update, options) => call(options, ({ registry }) => registry.setNodeMaintenance(update)),
-    resign: (resignation, options) => call(options, ({ registry }) => registry.resign(resignation)),
+    update: (update, options) => call(options, ({ registry }) => registry.update(update, keyOf(options))),
+    setMaintenance: (update, options) =>
+      call(options, ({ registry }) => registry.setMaintenance(update, keyOf(options))),
+    setNodeMaintenance: (update, options) =>
+      call(options, ({ registry }) => registry.setNodeMaintenance(update, keyOf(options))),
+    resign: (resignation, options) => call(options, ({ registry }) => registry.resign(resignation, keyOf(options))),
     list: (query, options) => call(options, ({ registry }) => registry.list(query)),
     catalog: (query, options) => call(options, ({ registry }) => registry.catalog(query)),
     history: (query, options) => call(options, ({ registry }) => registry.history(query)),
@@ -39,13 +44,13 @@ export function memberOver(call: Call, watch: Member['watch']): Member {
       renew: (claim, options) => call(options, ({ locks }) => locks.renew(claim)),
       awaitClaim: (request, options) => call(options, ({ locks }) => locks.awaitClaim(request)),
       release: (claim, options) => call(options, ({ locks }) => locks.release(claim)),
-      revoke: (lock, options) => call(options, ({ locks }) => locks.revoke(lock)),
+      revoke: (lock, options) => call(options, ({ locks }) => locks.revoke(lock, keyOf(options))),
       list: (query, options) => call(options, ({ locks }) => locks.list(query)),
     },
     sources: {
-      open: (request, options) => call(options, ({ sources }) => sources.open(request)),
-      change: (change, options) => call(options, ({ sources }) => sources.change(change)),
-      delete: (source, options) => call(options, ({ sources }) => sources.delete(source)),
+      open: (request, options) => call(options, ({ sources }) => sources.open(request, keyOf(options))),
+      change: (change, options) => call(options, ({ sources }) => sources.change(change, keyOf(options))),
+      delete: (source, options) => call(options, ({ sources }) => sources.delete(source, keyOf(options))),
       list: (options) => call(options, ({ sources }) => sources.list()),
     },
     watch,
