@@ -38,6 +38,16 @@ export function isKnown(truth: Truth, place: Place, kinds: readonly SpellKind[])
   return isNoticed(truth, place, place.unbrokenSinceMs(kinds));
 }
 
+/**
+ * Returns whether the place is in the bound of a death that began so shortly before the end of a cut that the latest probe
+ * of its agent can have passed. The agent then rightly reports it as up, so the cut does not count towards that bound.
+ */
+function hasDiedUnseen(truth: Truth, place: Place): boolean {
+  if (!place.service.isHosted || isKnown(truth, place, deaths)) return false;
+  const diedMs = place.unbrokenSinceMs(deaths);
+  return place.since(diedMs, ['cut']).some(({ untilMs }) => untilMs <= Math.min(truth.nowMs, diedMs + probeMs));
+}
+
 /** Returns whether the registry must know of a failure that began at this time. */
 export function isNoticed(truth: Truth, place: Place, beganMs: number): boolean {
   const sinceMs = visibleSinceMs(place, beganMs);
@@ -89,7 +99,7 @@ export function tracesAt({ outages }: Truth, place: Place, atMs: number): SpellK
 export type Standing = 'serves' | 'out' | 'changing';
 
 export function standingOf(truth: Truth, place: Place): Standing {
-  if (isKnown(truth, place, [...deaths, ...silences])) return 'out';
+  if (isKnown(truth, place, [...deaths, ...silences]) && !hasDiedUnseen(truth, place)) return 'out';
   const isOnly = (atMs: number, ...kinds: readonly SpellKind[]) =>
     tracesAt(truth, place, atMs).every((kind) => kind === 'warning' || kind === 'engine' || kinds.includes(kind));
   // Whether a drain outlasts a failure is a matter of the first promise.

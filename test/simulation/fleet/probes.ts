@@ -19,7 +19,16 @@ const atOnce = (status: Probed['result']['status'], output: string): Probed => (
   result: { status, output },
 });
 
+function noted(place: Place | undefined, probed: Probed): Probed {
+  place?.noteProbe(probed.result.status === 'critical');
+  return probed;
+}
+
 export function probeOnHost(place: Place | undefined): Probed {
+  return noted(place, responseOf(place));
+}
+
+function responseOf(place: Place | undefined): Probed {
   if (!place || place.has(...refusals)) return atOnce('critical', 'connection refused');
   if (place.has('hung', 'probe')) return timeout;
   if (!place.answers) return atOnce('critical', 'HTTP 503');
@@ -28,10 +37,10 @@ export function probeOnHost(place: Place | undefined): Probed {
 
 /** The kernel accepts a connection even for a process that hangs. */
 export function connectOnHost(place: Place | undefined): Probed {
-  return !place || place.has(...refusals) ? probeOnHost(place) : atOnce('passing', 'Connected');
+  return noted(place, !place || place.has(...refusals) ? responseOf(place) : atOnce('passing', 'Connected'));
 }
 
 export function probeFromMember(truth: Truth, address: string): Probed {
   const { place, leftMs } = truth.at(address);
-  return leftMs < Infinity || place?.has('cut', 'power') ? unreached : probeOnHost(place);
+  return noted(place, leftMs < Infinity || place?.has('cut', 'power') ? unreached : responseOf(place));
 }

@@ -73,6 +73,8 @@ export class Place {
   readonly installed: { readonly atMs: number; readonly program: Program }[] = [];
   /** When a process first answered here. */
   firstAnswerMs = Infinity;
+  /** Since when every probe of this place has failed. It is infinite if the latest probe has not. */
+  failsProbesSinceMs = Infinity;
   readonly #truth: Truth;
 
   constructor(truth: Truth, service: Service, host: string) {
@@ -105,6 +107,10 @@ export class Place {
       if (earlierMs >= sinceMs) return sinceMs;
       sinceMs = earlierMs;
     }
+  }
+
+  noteProbe(hasFailed: boolean): void {
+    this.failsProbesSinceMs = hasFailed ? Math.min(this.failsProbesSinceMs, this.#truth.nowMs) : Infinity;
   }
 
   begin(kind: SpellKind): Spell {

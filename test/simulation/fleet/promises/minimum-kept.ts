@@ -8,6 +8,9 @@ import { deaths, type Place, type Program } from '../truth.ts';
 /** Every proof lasts at least until the next probe or heartbeat. */
 const proofMs = checkPace.interval * 1_000;
 
+/** The promise lets the restart of an instance that has been unhealthy for this long pass as a repair. */
+const repairAfterMs = 60_000;
+
 export class MinimumKept {
   readonly #fleet: Fleet;
   /** When a guarded restart last stopped each place. The guard knows of that loss at once, so it is no excuse. */
@@ -24,7 +27,8 @@ export class MinimumKept {
     const { truth, story } = this.#fleet;
     const { label, minUp } = place.service;
     this.#stoppedAtMs.set(place, truth.nowMs);
-    if (minUp === 0 || !place.answers || wasDrained) return;
+    const isRepair = wasDrained || truth.nowMs - place.failsProbesSinceMs >= repairAfterMs;
+    if (minUp === 0 || !place.answers || isRepair) return;
     const places = truth.placesOf(label);
     const others = places.filter((each) => each !== place && (each.answers || this.#isExcused(each))).length;
     const stop = `a restart stops ${place.label} while ${others} others answer, and the minimum is ${minUp}`;
