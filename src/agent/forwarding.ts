@@ -11,6 +11,7 @@ import { ownLink } from './forward/own-link.ts';
 import type { MemberLink } from './member-link.ts';
 import { AnswerMemory } from './memory/answer-memory.ts';
 import { MemoryKeeper } from './memory/memory-keeper.ts';
+import { memoryStoreAt } from './memory/memory-store.ts';
 
 export interface ForwardingOptions {
   /** The URLs of members, each without a slash at its end. */
@@ -46,7 +47,7 @@ export function createForwarding(options: ForwardingOptions): Forwarding {
   const failover = new Failover(pool, facilities);
   const memory = new AnswerMemory(facilities, wallMs, log, defaultToken, () => failover.cuts.latest);
   const shared = { pool, failover, memory, defaultToken, facilities, log };
-  const keeper = new MemoryKeeper({ ...shared, file: join(dataDirectory, 'answers') });
+  const keeper = new MemoryKeeper({ ...shared, wallMs, store: memoryStoreAt(join(dataDirectory, 'answers')) });
   return {
     link: ownLink(failover, agentToken),
     http: new Forwarder({ ...shared, nodeName }),

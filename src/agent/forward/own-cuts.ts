@@ -22,6 +22,11 @@ export class OwnCuts {
     return this.#isFailing && untilMs - fromMs >= shortestCutMs ? { fromMs, untilMs } : this.#ended;
   }
 
+  /** Takes over the latest cut of the agent's previous process. */
+  restore(cut: OwnCut): void {
+    this.#ended ??= cut;
+  }
+
   /** Notes the outcome of one attempt. */
   note(isServed: boolean): void {
     if (isServed) {

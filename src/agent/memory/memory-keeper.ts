@@ -1,18 +1,20 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import type { OwnCut } from '../../model/own-cut.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { Failover } from '../forward/failover.ts';
 import { bearer } from '../forward/member-connection.ts';
-import { readAnswers, writeAnswers } from './answer-file.ts';
 import { type AnswerMemory, memoryLimits } from './answer-memory.ts';
+import type { MemoryStore } from './memory-store.ts';
 import type { Question } from './questions.ts';
 
 export interface MemoryKeeperOptions {
   readonly memory: AnswerMemory;
-  readonly file: string;
+  readonly store: MemoryStore;
   readonly failover: Failover;
   readonly defaultToken: () => string | undefined;
   readonly facilities: Facilities;
+  readonly wallMs: () => number;
   readonly log: AgentLog;
 }
 
@@ -30,6 +32,7 @@ export class MemoryKeeper {
   readonly #stopping = new AbortController();
   #loops: Promise<unknown> | null = null;
   #savedAtMs = 0;
+  #savedCut: OwnCut | null = null;
   #hasFailed = false;
 
   constructor(options: MemoryKeeperOptions) {
@@ -38,15 +41,27 @@ export class MemoryKeeper {
 
   /** A damaged or unreadable file is no reason not to start, because the members have all answers. */
   async start(): Promise<void> {
-    const { memory, file, log } = this.#options;
+    const { memory, store, log } = this.#options;
+    const { file } = store;
     try {
-      const { answers, isDamaged } = await readAnswers(file);
+      const { answers, isDamaged } = await store.readAnswers();
       memory.restore(answers);
       if (isDamaged) log.warn({ file, kept: answers.length }, 'the file of remembered answers is damaged');
     } catch (error) {
       log.warn({ file, reason: errorText(error) }, 'cannot read the remembered answers');
     }
+    await this.#restoreCut();
     this.#loops = Promise.all([this.#repeat(() => this.#refresh()), this.#repeat(() => this.#save(false))]);
+  }
+
+  /** An agent that restarts near the end of a cut cannot notice that cut, but must still wait for the silent instances. */
+  async #restoreCut(): Promise<void> {
+    const { store, failover, facilities, wallMs } = this.#options;
+    const saved = await store.readCut();
+    // If the wall clock was set back, the age of the cut is unknown.
+    if (!saved || saved.untilMs > wallMs()) return;
+    this.#savedCut = shifted(saved, facilities.monotonicMs() - wallMs());
+    failover.cuts.restore(this.#savedCut);
   }
 
   async #repeat(work: () => Promise<void>): Promise<void> {
@@ -87,12 +102,19 @@ export class MemoryKeeper {
   }
 
   async #save(isLast: boolean): Promise<void> {
-    const { memory, file, facilities, log } = this.#options;
-    const isDue = isLast || facilities.monotonicMs() - this.#savedAtMs >= saveEveryMs;
-    if (memory.unsaved === 'nothing' || (memory.unsaved === 'answers' && !isDue)) return;
+    const { memory, store, failover, facilities, wallMs, log } = this.#options;
+    const { file } = store;
+    const cut = failover.cuts.latest;
+    const hasNewCut = cut !== null && cut !== this.#savedCut;
+    // During a cut, a restarted agent has only the saved answers, so they must be the latest ones.
+    const isDue = isLast || hasNewCut || facilities.monotonicMs() - this.#savedAtMs >= saveEveryMs;
+    const hasNewAnswers = memory.unsaved === 'questions' || (memory.unsaved === 'answers' && isDue);
+    if (!hasNewAnswers && !hasNewCut) return;
     this.#savedAtMs = facilities.monotonicMs();
+    this.#savedCut = cut;
     try {
-      await writeAnswers(file, memory.toSave());
+      if (hasNewAnswers) await store.writeAnswers(memory.toSave());
+      if (hasNewCut) await store.writeCut(shifted(cut, wallMs() - facilities.monotonicMs()));
       this.#hasFailed = false;
     } catch (error) {
       memory.unsaved = 'answers';
@@ -107,4 +129,8 @@ export class MemoryKeeper {
     await this.#loops;
     await this.#save(true);
   }
+}
+
+function shifted({ fromMs, untilMs }: OwnCut, byMs: number): OwnCut {
+  return { fromMs: fromMs + byMs, untilMs: untilMs + byMs };
 }

@@ -34,6 +34,7 @@ async function start() {
   return {
     ...agent,
     real,
+    relay,
     path,
     async cutUntilExpiry(cutMs: number) {
       path.isCut = true;
@@ -87,6 +88,20 @@ test.each([
   if (hasSuccessor) await real.register('web', 'web-2', '10.0.0.2:80');
   await cutUntilExpiry(cutMs);
   expect(await seen()).toEqual(new Set([expected]));
+});
+
+test.each([
+  ['still waits for a silent instance', 1_000, true],
+  ['does not wait anew when the time is over', 25_000, false],
+  ['does not wait if the clock was set back', -10_000, false],
+])('an agent that restarts after its cut %s', async (_, stoppedMs, isKept) => {
+  const { real, relay, time, dataDirectory, send, stop, cutUntilExpiry } = await start();
+  await real.register('web', 'web-1', '10.0.0.1:80', mortal);
+  await send(passing);
+  await cutUntilExpiry(30_000);
+  await stop();
+  const next = await startForwarder([relay], { dataDirectory, wallMs: () => 1e12 + time.nowMs + stoppedMs });
+  expect((await next.send(passing)).text.includes('web-1')).toBe(isKept);
 });
 
 test('a drained instance does not take the place of the silent ones in DNS', async () => {

@@ -10,6 +10,7 @@ import {
 import { MemberPool } from '../../../src/agent/forward/member-pool.ts';
 import { ownLink } from '../../../src/agent/forward/own-link.ts';
 import { AnswerMemory } from '../../../src/agent/memory/answer-memory.ts';
+import { MemoryKeeper } from '../../../src/agent/memory/memory-keeper.ts';
 import type { Probe } from '../../../src/agent/services/check-runner.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { HostServices } from '../../../src/agent/services/host-services.ts';
@@ -20,6 +21,7 @@ import { never, SimulatedProcess } from '../process.ts';
 import type { SimulatedRandom } from '../random.ts';
 import type { SimulatedWorld } from '../world.ts';
 import { serve } from './member-api.ts';
+import { simulatedMemoryStore } from './memory-store.ts';
 
 const silent = { info() {}, warn() {}, error() {} };
 
@@ -62,6 +64,7 @@ export class AgentMachine {
   readonly #world: SimulatedWorld;
   readonly #random: SimulatedRandom;
   readonly #members: readonly Host[];
+  readonly #memoryStore = simulatedMemoryStore();
   #config: HostConfig;
   #boot = 0;
   #savedInBoot = 0;
@@ -117,7 +120,9 @@ export class AgentMachine {
     const failover = new Failover(pool, facilities);
     const memory = new AnswerMemory(facilities, process.clock.wallMs, silent, token, () => failover.cuts.latest);
     const settings = () => ({ domain: 'consul', recursors: [] });
-    const dns = new DnsResolver({ pool, failover, memory, facilities, log: silent, defaultToken: token, settings });
+    const shared = { pool, failover, memory, facilities, log: silent, defaultToken: token };
+    const dns = new DnsResolver({ ...shared, settings });
+    void new MemoryKeeper({ ...shared, wallMs: process.clock.wallMs, store: this.#memoryStore }).start();
     const services = new HostServices({
       ...{ link: ownLink(failover, token), facilities, log: silent, config: this.#config },
       ...{ store, dataDirectory: '', async onReload() {}, onLeave() {} },

@@ -1,0 +1,33 @@
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import type { OwnCut } from '../../model/own-cut.ts';
+import { objectIn } from '../forward/member-connection.ts';
+import { readAnswers, type SavedAnswer, writeAnswers } from './answer-file.ts';
+
+/** Keeps the remembered answers and the agent's latest cut through a restart. The cut has times of the wall clock here. */
+export interface MemoryStore {
+  /** How the log names the store. */
+  readonly file: string;
+  readAnswers(): Promise<{ readonly answers: readonly SavedAnswer[]; readonly isDamaged: boolean }>;
+  writeAnswers(answers: readonly SavedAnswer[]): Promise<void>;
+  /** Returns `null` if no cut is saved, or if it cannot be read. */
+  readCut(): Promise<OwnCut | null>;
+  writeCut(cut: OwnCut): Promise<void>;
+}
+
+/** The cut has a small file of its own, because it is written again and again while it lasts. */
+export function memoryStoreAt(file: string): MemoryStore {
+  const cutFile = `${file}.cut`;
+  return {
+    file,
+    readAnswers: () => readAnswers(file),
+    writeAnswers: (answers) => writeAnswers(file, answers),
+    async readCut() {
+      const { fromMs, untilMs } = objectIn(await readFile(cutFile).catch(() => Buffer.alloc(0)));
+      return typeof fromMs === 'number' && typeof untilMs === 'number' ? { fromMs, untilMs } : null;
+    },
+    async writeCut(cut) {
+      await writeFile(`${cutFile}.new`, JSON.stringify(cut), { mode: 0o600 });
+      await rename(`${cutFile}.new`, cutFile);
+    },
+  };
+}

@@ -1,0 +1,20 @@
+import type { SavedAnswer } from '../../../src/agent/memory/answer-file.ts';
+import type { MemoryStore } from '../../../src/agent/memory/memory-store.ts';
+import type { OwnCut } from '../../../src/model/own-cut.ts';
+
+/** Stands for the files in which an agent keeps its remembered answers. */
+export function simulatedMemoryStore(): MemoryStore {
+  let answers: readonly SavedAnswer[] = [];
+  let cut: OwnCut | null = null;
+  return {
+    file: 'answers',
+    readAnswers: async () => ({ answers, isDamaged: false }),
+    async writeAnswers(saved) {
+      answers = saved.map((answer) => ({ ...answer }));
+    },
+    readCut: async () => cut,
+    async writeCut(saved) {
+      cut = saved;
+    },
+  };
+}
