@@ -104,7 +104,7 @@ export function* describingMinimum(
   const left = yield* findingUnreplaced(service, verdict, tombstones);
   const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(catalog, latest, left));
   if (serving >= minimum) return [`${needs}.`, ...blocks];
-  const causes = serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
+  const causes = verdict.serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
   return [
     `${needs}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}${serving < verdict.serving ? ' without a warning' : ''}.`,
     ...causes,
