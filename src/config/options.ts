@@ -8,7 +8,7 @@ import { asWritten, configOf, type GivenOption, gatherOptions, type OptionSource
 import type { MemberOptions } from './member-options.ts';
 import { optionRules } from './option-rules.ts';
 import { type OptionName, type OptionSpec, type OptionValues, optionTable } from './option-table.ts';
-import type { FileUse } from './owner-rights.ts';
+import { type FileUse, foreignTargetProblem } from './owner-rights.ts';
 import { secretsOfRootMember } from './root-member.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
 import { anonymousOf, needsClusterSecret, schemeOf } from './security.ts';
@@ -52,14 +52,17 @@ export function readOptions(sources: OptionSources): MemberOptions {
   return warnings.length > 0 ? { ...options, inputWarnings: warnings } : options;
 }
 
-/** Reads only the data directory. Commands that start no member need neither its secrets nor its peers. @throws OptionsError */
+/** Reads only the data directory for a restore, which needs neither a member's secrets nor its peers. @throws OptionsError */
 export function readDataDir(sources: OptionSources): string {
   const problems: string[] = [];
   const warnings: string[] = [];
-  const values = parseValues(gatherOptions(sources, problems, warnings), problems, warnings);
+  const given = gatherOptions(sources, problems, warnings);
+  const { 'data-dir': dataDir } = parseValues(given, problems, warnings) as OptionValues;
   if (problems.length > 0) throw new OptionsError(problems);
+  const problem = foreignTargetProblem(dataDir, configOf(given.get('data-dir')));
+  if (problem !== null) throw new OptionsError([problem]);
   for (const warning of warnings) warnFirst(warning, 'ManifestSettingsWarning');
-  return (values as OptionValues)['data-dir'];
+  return dataDir;
 }
 
 /** A valid value with quotes or `~` only causes a warning, because a cluster may already run with that secret or directory. */

@@ -3,7 +3,17 @@
  * able to point root's command at a file that is closed to that user, either with a configuration or with a link.
  */
 
-import { closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, realpathSync, type Stats } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  readlinkSync,
+  realpathSync,
+  type Stats,
+} from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 
@@ -29,9 +39,8 @@ export function withOwnerRights<T>(given: string, use: FileUse, read: (path: str
   const { namedIn, isServing, isEntrusted } = use;
   if (process.geteuid?.() !== 0 || isServing) return read(given);
   const file = absolute(given);
-  const trusted = [0, Number(process.env.SUDO_UID)];
-  const owners = new Map([...(namedIn ? ownersAlong(namedIn) : []), ...ownersAlong(file)]);
-  const users = [...owners.keys()].filter((uid) => !trusted.includes(uid));
+  const owners = choosersOf(file, namedIn);
+  const users = [...owners.keys()];
   if (users.length === 0) return read(file);
   const descriptor = openSync(file, locateOnly);
   try {
@@ -55,6 +64,30 @@ export function withOwnerRights<T>(given: string, use: FileUse, read: (path: str
   } finally {
     closeSync(descriptor);
   }
+}
+
+/** Returns why root must not restore into this directory, or `null` if every user who can choose it also owns it. */
+export function foreignTargetProblem(directory: string, namedIn: string | undefined): string | null {
+  if (process.geteuid?.() !== 0) return null;
+  // The program joins names to the directory, which removes each `..` before the kernel follows any link.
+  let existing = resolve(directory);
+  while (!existsSync(existing)) existing = dirname(existing);
+  const owners = ownersAlong(realpathSync(existing));
+  for (const [uid, path] of choosersOf(existing, namedIn)) {
+    if (owners.has(uid)) continue;
+    return (
+      `root does not write into ${directory}, because the user ${uid} can choose this directory as the owner of ${path}, but does not own it. ` +
+      'If it is the right directory, give its real path with --data-dir'
+    );
+  }
+  return null;
+}
+
+/** Returns the users who can change where a path leads, other than root and the caller of `sudo`. */
+function choosersOf(path: string, namedIn: string | undefined): ReadonlyMap<number, string> {
+  const trusted = [0, Number(process.env.SUDO_UID)];
+  const owners = [...(namedIn ? ownersAlong(namedIn) : []), ...ownersAlong(path)];
+  return new Map(owners.filter(([uid]) => !trusted.includes(uid)));
 }
 
 /** Resolves only leading dots, since the working directory has no links. The directories that they leave choose nothing. */

@@ -64,6 +64,23 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     expect([code, machine.has('new')]).toEqual([2, false]);
   });
 
+  test.each([
+    ['a configuration', naming('data-dir', 'new/below'), '--config own/options.json'],
+    ['a link', link('../new', 'own/data'), '--data-dir own/data/below'],
+  ])('restore into no directory of root that the user has chosen with %s', async (_, preparation, flags) => {
+    await succeeds(`mkdir new; ${preparation}`);
+    const { code, err } = await machine.run(`chora-manifest snapshot restore backup ${flags}`);
+    expect([code, machine.has('new/below')]).toEqual([2, false]);
+    expect(err).toContain('give its real path with --data-dir');
+  });
+
+  test("restore into the user's own directory, which the user's configuration names", async () => {
+    await succeeds(
+      `${naming('data-dir', 'own/data')}; chora-manifest snapshot restore backup --config own/options.json`,
+    );
+    expect(machine.has('own/data/snapshots')).toBe(true);
+  });
+
   test("recover with the user's own secret, and use it before the new files belong to that user", async () => {
     await succeeds('cp private/cluster-secret old; chown nobody old/cluster-secret');
     await succeeds(
@@ -89,7 +106,7 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     const program = 'MANIFEST_CONFIG=own/config.json chora-manifest';
     await waitFor(() => succeeds(`${program} list`).then(() => true), { timeoutMs: 30_000, what: 'a list' });
     if ('secure' in options || 'cluster-secret-file' in options) await succeeds(`${program} snapshot save own/backup`);
-    await succeeds(`systemctl stop manifest; rm -r old; mv new old; ${program} recover --from old`);
+    await succeeds(`systemctl stop manifest; rm -r old; mv new old; ${program} ${recover}`);
   });
 
   test("read the secret of root's member for no other user, unless its release noted no users", async () => {
