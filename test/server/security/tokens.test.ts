@@ -9,8 +9,12 @@ import { hashOf, newToken } from '../../../src/api/access/secrets.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { definitionOf, requestBeside } from '../../api/grpc/grpc-calls.ts';
+import { useIdleClock } from '../../client/idle-clock.ts';
 import { destroySession } from '../../http2/destroy-session.ts';
 import { adminToken, ask, ca, instanceOf, open, type Secured, startSecured } from './secured.ts';
+
+// A client that takes its member for slow checks it, and asks for a further token to do so.
+useIdleClock();
 
 let member: Secured;
 beforeAll(async () => {
