@@ -3,6 +3,7 @@ import { asOutput } from '../../model/checks/checks.ts';
 import { Streak } from '../../model/checks/thresholds.ts';
 import { hashOf } from '../../model/consul/mapping.ts';
 import { isEngineCheck, type OwnedCheck, type Status } from './definitions.ts';
+import { ReasonChanges } from './reason-changes.ts';
 
 export interface Result {
   readonly status: Status;
@@ -23,7 +24,7 @@ export interface SavedResult extends Result {
 export const noCurrentResult: Result = { status: 'critical', output: 'No result since the agent was stopped' };
 
 export interface CheckEvents {
-  /** The check has its first result, or another status. A change of the output alone is no event. */
+  /** The check has its first result, another status, or another reason for its failure. */
   onChange(check: OwnedCheck): void;
   /** The check has been critical for its `DeregisterCriticalServiceAfter`. */
   onOverdue(check: OwnedCheck): void;
@@ -35,6 +36,7 @@ interface Running {
   /** It is absent while the check has only its initial status. */
   result: Result | undefined;
   readonly ending: AbortController;
+  reasons: ReasonChanges;
   ttlBeganAtMs?: number;
   cancelExpiry?: (() => void) | undefined;
   cancelRemoval?: (() => void) | undefined;
@@ -80,7 +82,10 @@ export class CheckRunner {
       }
       if (before) end(before);
       const result = isSameSubject ? before.result : restored.get(subject)?.result;
-      this.#begin({ check, subject, result, ending: new AbortController() }, restored.get(subject)?.ageMs);
+      this.#begin(
+        { check, subject, result, reasons: new ReasonChanges(), ending: new AbortController() },
+        restored.get(subject)?.ageMs,
+      );
     }
   }
 
@@ -152,8 +157,12 @@ export class CheckRunner {
 
   #set(running: Running, { status, output }: Result): void {
     const hasChanged = !hasResult(running) || running.result?.status !== status;
+    const earlier = running.result?.output ?? '';
     running.result = { status, output: asOutput(output) };
-    if (!hasChanged) return;
+    const nowMs = this.#facilities.monotonicMs();
+    if (hasChanged) running.reasons = new ReasonChanges();
+    else if (status !== 'critical' || !running.reasons.add(running.check, earlier, running.result.output, nowMs))
+      return;
     this.#removeIfOverdue(running);
     this.#events.onChange(running.check);
   }

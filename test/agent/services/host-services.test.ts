@@ -48,6 +48,28 @@ describe('the members', () => {
     expect(await host.listed()).toEqual(['pg']);
   });
 
+  test.each([
+    ['a timestamp', (at: number) => `2027-01-01T08:00:${at}Z HTTP 404`, 1, 1],
+    ['a request id', (at: number) => `request ${at.toString(36)}: HTTP 404`, 3, 62],
+  ])('get the new reason of a failing check, but not every output with %s', async (_, outputAt, writes, seconds) => {
+    const host = new TestHost(member, { services: [inFile({ ...web, Check: { TCP: ':80', Interval: '1s' } })] });
+    let output = 'Connection refused';
+    host.probe = async () => ({ status: 'critical', output });
+    await host.start();
+    await host.pass(2);
+    const shown = async () => (await host.atMember(`health/node/${host.config.nodeName}`)).at(-1).Output;
+    const before = writesOf(host).length;
+    for (let at = 10; at < 20; at++) {
+      output = outputAt(at);
+      await host.pass(1);
+      expect(await shown()).toContain('HTTP 404');
+    }
+    expect(writesOf(host)).toHaveLength(before + writes);
+    output = output.replace('404', '500');
+    await host.pass(seconds);
+    expect(await shown()).toBe(output);
+  });
+
   test('get the status code of a failed HTTP check, but neither its URL nor its response', async () => {
     const server = createServer((_, response) => response.writeHead(503).end('no login:\npg://a:secret@db'));
     await once(server.listen(0, '127.0.0.1'), 'listening');
