@@ -108,6 +108,17 @@ describe('the exit code', () => {
     expect(withVariable.err).toContain('\nhint: run "chora-manifest status" to see the members');
   });
 
+  it.each(['list', 'status'])(
+    'is 4 if %s meets a local server that fails, without a hint to start another',
+    async (command) => {
+      for (const answer of [{ ...noLeader, headers: {} }, { hangUp: true }]) {
+        const { code, err } = await run([command, '--url', (await member(answer)).url]);
+        expect(code).toBe(4);
+        expect(err).not.toContain('chora-manifest dev');
+      }
+    },
+  );
+
   it('is 4 if nothing listens at a member elsewhere, without a hint to start a registry on this machine', async () => {
     // This name never resolves (RFC 6761).
     const url = 'http://node-1.invalid:8500,http://localhost:1';

@@ -19,6 +19,8 @@ export interface Plan {
   readonly isRepeatable: boolean;
   /** After all members have failed, they are asked again until this time has passed. */
   readonly patienceMs: number;
+  /** If all members are silent after this time, the request fails, even if it has not tried each of them. */
+  readonly cutOffMs?: number | undefined;
   /** The time limit of one attempt. A silent member is left earlier, because it fails its probe. */
   attemptMs(attempt: { readonly round: number; readonly isLast: boolean }): number;
   probeEveryMs(): number;
@@ -46,6 +48,8 @@ const establishedMs = 10_000;
 /** A member that fails this many probes in a row loses all its requests. */
 const mostSilences = 3;
 
+const silenceText = 'it does not respond';
+
 const ownLanes: ReadonlySet<LaneName> = new Set(['heartbeat', 'recovery', 'own']);
 
 const pauseMs = { first: 100, longest: 2_000 };
@@ -70,6 +74,9 @@ export class Failover {
     let mayHaveHappened = false;
     let failingSinceMs = this.#facilities.monotonicMs();
     const isEnded = () => plan.signal?.aborted || this.#closing.signal.aborted;
+    const cutOffAtMs = failingSinceMs + (plan.cutOffMs ?? Number.POSITIVE_INFINITY);
+    // The first attempt keeps all its chances, because a single late probe must not end a long request.
+    const isHopeless = () => reasons.size > 0 && this.#facilities.monotonicMs() >= cutOffAtMs && this.#pool.isCutOff;
     for (let round = 0; !isEnded(); round++) {
       const asked = new Set<PoolMember>();
       let refusal: Served | undefined;
@@ -77,7 +84,7 @@ export class Failover {
         asked.add(known);
         const sentAtMs = this.#facilities.monotonicMs();
         const limitMs = plan.attemptMs({ round, isLast: asked.size >= this.#pool.count });
-        const outcome = await this.#attempt(known, plan, limitMs);
+        const outcome = await this.#attempt(known, plan, limitMs, isHopeless);
         if (ownLanes.has(plan.lane)) this.cuts.note(!(outcome instanceof ConnectionError));
         if (outcome instanceof ConnectionError) {
           reasons.set(known, `${known.address}: ${outcome.message.replace(/\.?$/, '.')}`);
@@ -85,6 +92,10 @@ export class Failover {
         } else if (plan.isRepeatable && isWorthAnother(outcome, plan)) refusal = outcome;
         else return outcome;
         if (mayHaveHappened && !plan.isRepeatable) throw new Outage(reasons.values(), true);
+        if (!refusal && isHopeless()) {
+          const all = this.#pool.all.map((each) => reasons.get(each) ?? `${each.address}: ${silenceText}.`);
+          throw new Outage(all, mayHaveHappened);
+        }
         const nowMs = this.#facilities.monotonicMs();
         if (plan.lane === 'blocking' && nowMs - sentAtMs > establishedMs) [failingSinceMs, round] = [nowMs, 0];
       }
@@ -97,7 +108,12 @@ export class Failover {
     throw new Outage(reasons.values(), mayHaveHappened);
   }
 
-  async #attempt(known: PoolMember, plan: Plan, limitMs: number): Promise<Served | ConnectionError> {
+  async #attempt(
+    known: PoolMember,
+    plan: Plan,
+    limitMs: number,
+    isHopeless: () => boolean,
+  ): Promise<Served | ConnectionError> {
     const pool = this.#pool;
     const leaving = new AbortController();
     const ending = new Ending([plan.signal, this.#closing.signal, leaving.signal]);
@@ -107,7 +123,8 @@ export class Failover {
       silences = finding === 'silent' ? silences + 1 : 0;
       // A request that cannot move gives its member more chances, because the member may only be overloaded.
       const canMove = plan.isRepeatable && !isStreaming && pool.hasWorking;
-      if (silences >= (canMove ? 1 : mostSilences)) leaving.abort(new Error('it does not respond'));
+      const chances = canMove || (!isStreaming && isHopeless()) ? 1 : mostSilences;
+      if (silences >= chances) leaving.abort(new Error(silenceText));
       // A member without a leader learns of no changes, so a blocking query would wait there in vain.
       if (canMove && finding === 'unready' && plan.lane === 'blocking') leaving.abort(new Error('it is not ready'));
     };

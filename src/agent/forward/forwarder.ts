@@ -107,6 +107,8 @@ export class Forwarder {
       }),
       isRepeatable: isRead || isKeyWrite || lane === 'renewal',
       patienceMs,
+      // The command line waits 10 s, and must get the agent's error before then.
+      cutOffMs: lane === 'request' ? patienceMs : undefined,
       attemptMs: () => (waitMs === null ? usualAttemptMs : leftMs(waitMs) * 1.1 + 15_000),
       probeEveryMs: () => (lane === 'blocking' ? probeEveryMs.blocking : probeEveryMs.short),
       signal,
@@ -122,6 +124,7 @@ export class Forwarder {
       reply = await this.#options.failover.send({
         ...plan,
         patienceMs: unconfirmedMs,
+        cutOffMs: undefined,
         probeEveryMs: () => Math.min(plan.probeEveryMs(), this.#guard.probeEveryMs()),
         signal: ending.signal,
       });

@@ -90,6 +90,14 @@ export class MemberPool {
     return this.#members.working.length > 0;
   }
 
+  get isCutOff(): boolean {
+    return this.#members.all.every((known) => this.#of(known).finding === 'silent');
+  }
+
+  get all(): readonly PoolMember[] {
+    return this.#members.all;
+  }
+
   /** Returns the most promising member that has not been asked yet. */
   next(asked: ReadonlySet<PoolMember>): PoolMember | undefined {
     this.probeFailed();

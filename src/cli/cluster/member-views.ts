@@ -1,4 +1,4 @@
-import { isUntrusted } from '../../client/calls/call-errors.ts';
+import { isUntrusted, wasReached } from '../../client/calls/call-errors.ts';
 import type { Member } from '../../client/calls/member.ts';
 import { bearerToken } from '../../client/calls/token.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
@@ -139,7 +139,7 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
     exitCodes.unavailable,
     errors.some(isUntrusted)
       ? setAuthority
-      : `check that the members are running and that --url has their REST addresses${orStart(url)}`,
+      : `check that the members are running and that --url has their REST addresses${errors.some(wasReached) ? ', and check the network to them' : orStart(url)}`,
   );
 }
 

@@ -142,8 +142,8 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
     // like another message.
     `${error.field === undefined ? message : printable(message)}${id} [${code}]`,
     exitCode,
-    // Starting a registry is suggested only if no member responded, and not if a member merely has no leader.
-    problem === 'no_member_responded' ? hint + orStart(url) : hint,
+    // Starting a registry is suggested only if nothing listens, and not if a member or a host agent cannot serve.
+    problem === 'no_member_responded' && !details?.reached ? hint + orStart(url) : hint,
   );
 }
 

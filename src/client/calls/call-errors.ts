@@ -68,6 +68,11 @@ export function isUntrusted({ problem }: RegistryError): boolean {
   return problem === 'untrusted_certificate';
 }
 
+/** Whether a server may listen at the address of a failed attempt. */
+export function wasReached({ problem }: RegistryError): boolean {
+  return problem !== 'unreachable';
+}
+
 /** The error of a call that no member could serve. @param reasons the latest error of each member */
 export function verdict(
   last: RegistryError | null,
@@ -91,7 +96,7 @@ export function verdict(
     ? 'untrusted_certificate'
     : 'no_member_responded';
   return new RegistryError('service_unavailable', `No member of the registry responded.${why}`, {
-    details: { problem },
+    details: { problem, ...([...reasons.values()].some(wasReached) && { reached: true }) },
     retryAfterSeconds: retryAfterSeconds ?? 1,
   });
 }

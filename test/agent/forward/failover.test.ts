@@ -28,6 +28,19 @@ describe('a forwarded request', () => {
     expect(second.requests[0]?.url).toBe('/v1/health/service/web?index=7&wait=34s');
   });
 
+  test.each([1, 3, 5])('fails within the 10 s of a command if the host is cut off from %i members', async (length) => {
+    const members = await Promise.all(Array.from({ length }, () => scriptedMember()));
+    const agent = await startForwarder(members);
+    for (const member of members) member.state = 'silent';
+    const heartbeat = agent.link.call({ method: 'POST', path: '/v1/heartbeats', isUrgent: true });
+    await expect(agent.time.until(heartbeat)).rejects.toThrow(NoMemberError);
+    const beganMs = agent.time.nowMs;
+    const { status, text } = await agent.time.until(agent.send('/v1/cluster'));
+    expect(agent.time.nowMs - beganMs).toBeLessThan(9_500);
+    expect(status).toBe(503);
+    for (const { url } of members) expect(text).toContain(`${url}: it does not respond`);
+  });
+
   test('is repeated after a lost response only if that is safe', async () => {
     const outcomeOf = async (path: string) => {
       const [first, second] = [await scriptedMember(({ socket }) => socket.destroy()), await scriptedMember()];
