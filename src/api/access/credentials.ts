@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import { memoize } from '../../base/memoize.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { enrolAgain } from '../../model/nodes/enrol-again.ts';
 import { rightsOf, type StoredToken, type TokenService } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Identity } from './identity.ts';
@@ -39,7 +40,10 @@ export function tokenOf(caller: Caller): string | null {
 }
 
 export function deletedToken(): RegistryError {
-  return new RegistryError('unauthorized', 'The token was deleted, or is from another cluster. Ask for a new one.');
+  return new RegistryError(
+    'unauthorized',
+    `The token was deleted, or is from another cluster. Ask for a new one. ${enrolAgain}`,
+  );
 }
 
 /** Maps the token of a request to an identity. */

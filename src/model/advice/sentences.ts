@@ -1,3 +1,4 @@
+import { enrolAgain } from '../nodes/enrol-again.ts';
 import { memberCommand, names, namesWith, removeCommand, seeRecovery } from './advice-text.ts';
 import type { Finding } from './findings.ts';
 
@@ -288,8 +289,8 @@ const describe = {
   'gateway-slow': (_, addresses: Ids) =>
     `Heartbeats wait in the gateway on ${names(addresses)}. Failed instances that use this gateway are detected late. Check the gateway's CPU time, its load, and its connections to the members: see docs/overload.md.`,
   'heartbeats-rejected': ([id], count: number, clients: Ids) =>
-    `${id} rejected ${count === 1 ? 'a heartbeat' : `${count} heartbeats`} with 401, most recently from ${names(clients)}. If one of your services runs there, it has no token or an old one, and its instances are removed. ` +
-    'Give it a valid token, or let all members accept the old auth-token too, unless it was leaked: see "Replace the shared token" in docs/access.md.',
+    `${id} rejected ${count === 1 ? 'a heartbeat' : `${count} heartbeats`} with 401, most recently from ${names(clients)}. ${enrolAgain} ` +
+    'If one of your services sends them, its instances are removed, so give it a valid token, or let all members accept the old auth-token too, unless it was leaked: see "Replace the shared token" in docs/access.md.',
   'xds-clients-rejected': ([id], clients: Ids) =>
     `${id} rejected xDS clients that have no valid token, most recently ${names(clients)}. Such a client learns of no change, and keeps calling the instances that it knows, even drained instances. ` +
     'Write a valid token into its bootstrap file with "chora-manifest xds-bootstrap --client-token-file FILE", and restart the client.',

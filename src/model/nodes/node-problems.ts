@@ -1,6 +1,7 @@
 /** What can be wrong with a node, and the words in which every report says so. */
 
 import type { InstanceRecord } from '../records.ts';
+import { enrolAgain } from './enrol-again.ts';
 import { hasSilentAgent, nodeNameOf } from './nodes.ts';
 
 /**
@@ -52,7 +53,7 @@ export function nodeProblemText({ kind, check, claimed_from, refusal, services }
 
 /** Returns a sentence to show after `nodeProblemText`, with its separator. It is empty if that text says enough. */
 export function nodeProblemAdvice({ kind, node, refusal }: NodeProblem): string {
-  if (kind === 'heartbeats' && refusal) return '. Check the token of its agent.';
+  if (kind === 'heartbeats' && refusal) return `. Check the token of its agent. ${enrolAgain}`;
   return kind === 'heartbeats' ? `. If the machine is gone, remove it with "chora-manifest nodes remove ${node}".` : '';
 }
 

@@ -927,6 +927,7 @@ test('the copies from other regions count for the memory that a member needs', (
 test('the status names clients whose heartbeats have no valid token, without an alert, until they end', async () => {
   const shown = async () => (await cluster.status()).advice;
   rejectedHeartbeats.add('10.0.0.7');
+  expect(await shown()).toMatch(/restore.*chora-manifest setup.*new invitation/);
   expect(await shown()).toMatch(/^b rejected a heartbeat with 401, most recently from 10\.0\.0\.7\. /);
   nowMs += 30_000;
   caughtUpAtMs = nowMs;
