@@ -8,6 +8,12 @@ import { nodeNameOf } from '../model/nodes/nodes.ts';
 /** On several hosts, fewer services or hosts than this can fall silent together by chance, or because one needs the other. */
 const leastApart = 3;
 
+/**
+ * If only the responses are lost, an agent tries one member after another, and its heartbeats still arrive on the
+ * connections that are open. So the members can hear one agent this much longer than another.
+ */
+const failoverSeconds = 8;
+
 export interface SilentGroup {
   readonly instances: readonly Instance[];
   readonly services: ReadonlySet<string>;
@@ -52,23 +58,38 @@ export function* summarizing(instances: readonly Instance[]): Sliced<SilentGroup
   return { instances, services, nodes, hosts: [...names.values()] };
 }
 
-/** An instance fell silent between its last heartbeat and the next one. The periods of one part have a second in common. */
+interface Period {
+  readonly instances: Instance[];
+  dueSecond: number;
+}
+
+/**
+ * An instance fell silent between its last heartbeat and the next one. The periods of one part have a second in common,
+ * except that agents can be `failoverSeconds` late.
+ */
 function* splittingByTime(instances: readonly Instance[]): Sliced<Instance[][]> {
   const bySecond = yield* splitting(instances, ({ lastHeartbeatMs }) => Math.floor(lastHeartbeatMs / 1_000));
-  const parts: Instance[][] = [];
-  let dueSecond = Number.NEGATIVE_INFINITY;
+  const parts: Period[] = [];
+  let ofAgents: Period | undefined;
   for (const [second, heard] of [...bySecond].sort(([one], [other]) => one - other)) {
-    if (second > dueSecond) {
-      parts.push([]);
-      dueSecond = Number.POSITIVE_INFINITY;
-    }
     for (const instance of heard) {
       if (slice.isOver()) yield;
-      parts.at(-1)?.push(instance);
-      dueSecond = Math.min(dueSecond, second + instance.registration.ttl.heartbeat_interval + 1);
+      const hasAgent = nodeNameOf(instance.registration) !== undefined;
+      if (hasAgent && ofAgents && second <= ofAgents.dueSecond + failoverSeconds) {
+        ofAgents.instances.push(instance);
+        continue;
+      }
+      let part = parts.at(-1);
+      if (!part || second > part.dueSecond) {
+        part = { instances: [], dueSecond: Number.POSITIVE_INFINITY };
+        parts.push(part);
+      }
+      part.instances.push(instance);
+      part.dueSecond = Math.min(part.dueSecond, second + instance.registration.ttl.heartbeat_interval + 1);
+      if (hasAgent) ofAgents = part;
     }
   }
-  return parts;
+  return parts.map((part) => part.instances);
 }
 
 function* splitting<Key>(

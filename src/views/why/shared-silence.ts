@@ -1,4 +1,4 @@
-/** Recognises instances of several services that fell silent together, and so probably have one cause. */
+/** Recognises instances of several services or nodes that fell silent together, and so probably have one cause. */
 
 import type { Sliced } from '../../base/slices.ts';
 import { type ClusterEvent, latestSilenceIn } from '../../model/causes/cluster-events.ts';
@@ -7,7 +7,7 @@ import type { Loss } from './losses.ts';
 import { listOf } from './sentences.ts';
 
 export interface SharedSilence {
-  /** The names of the other services, sorted. */
+  /** The names of the other services, sorted. It is empty if the silent nodes run only one service. */
   readonly others: readonly string[];
   /** The host, if all the silent instances run on the same one. */
   readonly host: string | undefined;
@@ -21,14 +21,15 @@ export function* findingSharedSilence(loss: Loss, failures: readonly Loss[]): Sl
   const groups = yield* groupingSilent([own, ...silent.map(({ instance }) => instance)]);
   const { services = [], hosts = [] } = groups.find(({ instances }) => instances.includes(own)) ?? {};
   const others = [...services].filter((name) => name !== own.registration.name).sort();
-  return others.length > 0 ? { others, host: hosts.length === 1 ? hosts[0] : undefined } : undefined;
+  return hosts.length > 0 ? { others, host: hosts.length === 1 ? hosts[0] : undefined } : undefined;
 }
 
 export function silenceSentenceOf({ others, host }: SharedSilence): string {
   const suspect = host
     ? `their host ${host}, or its network`
     : 'the network to the registry, or a sender that they share, such as a gateway';
-  return `Instances of ${listOf(others)} fell silent at the same time, so the likely cause is ${suspect}.`;
+  const subject = others.length > 0 ? `Instances of ${listOf(others)}` : 'Other nodes';
+  return `${subject} fell silent at the same time, so the likely cause is ${suspect}.`;
 }
 
 /** Returns whether a mass silence lasted at some time between the last heartbeat of an instance and its loss. */
