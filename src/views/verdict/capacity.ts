@@ -8,6 +8,7 @@ import { Change, servingChangeOf } from './change.ts';
 import { namesOf } from './replacements.ts';
 import { startingMs } from './rollouts.ts';
 import type { Tally } from './tally.ts';
+import { findingUnreadyVersions } from './version-changes.ts';
 
 export interface Capacity {
   /** The ids of the listed instances that have failed, or that are still not ready after their time to start. */
@@ -18,7 +19,7 @@ export interface Capacity {
   readonly lacking: readonly string[];
   /** The ids of the instances that still have time to become ready. */
   readonly starting: readonly string[];
-  /** The version of the newest instance that has never been ready. */
+  /** The version of the newest instance that has never been ready with that version. */
   readonly version: string | undefined;
   /** How many instances served before those started that are not ready. It is 0 without such instances. */
   readonly before: number;
@@ -53,7 +54,7 @@ export function* measuring(
   const starts = removed.flatMap((event) => failedStarts.get(event) ?? []);
   const unhealthy: string[] = [];
   const starting: string[] = [];
-  let newest: RegistryEvent | undefined;
+  let [newest] = yield* findingUnreadyVersions(tally.unhealthy, past.events());
   for (const id of [...tally.unhealthy, ...tally.unchecked]) {
     if (slice.isOver()) yield;
     const first = neverReady.get(id);

@@ -3,6 +3,7 @@ import type { Cause } from '../../model/causes/explanation.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { Refusals, RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
+import { changesVersion, switchingMs } from '../verdict/version-changes.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
@@ -68,11 +69,20 @@ export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: Registry
     event !== undefined &&
     event.reason === loss.event?.reason &&
     Math.abs(release.event.atMs - event.atMs) <= shortlyMs;
-  if (release && !losses.some(failsToo) && !outage.timeline.losses.some(failedBefore)) {
+  if (
+    release &&
+    !losses.some(failsToo) &&
+    !outage.timeline.losses.some((each) => failedBefore(each) && !isSwitch(each))
+  ) {
     const guess = `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`;
     return { cause: 'release', clause: clauseOf(loss), guess };
   }
   return { cause: causeOfKind[kind], clause: clauseOf(loss) };
+}
+
+/** Returns whether a check failed only because the old process had stopped to make way for another version. */
+function isSwitch({ kind, event, end }: Loss): boolean {
+  return kind === 'check' && !!event && !!end && changesVersion(end) && end.atMs - event.atMs <= switchingMs;
 }
 
 /** Describes what was recorded about one instance and its node, without a guess. */

@@ -6,6 +6,8 @@ import { latestSilenceIn } from '../../model/causes/cluster-events.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { containerStarting } from '../../model/nodes/engine-check.ts';
+import { statedVersion } from '../../model/nodes/instance-names.ts';
 import type { Unserved } from '../../model/overview.ts';
 import { assumedEnvironment } from '../../model/records.ts';
 import { reachedAmong } from '../../model/selector/reach.ts';
@@ -16,13 +18,14 @@ import type { RegistryState } from '../../registry/registry-state.ts';
 import { describingMinimum } from '../minimums.ts';
 import { crashingMs } from '../service-past.ts';
 import { tallying } from '../verdict/tally.ts';
+import { findingUnreadyVersions } from '../verdict/version-changes.ts';
 import { describingAbsent, findingAbsent } from './absent.ts';
-import { isGap } from './causes.ts';
+import { isGap, ownClauseOf } from './causes.ts';
 import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import { isRemoval, type Loss } from './losses.ts';
+import { failingCheckOf, isRemoval, type Loss } from './losses.ts';
 import type { Outage } from './outages.ts';
-import { counted, listOf, quoted, timeOf } from './sentences.ts';
+import { counted, labelOf, listOf, quoted, subjectOf, timeOf } from './sentences.ts';
 import type { Timeline } from './timeline.ts';
 
 /** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
@@ -52,6 +55,10 @@ export function* describingPresent(
   const absent = yield* findingAbsent(catalog.service(service), timeline, failed ?? []);
   const drained = yield* findingDrained(catalog.service(service), timeline, past.events);
   const out = absent.length + drained.length;
+  const changed = [...absent, ...(verdict.serving > 0 ? drained : [])].find(
+    (loss) => !isOmitted(loss) && hasNewOutput(loss, timeline),
+  );
+  if (changed) sentences.push(`The latest result is that ${ownClauseOf(changed, { refusals })}.`);
   if (state === 'degraded') sentences.push(`It lacks ${out} of its ${out + verdict.serving} instances.`);
   sentences.push(...(yield* describingAbsent(absent.filter(isOmitted), 'present', { refusals })));
   if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, timeline, nowMs));
@@ -75,6 +82,7 @@ export function* describingPresent(
     sentences.push(...(yield* describingDrains(catalog, verdict.serving > 0 ? drained : drained.filter(isOmitted))));
   }
   sentences.push(...sentencesOnFailures(verdict.serving > 0 ? drained.filter(isOmitted) : drained));
+  sentences.push(...(yield* describingNewVersion([...absent, ...drained], past.events)));
   const overdue = verdict.drained?.filter((each) => each.overdue).map(({ label }) => label) ?? [];
   if (overdue.length > 0)
     sentences.push(
@@ -89,6 +97,25 @@ export function* describingPresent(
       );
   }
   return sentences;
+}
+
+/** Returns whether a check fails with another output than when its instance stopped serving. */
+function hasNewOutput({ instance }: Loss, timeline: Timeline): boolean {
+  const first = timeline.lastLossOf(instance.registration.id);
+  const output = failingCheckOf(instance)?.output;
+  if (!output || output === containerStarting.output) return false;
+  return first?.kind === 'check' && output !== failingCheckOf(first.instance)?.output;
+}
+
+/** Names the latest version that instances got in place, if it has not worked for them. */
+function* describingNewVersion(losses: readonly Loss[], events: readonly RegistryEvent[]): Sliced<readonly string[]> {
+  const ids = losses.map(({ instance }) => instance.registration.id);
+  const instances = (yield* findingUnreadyVersions(ids, events.toReversed())).map(({ instance }) => instance);
+  const version = instances[0] && statedVersion(instances[0].registration.version);
+  if (!version) return [];
+  const labels = instances.filter(({ registration }) => registration.version === version).map(labelOf);
+  const verb = labels.length > 1 ? 'have' : 'has';
+  return [`${subjectOf(labels.sort())} changed to version ${version}, and ${verb} not become ready.`];
 }
 
 function* findingPresumed(catalog: ReadonlyCatalog, service: string): Sliced<boolean> {

@@ -107,3 +107,12 @@ describe('a dependency', () => {
     expect((await stage.why('web')).cause).toBe('dependency');
   });
 });
+
+it('a lasting outage has the first and the latest output of its check', async () => {
+  const stage = new Incidents();
+  startChecked(stage, 'shop', '1.0.0');
+  stage.report('shop', 'critical', 'Connection refused');
+  expect((await stage.why('shop')).summary).not.toContain('latest result');
+  stage.report('shop', 'critical', 'HTTP 404');
+  expect((await stage.why('shop')).summary).toMatch(/Connection refused.*latest result.*HTTP 404/);
+});

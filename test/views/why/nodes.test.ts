@@ -38,12 +38,12 @@ class Hosts extends Incidents {
     this.wait(900);
   }
 
-  #host(id: string, hosted: HostedInstance): void {
+  #host(id: string, hosted: HostedInstance, version = '1.0.0'): void {
     const { body, own } = toHostedRegistration(hosted);
     const metadata = { ...body.metadata, dependencies: body.name === 'shop' ? ['db'] : [] };
     this.apply({
       type: 'register',
-      registration: { ...registration(body.name, id, metadata), ...own },
+      registration: { ...registration(body.name, id, metadata), ...own, version },
       validateDependencies: false,
     });
   }
@@ -54,6 +54,13 @@ class Hosts extends Incidents {
     const position = checkIds.indexOf(check);
     const revision = checks?.[position]?.revision ?? 0;
     this.apply({ type: 'report-checks', reports: [{ leaseId, position, revision, status, output, removes: false }] });
+  }
+
+  /** The check keeps its result through the reload of the agent's file. */
+  upgradeShop1(status: 'passing' | 'critical'): void {
+    const node = { name: 'web-1', address: '10.0.0.1', meta: {}, version: '0.3.0' };
+    const checks = [disk, { ...own, status }];
+    this.#host('shop-1', { node, service: { Name: 'shop', Port: 80 }, checks, maintenance: null }, '3.0.0');
   }
 
   killWeb4(): void {
@@ -70,6 +77,30 @@ class Hosts extends Incidents {
     return this.now.replace(/\.\d+Z$/, 'Z');
   }
 }
+
+describe('nodes that fall silent together', () => {
+  const shops = ['shop/shop-1', 'shop/shop-2', 'shop/shop-3'];
+
+  it.each([
+    [6, true],
+    [20, false],
+  ])('include one whose heartbeats arrived for %i s longer, as in a one-way cut: %s', async (seconds, isIncluded) => {
+    const hosts = new Hosts();
+    const early = [...shops.slice(1), ...Hosts.onWeb4];
+    hosts.wait(seconds, ...early);
+    hosts.wait(40, ...early, 'shop/shop-1');
+    for (const instance of [...early, 'shop/shop-1']) hosts.lapse(instance);
+    expect(hosts.overview.silences?.map((each) => each.silent_nodes?.includes('web-1'))).toEqual([isIncluded]);
+    expect((await hosts.why('shop')).summary.includes('the network to the registry')).toBe(isIncluded);
+  });
+
+  it('point to the network even if they run only one service', async () => {
+    const hosts = new Hosts();
+    hosts.wait(40, ...shops);
+    for (const instance of shops) hosts.lapse(instance);
+    expect((await hosts.why('shop')).summary).toContain('the network to the registry');
+  });
+});
 
 describe('a node in the reports', () => {
   it('does not hide the instances that are out for other reasons', async () => {
@@ -91,7 +122,9 @@ describe('a node in the reports', () => {
       hosts.wallMs + 1_000,
     );
     hosts.killWeb4();
-    expect(renderOverview(hosts.overview, false)).toMatch(/node web-4 .*refused the token .*Check the token/);
+    expect(renderOverview(hosts.overview, false)).toMatch(
+      /node web-4 .*refused the token .*Check the token.*setup.*invitation/,
+    );
   });
 
   it('needs attention while its agent runs and all of its several services fail', () => {
@@ -202,5 +235,40 @@ describe('a node in the reports', () => {
     expect(inOneGo(searching(new Hosts().state.catalog, 'web-4', 10))).toEqual([
       { kind: 'instance', service: agentService, instance: 'web-4', match: 'web-4', status: 'up' },
     ]);
+  });
+});
+
+describe('a version that changes in place', () => {
+  it.each([
+    ['critical', false],
+    ['critical', true],
+    ['passing', false],
+    ['passing', true],
+  ] as const)('is named if it fails (the check was %s, drained: %s)', async (status, isDrained) => {
+    const hosts = new Hosts();
+    if (isDrained) hosts.drain('shop/shop-1');
+    hosts.set('shop/shop-1', 'own', status);
+    hosts.wait(3);
+    hosts.upgradeShop1(status);
+    hosts.wait(3);
+    hosts.set('shop/shop-1', 'own', 'critical', 'HTTP 404');
+    hosts.wait(90);
+    const { summary, cause } = await hosts.why('shop');
+    expect.soft(renderOverview(hosts.overview, false)).toContain('version 3.0.0');
+    expect.soft(summary).toContain('shop-1 on web-1 changed to version 3.0.0, and has not become ready');
+    expect.soft(cause).toBe('release');
+  });
+
+  it.each([
+    ['critical', 3],
+    ['passing', 120],
+  ] as const)('is not called unready once it has worked (the check was %s)', async (status, seconds) => {
+    const hosts = new Hosts();
+    hosts.set('shop/shop-1', 'own', status);
+    hosts.upgradeShop1(status);
+    hosts.set('shop/shop-1', 'own', 'passing');
+    hosts.wait(seconds);
+    hosts.set('shop/shop-1', 'own', 'critical', 'HTTP 404');
+    expect(renderOverview(hosts.overview, false) + (await hosts.why('shop')).summary).not.toContain('become ready');
   });
 });
