@@ -234,7 +234,8 @@ describe.each(protocols)('over %s', (protocol) => {
     async () => {
       const there = await member();
       there.fake.failure = unknown;
-      const client = clientOf([there], { retries: 0 });
+      // The deadlines of grpc-js run in real time, and a call that misses its deadline rightly gets a new connection.
+      const client = clientOf([there], { retries: 0, timeoutMs: farAwayMs });
       for (let count = 0; count < 3; count++) {
         expect(await failureOf(client.deregister(target))).toMatchObject({ code: 'outcome_unknown' });
       }
