@@ -13,6 +13,7 @@ import {
   ranUntilMs,
   wasRetired,
 } from './endings.ts';
+import { findingRestartsInPlace } from './restarts-in-place.ts';
 
 /** A registration and a deregistration within this time count as one step of a rolling deployment. */
 export const exchangeMs = 300_000;
@@ -73,9 +74,11 @@ export function* findingNotReplaced(
     if (isRunning) running.add(event);
   }
   const open = yield* takingSuccessors(failures, running, replacedBy);
+  const mayReplace = listed && open.length > 0 && running.size > 0;
+  const restarted = mayReplace ? yield* findingRestartsInPlace(listed.entries(), past.expired) : undefined;
   for (const event of running) {
     if (slice.isOver()) yield;
-    inPlaceOf(event).replacing.push(event);
+    if (!restarted?.has(event.instance.registration.id)) inPlaceOf(event).replacing.push(event);
   }
   const notReplaced: RegistryEvent[] = [];
   for (const { event, failedMs } of open) {
