@@ -76,8 +76,8 @@ export function* describingPresent(
     );
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
-  // Below the minimum, the sentences on the minimum name the drains.
-  if ((verdict.counting ?? verdict.serving) >= (verdict.min_up ?? 0)) {
+  // Below the minimum, the sentences on the minimum name the drains, but only while an instance serves.
+  if (verdict.serving === 0 || (verdict.counting ?? verdict.serving) >= (verdict.min_up ?? 0)) {
     // While other instances serve, a lasting outage is about the failure of an instance, and not about its drain.
     sentences.push(...(yield* describingDrains(catalog, verdict.serving > 0 ? drained : drained.filter(isOmitted))));
   }
