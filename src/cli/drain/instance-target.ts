@@ -15,6 +15,7 @@ import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
 import { downSince, possibleReturnOf, recordOf, removalsOf, successorOf } from './succession.ts';
 import {
+  assumingUp,
   type DrainClient,
   type DrainRequest,
   hasCode,
@@ -82,6 +83,8 @@ export class InstanceTarget implements RestartTarget {
   #recovery: Recovery;
   /** True if this command has drained an instance that was in use, or may have. */
   #tookOutOfUse = false;
+  /** True if the instance had failed when it got its turn, and the minimum left no room for it. */
+  #isRepair = false;
   /** True if this command has added its drain, also to another one. */
   #ownsDrain = false;
   /** The id whose drain the registry has confirmed. The registry keeps that drain while the id is not registered. */
@@ -114,6 +117,7 @@ export class InstanceTarget implements RestartTarget {
       this.leastReturnMs = Math.max(proofMsOf(own), stayUpMs);
     }
     const wasInUse = own !== undefined && !own.draining;
+    if (wasInUse) this.#isRepair = !isGuarded(own) && wouldBeRefused(assumingUp(instances, [own]), [own.id], request);
     try {
       const revision = await this.#begin(instances);
       // If the write has changed nothing, a failed restart has left the drain, which is not this command's to undo.
@@ -216,7 +220,10 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async isNeeded(): Promise<boolean> {
-    return this.#tookOutOfUse && wouldBeRefused((await this.#read()).instances, [this.#key.id], this.#restart.request);
+    if (!this.#tookOutOfUse) return false;
+    const { instances } = await this.#read();
+    const assumed = this.#latest && !this.#isRepair ? [this.#latest] : [];
+    return wouldBeRefused(assumingUp(instances, assumed), [this.#key.id], this.#restart.request);
   }
 
   async isOutOfUse(): Promise<boolean> {

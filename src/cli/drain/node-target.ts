@@ -3,7 +3,7 @@
  * that has proved that it works. If the machine keeps running, this process ends the drain.
  */
 
-import { environmentOf, minimumOf } from '../../model/drains/guard.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -11,7 +11,14 @@ import type { InstanceKey } from '../../model/service.ts';
 import { downText, isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSelfRegistered } from './self-registered.ts';
-import { type Finished, hasCode, type RestartTarget, type TargetContext, wouldBeRefused } from './target.ts';
+import {
+  assumingUp,
+  type Finished,
+  hasCode,
+  type RestartTarget,
+  type TargetContext,
+  wouldBeRefused,
+} from './target.ts';
 
 /** `reboot` returns while the machine still runs. A node that stays up for this long is taken not to reboot. */
 const shutdownMs = 120_000;
@@ -104,8 +111,10 @@ export class NodeTarget implements RestartTarget {
     const { client, request, stopped: signal } = this.#restart;
     const taken = this.#before.filter((each) => this.#ownsDrain && !each.draining && !isNodeInstance(each));
     for (const name of new Set(taken.map((each) => each.name))) {
-      const ids = taken.filter((each) => each.name === name).map(({ id }) => id);
-      if (wouldBeRefused(await client.getInstances(name, {}, { signal }), ids, request)) return true;
+      const own = taken.filter((each) => each.name === name);
+      const ids = own.map(({ id }) => id);
+      const instances = assumingUp(await client.getInstances(name, {}, { signal }), own.filter(isGuarded));
+      if (wouldBeRefused(instances, ids, request)) return true;
     }
     return false;
   }

@@ -77,6 +77,15 @@ export function wouldBeRefused(
   return !force && shortfallOf(undrained, ids, min_up) !== null;
 }
 
+/**
+ * Returns the instances of a service as if some of them were listed and up. An instance that has failed or expired since it
+ * got its turn may only have been cut off, so its restart must not pass as a repair.
+ */
+export function assumingUp(instances: readonly InstanceRecord[], assumed: readonly InstanceRecord[]): InstanceRecord[] {
+  const others = instances.filter((each) => !assumed.some(({ id }) => id === each.id));
+  return [...others, ...assumed.map((each) => ({ ...each, status: 'up' as const }))];
+}
+
 /** Whether the registry may serve the same request later, for example after an election. */
 export function isTemporary(error: unknown): error is RegistryError {
   return error instanceof RegistryError && error.retryable;

@@ -125,6 +125,14 @@ describe('before the command runs', () => {
     expect([run.commands, run.end, registry.draining]).toEqual([0, null, []]);
   });
 
+  it('a failure of the instance after its turn does not make its restart a repair', async () => {
+    const run = registry.start();
+    await pass(1_000);
+    for (const id of ['b-1', 'b-2']) registry.change(id, { status: 'unhealthy' });
+    await pass(20_000);
+    expect([run.commands, registry.draining]).toEqual([0, []]);
+  });
+
   it('a command that cannot start undoes the drain', async () => {
     const run = registry.start({ command: () => null });
     await pass(5_000);
