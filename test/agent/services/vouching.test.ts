@@ -41,6 +41,30 @@ test('the services follow the address of the machine, and get no heartbeats at a
   expect(await renewed(host)).toEqual(['manifest-agent', 'web']);
 });
 
+test.each([
+  ['know', ['manifest-agent', 'web']],
+  ['lack', ['manifest-agent']],
+])('if the members %s the new address, a restarted agent renews %j', async (knowledge, names) => {
+  const host = await started();
+  if (knowledge === 'lack') host.member = null;
+  host.address = '10.0.0.53';
+  await host.pass(1);
+  host.member = member;
+  host.hangs = ({ path }) => path === hostedPath;
+  await host.restart();
+  expect(await renewed(host)).toEqual(names);
+});
+
+test('a service gets no heartbeats while the members may have an address that the machine had briefly', async () => {
+  const host = await started();
+  host.hangs = ({ path }) => path === hostedPath;
+  for (const address of ['10.0.0.54', host.config.address]) {
+    host.address = address;
+    await host.pass(1);
+  }
+  expect(await renewed(host)).toEqual(['manifest-agent']);
+});
+
 test('an agent registers nothing before its machine has an address', async () => {
   const host = new TestHost(member, { address: '127.0.0.1', services: [inFile(web)] });
   host.address = null;
