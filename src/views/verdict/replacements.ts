@@ -53,7 +53,10 @@ export function* findingNotReplaced(
   if (past.expired.length === 0 || !(yield* needingSearch(past))) return past.expired;
   const added = yield* findingAdded(past);
   const unsorted = yield* findingTimesOfFailure(past, listed);
-  const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs);
+  const failures = yield* sorting(
+    unsorted,
+    (one, other) => other.failedMs - one.failedMs || other.event.revision - one.event.revision,
+  );
   const latest = failures[0]?.event;
   const failsAtStart = latest && latest.type !== 'deregistered' && !hasSentHeartbeat(latest.instance);
   const places = new Map<
@@ -84,7 +87,7 @@ export function* findingNotReplaced(
   for (const { event, failedMs } of open) {
     if (slice.isOver()) yield;
     const place = inPlaceOf(event);
-    while ((place.replacing[place.candidates]?.atMs ?? 0) > failedMs)
+    while (follows(place.replacing[place.candidates], event, failedMs))
       place.free.push(place.replacing[place.candidates++] as RegistryEvent);
     const earliest = place.free.pop();
     if (earliest) replacedBy?.set(event, earliest);
@@ -103,6 +106,12 @@ export function* findingNotReplaced(
     else lacking.push(event);
   }
   return lacking;
+}
+
+/** Writes that have waited together, as during an election, get the same time. Their revisions then give the order. */
+function follows(start: RegistryEvent | undefined, failure: RegistryEvent, failedMs: number): boolean {
+  if (!start) return false;
+  return start.atMs === failedMs ? start.revision > failure.revision : start.atMs > failedMs;
 }
 
 /** In a blue-green deployment, the successor serves first. The old instance is then drained, and may stop in any way. */
@@ -135,10 +144,10 @@ export function earliestFailureMs(failure: RegistryEvent): number {
 
 /** In most incidents, instances have only become unhealthy, and nothing has started since. That needs no search. */
 function* needingSearch({ expired, startsAndStops }: PastEvents): Sliced<boolean> {
-  const startMs = startsAndStops.findLast(({ type }) => type === 'registered')?.atMs ?? 0;
+  const start = startsAndStops.findLast(({ type }) => type === 'registered');
   for (const event of expired) {
     if (slice.isOver()) yield;
-    if (event.type !== 'status' || wasRetired(event) || startMs > earliestFailureMs(event)) return true;
+    if (event.type !== 'status' || wasRetired(event) || follows(start, event, earliestFailureMs(event))) return true;
   }
   return false;
 }
@@ -160,7 +169,7 @@ function* takingSuccessors(
   const open: TimedFailure[] = [];
   for (const failure of failures) {
     if (slice.isOver(longStep)) yield;
-    for (let start = waiting.at(-1); start && start.atMs > failure.failedMs; start = waiting.at(-1)) {
+    for (let start = waiting.at(-1); start && follows(start, failure.event, failure.failedMs); start = waiting.at(-1)) {
       for (const key of keysOf(start)) later.set(key, start);
       waiting.pop();
       if (slice.isOver(longStep)) yield;
