@@ -83,7 +83,7 @@ export class RestoredMember {
     };
     this.#given = gatherOptions(sources, problems);
     if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
-    if (oldDirectory !== null) checkLinksIn(realpathSync(oldDirectory));
+    if (oldDirectory !== null && existsSync(oldDirectory)) checkLinksIn(realpathSync(oldDirectory));
     const besideConfig = this.#config && existsSync(this.#config) ? [dirname(realpathSync(this.#config))] : [];
     for (const { option, name, read } of secretFiles) {
       const given = this.#given.get(option);
