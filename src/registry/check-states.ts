@@ -1,6 +1,7 @@
 import { type Check, type CheckResult, type CheckState, isProbed } from '../model/checks/checks.ts';
 import type { Instance, Stamp } from '../model/machine.ts';
 import type { Registration } from '../model/records.ts';
+import { conditionOf } from '../model/traffic.ts';
 
 /** The time at which the state of a check changes, and the revision that this change gets. */
 export interface Moment extends Stamp {
@@ -30,19 +31,23 @@ export function withResult(before: CheckState | undefined, { status, output }: C
 /**
  * Returns the initial check states of a new registration. A check that the instance already had keeps its result. The
  * `ttl` check of a native registration always passes, because the registration counts as a heartbeat.
+ * @param marksFailures whether a new check of an instance that did not work is marked as never checked, as in `withoutResults`
  */
 export function firstStates(
   { checks, compat }: Registration,
   before: Instance | undefined,
   now: Moment,
+  marksFailures: boolean,
 ): CheckState[] | undefined {
+  const staysOut = marksFailures && before && ['unhealthy', 'unchecked'].includes(conditionOf(before).health);
+  const sinceMs = staysOut ? Math.min(before.registeredAtMs, now.wallMs) : now.wallMs;
   return checks?.map((check, position) => {
     const given = compat?.consul.checks[position]?.status;
     if (!given && !isProbed(check)) return withResult(undefined, heartbeatArrived, now);
     const earlier = before?.checks?.[before.registration.checks?.findIndex((each) => isSame(each, check)) ?? -1];
-    return earlier
-      ? registeredAgain(earlier, now)
-      : withResult(undefined, given ? { status: given, output: '' } : noResult, now);
+    if (earlier) return registeredAgain(earlier, now);
+    if (given) return withResult(undefined, { status: given, output: '' }, now);
+    return { ...withResult(undefined, noResult, now), sinceMs };
   });
 }
 

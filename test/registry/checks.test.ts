@@ -8,7 +8,13 @@ import { parseRegistration, sealed } from '../../src/model/validation/validation
 import { toRecord } from '../../src/registry/catalog/views.ts';
 import { decodeClientCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { deadline } from '../../src/registry/leases.ts';
-import { checksLevel, extendedChecksLevel, levelOf, withChecksOfLevel } from '../../src/registry/levels.ts';
+import {
+  checksLevel,
+  extendedChecksLevel,
+  failedChecksLevel,
+  levelOf,
+  withChecksOfLevel,
+} from '../../src/registry/levels.ts';
 import { bytesOf, captureOf, decodeCapture, hashOf, MachineDriver, stateOf } from '../harness/machine-driver.ts';
 
 const never = Number.POSITIVE_INFINITY;
@@ -269,4 +275,17 @@ test('the leader takes checks only at their feature level, and only complete one
   expect(all.map((each) => levelOf(decode(each)))).toEqual(all.map(() => checksLevel));
   expect(() => decode({ ...checked, origin: undefined })).toThrow('incomplete');
   expect(() => decode({ ...checked, checks: [{ type: 'tcp' }] as never })).toThrow('incomplete');
+});
+
+test.each([
+  [failedChecksLevel, 'critical', 'unchecked'],
+  [failedChecksLevel, 'unknown', 'unchecked'],
+  [failedChecksLevel, 'passing', 'unknown'],
+  [failedChecksLevel - 1, 'critical', 'unknown'],
+] as const)('at level %i, an instance whose check was %s is %s at a new address', (level, result, health) => {
+  const machine = new Machine(level);
+  const addAt = (REST: string) => machine.add(stored({ interfaces: { REST }, checks: [{ type: 'http' }] })).lease_id;
+  machine.report(addAt('http://10.0.0.1:80'), result);
+  machine.pass(5_000);
+  expect(conditionOf(machine.lease(addAt('http://10.0.0.1:81'))).health).toBe(health);
 });
