@@ -11,12 +11,15 @@ import { expectWholePackage } from './package-files.ts';
 
 const read = (path: string): string => readFileSync(join(projectDirectory, path), 'utf8');
 
+/** An export with `=` declares a value, whose text can also contain the word "from". */
+const imports = /(?:^(?:import|export) [^=\n]*?from |\bimport\()['"]([^'"]+)['"]/gm;
+
 /** Returns the packages that these built modules load, also through other modules. */
 function packagesLoadedBy(entries: readonly string[]): string[] {
   const modules = new Set(entries);
   const packages = new Set<string>();
   for (const path of modules) {
-    for (const [, name = ''] of read(path).matchAll(/(?:^(?:import|export) .*?from |\bimport\()['"]([^'"]+)['"]/gm)) {
+    for (const [, name = ''] of read(path).matchAll(imports)) {
       if (name.startsWith('.')) modules.add(posix.join(posix.dirname(path), name));
       else if (!isBuiltin(name)) packages.add(name.split('/', name.startsWith('@') ? 2 : 1).join('/'));
     }
