@@ -16,12 +16,7 @@ export const isolated: readonly string[] = [
 ];
 
 /** `npm test` runs these with real processes. The rest of `process/` and `ui/` is left to the gate. */
-export const firstProcesses: readonly string[] = [
-  'process/readme',
-  'process/quick-reference',
-  'process/python-client',
-  'process/cold-start',
-];
+export const firstProcesses: readonly string[] = ['process/readme', 'process/python-client', 'process/cold-start'];
 
 /** These files try many combinations, random inputs or attacks. `npm test` and `npm run check` leave them out. */
 export const searches: readonly string[] = [
@@ -52,6 +47,7 @@ export const slow: readonly string[] = [
   'agent/services/guarded-maintenance',
   'agent/services/host-services',
   'agent/services/keeping',
+  'agent/services/vouching',
   'api/access',
   'api/access/nodes/every-write',
   'api/admission/long-answers',
@@ -72,7 +68,9 @@ export const slow: readonly string[] = [
   'client/calls/calls',
   'client/calls/causes',
   'client/calls/failures',
+  'client/discovery/long-outage',
   'client/discovery/service-view',
+  'client/discovery/waiting',
   'client/locks/leaders',
   'client/registration/kept-registration',
   'docs/chart',
@@ -105,6 +103,7 @@ export const slow: readonly string[] = [
   'transport/grpc/grpc-transport',
   'transport/tls/peer-tls',
   'views/overview-maker',
+  'views/search',
   'views/verdict/histories',
 ];
 
