@@ -364,6 +364,7 @@ describe('the restart of a node', () => {
     registry.change('b-2', { draining: true });
     await pass(20_000);
     expect(run).toMatchObject({ commands: 0, end: null });
+    expect(run.lines).toContainEqual(expect.stringContaining('has lost its drain'));
   });
 
   it('leaves the end of the drain to the next boot, and waits for all instances', async () => {

@@ -24,6 +24,11 @@ const draining = { maintenance: { draining: true, weight: 100, drainedAtMs: 1_70
 const presumed = { status: 'unknown', presumed: 'up' } as const;
 const one = { min_up: 1 };
 
+test('a refusal lists no instance of another environment', () => {
+  const instances = [instance('a', one), instance('b', { environment: 'staging' })];
+  expect(shortfallOf(instances, ['a'])).toMatchObject({ instances: 1, counting: [], impossible: true });
+});
+
 test('a whole number declares a minimum, also as a string, and no other value does', () => {
   const read = (values: readonly unknown[]) => values.map((min_up) => minUpOf({ min_up }));
   expect(read([2, '2', 0, '007', 1e30, '9'.repeat(400)])).toEqual([2, 2, 0, 7, maxMinUp, maxMinUp]);
