@@ -24,6 +24,7 @@ export interface Finding extends Omit<Outcome, 'tookMs'> {
   readonly seed?: number;
 }
 
+/** The time for one search of the simulator, or for each file of tests. */
 const timeoutMs = 300_000;
 
 export function describeCatcher(catcher: Catcher): string {
@@ -40,7 +41,7 @@ export function find(catcher: Catcher, cwd: string, signal: AbortSignal): Promis
 
 function broken(why: string, { stdout, stderr, timedOut }: ChildResult): Finding {
   const said = `${stdout}\n${stderr}`.trim().slice(-600);
-  return { result: 'broken', by: timedOut ? `did not end in ${timeoutMs / 1_000} s` : `${why}: ${said}`, effort: '' };
+  return { result: 'broken', by: timedOut ? 'did not end in time' : `${why}: ${said}`, effort: '' };
 }
 
 async function simulator(
@@ -80,6 +81,7 @@ export async function vitest(catchers: readonly TestCatcher[], cwd: string, sign
   const reportFile = join(cwd, 'vitest-report.json');
   rmSync(reportFile, { force: true });
   const names = catchers.flatMap(({ named }) => (named === undefined ? [] : [escaped(named)]));
+  const paths = new Set(catchers.map(({ test }) => test));
   const child = await runChild(
     process.execPath,
     [
@@ -93,9 +95,9 @@ export async function vitest(catchers: readonly TestCatcher[], cwd: string, sign
       '--reporter=json',
       `--outputFile=${reportFile}`,
       ...(names.length === 0 ? [] : ['-t', names.join('|')]),
-      ...catchers.map(({ test }) => test),
+      ...paths,
     ],
-    { cwd, timeoutMs, signal },
+    { cwd, timeoutMs: timeoutMs * paths.size, signal },
   );
   const report = readReport(reportFile);
   if (!report) return broken('no test ran', child);
