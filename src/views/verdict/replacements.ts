@@ -1,6 +1,8 @@
 /** Decides for which failed instances another instance now serves. */
 
 import { longStep, type Sliced, slice, sorting } from '../../base/slices.ts';
+import { needsHeartbeats } from '../../model/checks/checks.ts';
+import { siteOf } from '../../model/drains/addresses.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import {
@@ -284,6 +286,8 @@ function* findingTimesOfFailure(
     if (slice.isOver()) yield;
     if (type === 'registered' && instance.checks) readyMs.set(lifeOf(instance), atMs);
   }
+  const hasCrash = expired.some(({ type }) => type === 'deregistered');
+  const crashedMs = yield* findingLateCrashes(hasCrash ? startsAndStops : []);
   const failures: TimedFailure[] = [];
   for (const event of expired) {
     if (slice.isOver(longStep)) yield;
@@ -293,9 +297,34 @@ function* findingTimesOfFailure(
       isRestarted && !instance.checks && !instance.registration.source
         ? instance.lastHeartbeatMs
         : ranUntilMs(event, readyMs.get(lifeOf(instance)));
-    failures.push({ event, failedMs: event.type === 'deregistered' ? event.atMs : expiredAtMs });
+    failures.push({
+      event,
+      failedMs: event.type === 'deregistered' ? (crashedMs.get(event) ?? event.atMs) : expiredAtMs,
+    });
   }
   return failures;
+}
+
+/**
+ * The report of a crash can arrive after the registration of the next process. If that process has the address of the
+ * crashed one, which has shown no sign of life since, the crash came first. Maps each such report to that earlier time.
+ */
+function* findingLateCrashes(startsAndStops: readonly RegistryEvent[]): Sliced<ReadonlyMap<RegistryEvent, number>> {
+  const crashedMs = new Map<RegistryEvent, number>();
+  const latestStarts = new Map<string, RegistryEvent>();
+  for (const event of startsAndStops) {
+    if (slice.isOver(longStep)) yield;
+    const { registration, lastHeartbeatMs } = event.instance;
+    const site = siteOf(registration);
+    if (site === undefined) continue;
+    if (event.type === 'registered') latestStarts.set(site, event);
+    const start = latestStarts.get(site);
+    if (!start || event.type !== 'deregistered' || !isLoss(event)) continue;
+    if (start.instance.registration.id === registration.id || !isExchange(start, event)) continue;
+    const aliveMs = needsHeartbeats(registration) ? lastHeartbeatMs : ranUntilMs(event);
+    if (start.atMs > aliveMs) crashedMs.set(event, start.atMs - 1);
+  }
+  return crashedMs;
 }
 
 function* instancesOf(...lists: readonly Iterable<{ readonly instance: Instance }>[]): Iterable<Instance> {

@@ -155,3 +155,39 @@ test('the graph and the tools for agents show a failed node', async () => {
   const { services } = await callTool(reads, 'list_services', {});
   expect(services).toContainEqual({ service: 'manifest-agent', status: 'up', verdict: '1 node down' });
 });
+
+test.each([
+  ['replaces the crashed instance at its address', 'host-a', ['mail/a'], 0, 'up'],
+  ['replaces an instance whose crash is reported much later', 'host-a', ['mail/a'], 20, 'up'],
+  ['replaces no instance at another address', 'host-c', ['mail/a'], 1, 'degraded'],
+  ['replaces no instance that has sent a heartbeat since', 'host-a', [], 1, 'degraded'],
+])('a start before the report of a crash %s', async (_title, host, silent, seconds, state) => {
+  for (const id of 'ab') world.start(`mail/${id}`, { host: `host-${id}` });
+  world.wait(900);
+  world.wait(2, 'mail/a');
+  world.start('mail/new', { host });
+  world.wait(seconds, ...silent);
+  world.crash('mail/a');
+  world.wait(20);
+  expect(verdictOf('mail')).toMatchObject({ state, serving: 2, failed: state === 'up' ? 0 : 1 });
+  const { summary } = await world.why('mail', { at: world.now });
+  expect(summary.includes('partly down'), summary).toBe(state !== 'up');
+});
+
+test('a probed successor can be ready before the report of the crash', () => {
+  world.start('shop/new', { hasCheck: true, host: 'host-a' });
+  world.report('shop/new', 'passing');
+  world.wait(1);
+  each('a', 'crash');
+  expect(verdictOf()).toMatchObject({ state: 'up', serving: 4, failed: 0 });
+});
+
+test('instances that start together at one address do not replace each other', () => {
+  for (const id of 'ab') {
+    world.start(`mail/${id}`, { host: 'balancer' });
+    world.wait(1, 'mail/a');
+  }
+  world.wait(3, 'mail/a');
+  world.crash('mail/a');
+  expect(verdictOf('mail')).toMatchObject({ state: 'degraded', failed: 1 });
+});
