@@ -102,7 +102,8 @@ export function* describingMinimum(
   if (serving >= minimum && size > minimum) return [];
   const latest = yield* takingLatest(events, isThere);
   const left = yield* findingUnreplaced(service, verdict, tombstones);
-  const blocks = size > minimum ? [] : sentencesOnBlock(size, yield* findingAbsent(catalog, latest, left));
+  const blocks =
+    size > minimum ? [] : sentencesOnBlock(size, verdict.failed, yield* findingAbsent(catalog, latest, left));
   if (serving >= minimum) return [`${needs}.`, ...blocks];
   const causes = verdict.serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
   return [
@@ -112,12 +113,15 @@ export function* describingMinimum(
   ];
 }
 
-/** A lower minimum would let a broken release continue, so it is not advised while a drained instance is absent. */
-function sentencesOnBlock(size: number, absent: readonly Absence[]): readonly string[] {
+/** A lower minimum would let a broken release continue, so it is not advised while an instance is absent or has failed. */
+function sentencesOnBlock(size: number, failed: number, absent: readonly Absence[]): readonly string[] {
   const last = absent.at(-1);
   if (!last)
     return [
-      `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}. Add an instance or lower min_up.`,
+      `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}.`,
+      failed > 0
+        ? `Repair or replace the failed ${failed === 1 ? 'instance' : 'instances'} first.`
+        : 'Add an instance or lower min_up.',
     ];
   const labels = listOf(absent.map(({ label }) => label));
   return [

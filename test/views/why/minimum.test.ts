@@ -126,3 +126,11 @@ test('shows the drain of a node as one action, and a forced service beside it', 
     'because the node db-1 was drained with the reason "kernel". 2 other services',
   );
 });
+
+test('advises no lower minimum while failed instances are missing', async () => {
+  stage.crash('api/c');
+  for (const text of [await summaryOf(), status()]) {
+    expect(text).toContain('because it has only 2 instances. Repair or replace the failed instance first.');
+    expect(text).not.toContain('lower min_up');
+  }
+});
