@@ -13,7 +13,7 @@ import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { refusingAddressOf, untestableAddressOf } from './ports.ts';
 import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
-import { downSince, possibleReturnOf, recordOf, removalsOf, successorOf } from './succession.ts';
+import { downSince, isAtSiteOf, possibleReturnOf, recordOf, removalsOf, successorOf } from './succession.ts';
 import {
   assumingUp,
   type DrainClient,
@@ -77,6 +77,13 @@ export class InstanceTarget implements RestartTarget {
   /** The latest known record of the instance, also after its removal. */
   #latest: InstanceRecord | undefined;
   #sharesAddress = false;
+  /**
+   * Without heartbeats, the records do not show whether a newer id at the same address is a peer or a successor. While it
+   * may be a peer, it is followed only if the registry says that the drain has left the target.
+   */
+  #mayHavePeer = true;
+  /** True if such an id waits for that answer. */
+  #hasUnclearSuccessor = false;
   /** All ids that the process has had. */
   readonly #ids = new Set<string>();
   #idsBefore: ReadonlySet<string> = new Set();
@@ -124,6 +131,11 @@ export class InstanceTarget implements RestartTarget {
       this.#ownsDrain ||= own !== undefined && revision > own.revision;
     } catch (error) {
       if (hasCode(error, 'service_not_found')) {
+        this.#mayHavePeer = false;
+        if (this.#hasUnclearSuccessor) {
+          this.#settleSuccessor(false);
+          return this.drain();
+        }
         // The instance may have left, or got a successor, between the read and the write.
         if ((await this.#read()).own?.lease_id !== own?.lease_id) return this.drain();
         if (!own) {
@@ -136,6 +148,10 @@ export class InstanceTarget implements RestartTarget {
       throw error;
     }
     this.#tookOutOfUse ||= wasInUse;
+    if (this.#hasUnclearSuccessor) this.#settleSuccessor(true);
+    this.#mayHavePeer = instances.some(
+      (each) => each.id !== this.#key.id && this.#latest && isAtSiteOf(this.#latest, each),
+    );
     await this.#testPort(instances);
     return 'draining';
   }
@@ -224,6 +240,14 @@ export class InstanceTarget implements RestartTarget {
     const { instances } = await this.#read();
     const assumed = this.#latest && !this.#isRepair ? [this.#latest] : [];
     return wouldBeRefused(assumingUp(instances, assumed), [this.#key.id], this.#restart.request);
+  }
+
+  async confirmTakeover(): Promise<void> {
+    const { request } = this.#restart;
+    if (this.#tookOutOfUse || request.force) return;
+    // If all instances have expired, the registry no longer knows their minimum.
+    const known = this.#latest && minimumFor([this.#latest], this.#latest, request);
+    await this.run.confirm(known || request.min_up);
   }
 
   async isOutOfUse(): Promise<boolean> {
@@ -320,6 +344,10 @@ export class InstanceTarget implements RestartTarget {
     const own = listed();
     if (own && isGuarded(own)) this.#keep(own, instances);
     else if (former) this.#follow(former, instances);
+    if (this.#hasBegun && this.#hasUnclearSuccessor) {
+      this.#settleSuccessor(await this.#keepsDrain());
+      return this.#read();
+    }
     this.leftovers = instances
       .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
       .map(({ name, id }) => `${name}/${id}`);
@@ -331,7 +359,7 @@ export class InstanceTarget implements RestartTarget {
     const { facilities, stopped } = this.#restart;
     for (const startMs = facilities.monotonicMs(); ; ) {
       const { instances, own } = await this.#read();
-      const isOpen = own && !this.#sharesAddress && successorOf(own, instances);
+      const isOpen = own && needsHeartbeats(own) && !this.#sharesAddress && successorOf(own, instances);
       if (!isOpen || facilities.monotonicMs() - startMs > proofMsOf(own)) return { instances, own };
       await sleep(facilities, heartbeatLookMs, stopped);
       stopped?.throwIfAborted();
@@ -348,7 +376,23 @@ export class InstanceTarget implements RestartTarget {
   #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {
     this.#ids.add(former.id);
     this.#sharesAddress ||= sharesAddress(former, others);
-    this.#latest = (!this.#sharesAddress && successorOf(former, others)) || former;
+    const successor = !this.#sharesAddress && successorOf(former, others);
+    if (successor && this.#mayHavePeer && !needsHeartbeats(former)) this.#hasUnclearSuccessor = true;
+    this.#latest = (!this.#hasUnclearSuccessor && successor) || former;
     this.#key = { name: this.#key.name, id: this.#latest.id };
+  }
+
+  #settleSuccessor(isPeer: boolean): void {
+    this.#sharesAddress ||= isPeer;
+    this.#mayHavePeer = isPeer;
+    this.#hasUnclearSuccessor = false;
+  }
+
+  /** A refusal also shows that no successor has taken the drain. */
+  #keepsDrain(): Promise<boolean> {
+    return this.run.confirm().catch((error: unknown) => {
+      if (!shortfallIn(error)) throw error;
+      return true;
+    });
   }
 }

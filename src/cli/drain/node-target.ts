@@ -119,6 +119,11 @@ export class NodeTarget implements RestartTarget {
     return false;
   }
 
+  async confirmTakeover(): Promise<void> {
+    const { force, min_up } = this.#restart.request;
+    if (!force && this.#before.some(({ draining }) => draining)) await this.run.confirm(min_up);
+  }
+
   async takeBack(): Promise<boolean> {
     if (!this.#ownsDrain) return false;
     await this.#undrain('cancel');

@@ -34,10 +34,13 @@ export interface Restart extends DrainContext {
  * @throws CommandError, CommandEnded after a signal or if the command cannot start, or an error of the client
  */
 export async function restart(steps: Restart): Promise<Finished> {
+  let hasStarted = false;
   try {
-    return await runSteps(steps);
+    const exitCode = await runInTurn(steps);
+    hasStarted = true;
+    return await followUp(steps, exitCode);
   } finally {
-    await steps.target.run.abandon();
+    await steps.target.run.abandon(hasStarted);
     for (const label of steps.target.leftovers ?? [])
       steps.report(
         `warning: ${label} stays listed and drained, because its checks now reach ${steps.target.label}. Remove it with: chora-manifest deregister ${shellWord(label)}`,
@@ -45,19 +48,23 @@ export async function restart(steps: Restart): Promise<Finished> {
   }
 }
 
-async function runSteps(steps: Restart): Promise<Finished> {
-  const { target, command, report, stopped } = steps;
-  let exitCode: number;
+/** Returns the exit code of the command. It throws only if the command has not started. */
+async function runInTurn(steps: Restart): Promise<number> {
+  const { command, report, stopped } = steps;
   try {
     await leaveUse(steps);
     report(`running: ${command.map(shellWord).join(' ')}`);
     const outcome = await steps.run();
     if (!outcome.hasStarted) throw new CommandEnded(outcome.exitCode);
-    exitCode = outcome.exitCode;
+    return outcome.exitCode;
   } catch (error) {
     await takeBack(steps);
     throw stopped?.aborted ? new CommandEnded(stopped.reason) : error;
   }
+}
+
+async function followUp(steps: Restart, exitCode: number): Promise<Finished> {
+  const { target, report, stopped } = steps;
   try {
     if (exitCode !== 0)
       throw new CommandError(`the command failed with exit code ${exitCode}`, exitCodes.commandFailed);
@@ -105,9 +112,12 @@ async function leaveUse(steps: Restart): Promise<void> {
 async function lossOfTurn(target: RestartTarget): Promise<string | null> {
   // If the drain has ended meanwhile, another machine may have taken the turn.
   if (!(await target.run.renew()) || !(await target.isOutOfUse())) return 'has lost its drain';
-  if (!(await target.isNeeded())) return null;
-  await target.takeBack();
-  return 'is back in use, because too few other instances are still up';
+  if (await target.isNeeded()) {
+    await target.takeBack();
+    return 'is back in use, because too few other instances are still up';
+  }
+  await target.confirmTakeover();
+  return null;
 }
 
 /** A short `--wait` must still leave a working instance the time to start, and to prove that it works. */

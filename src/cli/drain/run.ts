@@ -9,6 +9,7 @@ export interface RunUpdate {
   readonly draining: boolean;
   readonly restart: true;
   readonly run?: RestartRun;
+  readonly min_up?: number | undefined;
 }
 
 type Write<Result> = (update: RunUpdate) => Promise<Result>;
@@ -64,6 +65,21 @@ export class Run {
     return true;
   }
 
+  /**
+   * Asks for the turn again, because only the registry knows who has held the drain before, and where it is now.
+   * @returns false if the drain has left the target, for example with a successor
+   * @throws the refusal of the guard
+   */
+  async confirm(min_up?: number): Promise<boolean> {
+    try {
+      await this.#write({ draining: true, restart: true, run: { id: this.#id }, min_up });
+      return true;
+    } catch (error) {
+      if (isUnknownField(error) || hasCode(error, 'service_not_found')) return false;
+      throw error;
+    }
+  }
+
   /** With `cancel`, a drain stays that this run has only taken over. */
   async end<Result>(write: Write<Result>, step?: 'cancel'): Promise<Result> {
     const result = await this.#send(write, false, { step });
@@ -71,11 +87,15 @@ export class Run {
     return result;
   }
 
-  /** Leaves a drain that has not ended to the next run. If this write is lost, that run only has to wait longer. */
-  async abandon(): Promise<void> {
+  /**
+   * Leaves a drain that has not ended to the next run. If this write is lost, that run only has to wait longer.
+   * @param hasStarted whether the command has started. Only then may the next run pass as a repair.
+   */
+  async abandon(hasStarted: boolean): Promise<void> {
     if (!this.#renewals) return;
     this.#stopRenewing();
-    await this.#write({ draining: true, restart: true, run: { id: this.#id, step: 'abandon' } }).catch(() => {});
+    const step = hasStarted ? 'abandon' : 'cancel';
+    await this.#write({ draining: hasStarted, restart: true, run: { id: this.#id, step } }).catch(() => {});
   }
 
   #due(): Pick<RestartRun, 'due_in'> {

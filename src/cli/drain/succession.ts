@@ -27,7 +27,7 @@ export async function removalsOf(
     .changes;
 }
 
-const isAtSiteOf = (one: InstanceRecord, other: InstanceRecord): boolean =>
+export const isAtSiteOf = (one: InstanceRecord, other: InstanceRecord): boolean =>
   siteOf(one) !== undefined && siteOf(one) === siteOf(other);
 
 /**
@@ -55,9 +55,10 @@ export async function heirOf(client: DrainClient, key: InstanceKey): Promise<Ins
       services: [name],
       instance_id: heir.id,
       types: ['registered'],
-      limit: 1,
+      // Without heartbeats, only an earlier life without a drain shows a peer that has returned from its own restart.
+      limit: needsHeartbeats(former) ? 1 : 1_000,
     });
-    return changes[0]?.record.draining ? { name, id: heir.id } : key;
+    return changes.length > 0 && changes.every(({ record }) => record.draining) ? { name, id: heir.id } : key;
   } catch (error) {
     if (isTemporary(error)) throw error;
     // A token may change an instance without the right to read it. The write reports any other cause.

@@ -37,7 +37,11 @@ export interface Finished {
 export interface RestartTarget {
   /** How messages name the target, such as `billing/billing-2`. */
   readonly label: string;
-  readonly run: { expectEndIn(durationMs: number): void; renew(): Promise<boolean>; abandon(): Promise<void> };
+  readonly run: {
+    expectEndIn(durationMs: number): void;
+    renew(): Promise<boolean>;
+    abandon(hasStarted: boolean): Promise<void>;
+  };
   /** The services that have no minimum, as of the last `drain`. */
   readonly unguarded: readonly string[];
   /** The instances for which the registry cannot observe whether they work, as of the last `drain`. */
@@ -54,6 +58,8 @@ export interface RestartTarget {
   isOutOfUse(): Promise<boolean>;
   /** Whether a service can no longer spare what `drain` has taken out of use, because another instance has failed since. */
   isNeeded(): Promise<boolean>;
+  /** Throws the guard's refusal if `drain` has taken over from a silent run, and the service has no room for that now. */
+  confirmTakeover(): Promise<void>;
   /** Ends the drains that `drain` has begun, and no others. @returns whether the target was in use before */
   takeBack(): Promise<boolean>;
   /**

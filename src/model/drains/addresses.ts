@@ -5,9 +5,9 @@ import { owningNodeOf } from '../access/node-limits.ts';
 import { needsHeartbeats } from '../checks/checks.ts';
 import { endpointsOf, endpointText } from '../endpoints.ts';
 import type { Instance } from '../machine.ts';
+import { holdersOf } from '../maintenance.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
 import { assumedEnvironment, type InstanceRecord } from '../records.ts';
-import { conditionOfAny } from '../traffic.ts';
 import { environmentOf, minimumOf } from './guard.ts';
 
 /** Returns `host:port` of an instance's main interface. */
@@ -45,13 +45,14 @@ export function sharesAddress<Each extends Instance | InstanceRecord>(own: Each,
 
 /**
  * Like `sharesAddress`, for instances that are all listed now. Nothing shows when an instance without heartbeats last ran,
- * so it counts as running unless it drains, as it does once a successor has replaced it.
+ * so it counts as running unless a successor has replaced it. A record does not show why it drains, so any drain may mean that.
  */
 export function hasPeerAtAddress<Each extends Instance | InstanceRecord>(own: Each, listed: readonly Each[]): boolean {
   const { id, site } = lifeOf(own);
   const isSilentPeer = (each: Instance | InstanceRecord): boolean => {
     const other = 'registration' in each ? each.registration : each;
-    return other.id !== id && !needsHeartbeats(other) && !conditionOfAny(each).drain && siteOf(other) === site;
+    const isReplaced = 'registration' in each ? holdersOf(each.maintenance).includes('successor') : each.draining;
+    return other.id !== id && !needsHeartbeats(other) && !isReplaced && siteOf(other) === site;
   };
   return sharesAddress(own, listed) || (site !== undefined && listed.some(isSilentPeer));
 }

@@ -1,7 +1,7 @@
 import { crossingOf } from '../../model/access/environments.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { isPartOfNode, keyOfNode } from '../../model/compat.ts';
-import type { Shortfall } from '../../model/drains/guard.ts';
+import { countOf, type Shortfall } from '../../model/drains/guard.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import type {
   CommandRefusal,
@@ -16,9 +16,9 @@ import type { DrainGuard, Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { notListed } from '../command-results.ts';
 import { causesLevel, guardLevel } from '../levels.ts';
-import type { InstanceDrains } from './instance-drains.ts';
-import { isRival } from './runs.ts';
-import { heldBy, type Now, shortfallFor } from './turns.ts';
+import type { InstanceDrains, Restarting } from './instance-drains.ts';
+import { isRival, needsNewTurn } from './runs.ts';
+import { heldBy, type Now, shortFailureOf, shortfallFor } from './turns.ts';
 
 /** Changes one instance, and records `reason` with the event. */
 type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNode?: boolean) => CommandResult;
@@ -52,7 +52,7 @@ export class Drains {
     return this.#write(command, reasonFor(command, shortfall));
   }
 
-  /** Returns the result of a restart's command if a run or a successor decides it, so that the minimum does not matter. */
+  /** Returns the result of a restart's command if a run or a successor decides it. */
   #ofRun(command: SetMaintenanceCommand): CommandResult | null {
     const { name, id, run, within } = command;
     const restarting = this.#stored.restartingOf(name);
@@ -68,7 +68,17 @@ export class Drains {
     const held = subject.settings.run;
     if (held && isRival(held, command, this.#position))
       return refusalFor(heldBy(held, subject, instancesOfService(this.#catalog, name), this.#position));
-    return this.#write({ ...command, id: subject.id }, command.note);
+    const shortfall = begins(command) ? this.#shortfallOfTakeover(command, subject) : null;
+    if (shortfall && !command.force) return refusalFor(shortfall);
+    return this.#write({ ...command, id: subject.id }, reasonFor(command, shortfall));
+  }
+
+  #shortfallOfTakeover(guard: DrainGuard, subject: Restarting): Shortfall | null {
+    const { name, id, settings, removedAtMs } = subject;
+    if (!needsNewTurn(settings, guard, this.#position)) return null;
+    if (removedAtMs === undefined) return this.#shortfall(guard, name, [id]);
+    const count = countOf(subject, instancesOfService(this.#catalog, name), [id], guard.min_up);
+    return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position);
   }
 
   #shortfall(guard: DrainGuard, name: string, ids: readonly string[]): Shortfall | null {

@@ -20,6 +20,8 @@ export interface Restarting extends Pick<Registration, 'name' | 'id' | 'metadata
   readonly leaseId: number;
   readonly settings: StoredMaintenance;
   readonly place?: string | undefined;
+  /** This time of the leader's wall clock is absent while the instance is listed. */
+  readonly removedAtMs?: number;
 }
 
 type Host = Now & { revision: number };
@@ -127,8 +129,8 @@ export class InstanceDrains {
       const { registration, leaseId, maintenance: settings } = instance;
       found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: placeOf(registration) });
     }
-    for (const { id, leaseId, drain } of this.#tombstones.drainedOf(name))
-      if (drain?.settings.run) found.push({ name, id, leaseId, ...drain });
+    for (const { id, leaseId, drain, atWallMs } of this.#tombstones.drainedOf(name))
+      if (drain?.settings.run) found.push({ name, id, leaseId, ...drain, removedAtMs: atWallMs });
     return found.sort((a, b) => b.leaseId - a.leaseId);
   }
 

@@ -2,6 +2,7 @@
 
 import { defaultDueMs, isLaterStep, runLifeMs, type StoredRun } from '../../model/drains/runs.ts';
 import type { Stamp } from '../../model/machine.ts';
+import { holdersOf, type StoredMaintenance } from '../../model/maintenance.ts';
 import type { MaintenanceUpdate } from '../../model/records.ts';
 
 type Request = Pick<MaintenanceUpdate, 'draining' | 'restart' | 'run' | 'force'>;
@@ -15,6 +16,19 @@ export function isRival(held: StoredRun, { draining, restart, run, force }: Requ
   return isAlive || run !== undefined;
 }
 
+/**
+ * Returns whether a restart must pass the guard although its instance drains already. That is so if the drain comes only
+ * from runs that fell silent. They may never have run their command, and the room that they had found may be gone.
+ */
+export function needsNewTurn(drain: StoredMaintenance | undefined, { restart, run }: Request, now: Stamp): boolean {
+  const earlier = holdersOf(drain)
+    .map((holder) => (holder === 'restart' ? drain?.run : holder === 'node-restart' ? drain?.nodeRun : undefined))
+    .filter((held) => !held || held.id !== run?.id || held.tookOver);
+  const comesFromSilence = (held: StoredRun | undefined): boolean =>
+    !!held?.id && !held.needsRepair && (held.id === run?.id || now.leaseMs >= held.aliveUntilMs);
+  return restart === true && earlier.length > 0 && earlier.every(comesFromSilence);
+}
+
 /** Returns the run that holds the drain after a request to drain that has no rival. */
 export function runAfter(
   held: StoredRun | undefined,
@@ -25,7 +39,13 @@ export function runAfter(
   if (!run) return undefined;
   const dueAtMs = run.due_in === undefined ? undefined : now.wallMs + run.due_in * 1_000;
   const aliveUntilMs = run.step === 'abandon' ? 0 : now.leaseMs + runLifeMs;
-  if (held?.id === run.id) return { ...held, dueAtMs: dueAtMs ?? held.dueAtMs, aliveUntilMs };
+  if (held?.id === run.id)
+    return {
+      ...held,
+      dueAtMs: dueAtMs ?? held.dueAtMs,
+      aliveUntilMs,
+      ...(run.step === 'abandon' && { needsRepair: true }),
+    };
   if (isLaterStep(run)) return held;
   return {
     id: run.id,
@@ -34,6 +54,8 @@ export function runAfter(
     aliveUntilMs,
     holdMs: (run.hold ?? 0) * 1_000,
     ...(tookOver && { tookOver }),
+    // A restart without a run cannot report its failure.
+    ...(tookOver && (!held?.id || held.needsRepair) && { needsRepair: true }),
     ...(held?.hasBooted && { interruptedHoldMs: held.holdMs }),
     ...(held?.sharesAddress && { sharesAddress: true }),
   };

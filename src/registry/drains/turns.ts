@@ -6,30 +6,56 @@ import type { Instance, Stamp } from '../../model/machine.ts';
 import type { DrainGuard } from '../../model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel } from '../levels.ts';
+import { needsNewTurn } from './runs.ts';
 
 export type Now = Stamp & { readonly featureLevel: number };
 
-/** @param instances all instances of one service */
+/** @param listed all instances of one service */
 export function shortfallFor(
-  { min_up, restart }: DrainGuard,
-  instances: readonly Instance[],
+  guard: DrainGuard,
+  listed: readonly Instance[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {
+  const { min_up, restart } = guard;
+  const instances = withoutLapsedTurns(listed, ids, guard, now);
   const shortfall = shortfallOf(instances, ids, min_up);
   if (now.featureLevel < runsLevel) return shortfall && withoutLabels(shortfall);
   if (shortfall || !restart) return shortfall;
   for (const instance of instances) {
     const { id } = instance.registration;
     if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
-    const failedMs = failedMsOf(instance, now);
-    if (failedMs >= shortFailureMs) continue;
     const count = countOf(instance.registration, instances, ids, min_up);
-    if (count.counting_total >= count.min_up) continue;
-    const failing = { id, since: formatTimestamp(now.wallMs - failedMs) };
-    return { ...count, impossible: false, failing, retry_in: secondsOf(shortFailureMs - failedMs) };
+    const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now);
+    if (refusal) return refusal;
   }
   return null;
+}
+
+/**
+ * Returns the instances as if silent runs had not drained those with `ids`. If the request takes nothing more out of traffic,
+ * that also holds for the others. Otherwise the runs that take over would wait for each other for ever.
+ */
+function withoutLapsedTurns(
+  listed: readonly Instance[],
+  ids: readonly string[],
+  guard: DrainGuard,
+  now: Stamp,
+): readonly Instance[] {
+  const isOwn = ({ registration }: Instance): boolean => ids.includes(registration.id);
+  const areDrained = listed.filter(isOwn).every(({ maintenance }) => maintenance?.draining);
+  return listed.map((each) =>
+    (areDrained || isOwn(each)) && needsNewTurn(each.maintenance, guard, now)
+      ? { ...each, maintenance: undefined }
+      : each,
+  );
+}
+
+/** Returns the refusal for a failed or removed instance that may still recover, and that its service cannot spare. */
+export function shortFailureOf(id: string, failedMs: number, count: Shortfall, now: Stamp): Shortfall | null {
+  if (failedMs >= shortFailureMs || count.counting_total >= count.min_up) return null;
+  const failing = { id, since: formatTimestamp(now.wallMs - failedMs) };
+  return { ...count, impossible: false, failing, retry_in: secondsOf(shortFailureMs - failedMs) };
 }
 
 /** Returns the refusal for an instance whose drain another run holds. */

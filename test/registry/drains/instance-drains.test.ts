@@ -87,3 +87,12 @@ test('a caller from another environment cannot register a removed id that has a 
   expect(result).toMatchObject({ code: 'forbidden' });
   expect(machine.start('web-1', 1).maintenance?.draining).toBe(true);
 });
+
+test('a probed peer that was drained when the restart began does not inherit the drain of the restart', () => {
+  const machine = new DrainDriver();
+  for (const id of ['own', 'peer']) machine.startProbed(id, 7);
+  machine.set('peer', { draining: true });
+  machine.set('own', ofRun('run'));
+  machine.deregister('web', 'peer');
+  expect(machine.startProbed('peer', 7).maintenance).toBeUndefined();
+});

@@ -63,3 +63,63 @@ test('a second run of a node waits too', () => {
   expect(machine.setNode(ofRun('second'))).toMatch(/^Another run has been restarting node h1 since/);
   expect(machine.setNode({ ...ofRun('second'), force: true })).toBe('accepted');
 });
+
+const tooFew = /^web needs 2 instances that are up, and only web-3 would remain/;
+
+/** The run that has drained web-1 has fallen silent, and the service can no longer spare that instance. */
+function afterSilentRun(): DrainDriver {
+  const machine = new DrainDriver();
+  machine.set('web-1', ofRun('silent'));
+  machine.deregister('web', 'web-2');
+  machine.pass(30_000);
+  return machine;
+}
+
+test('a run that takes over from a silent run waits for the minimum, each time that it asks', () => {
+  const machine = afterSilentRun();
+  expect(machine.set('web-1', ofRun('second'))).toMatch(tooFew);
+  machine.start('web-2', 2);
+  expect(machine.set('web-1', ofRun('second'))).toBe('accepted');
+  machine.deregister('web', 'web-2');
+  expect(machine.set('web-1', ofRun('second'))).toMatch(tooFew);
+  machine.set('web-1', ofRun('second', { step: 'cancel' }));
+  expect(machine.set('web-1', ofRun('third'))).toMatch(tooFew);
+  expect(machine.set('web-1', { ...ofRun('third'), force: true })).toBe('accepted');
+});
+
+test.each(['unhealthy', 'removed'] as const)('a silent run leaves an instance that is %s a minute to recover', (to) => {
+  const machine = afterSilentRun();
+  if (to === 'removed') machine.deregister('web', 'web-1');
+  else machine.expire(machine.web('web-1').leaseId, to);
+  expect(machine.set('web-1', ofRun('second'))).toMatch(/web-1 has been down for less than a minute/);
+  machine.pass(60_000);
+  expect(machine.set('web-1', ofRun('second'))).toBe('accepted');
+});
+
+test.each([
+  ['a failed restart', ofRun('silent', { step: 'abandon' })],
+  ['the drain of an operator', { draining: true }],
+])('after %s, a repair does not wait for the minimum, even if another repair has died', (_title, update) => {
+  const machine = afterSilentRun();
+  machine.set('web-1', update);
+  expect(machine.set('web-1', ofRun('second'))).toBe('accepted');
+  machine.pass(30_000);
+  expect(machine.set('web-1', ofRun('third'))).toBe('accepted');
+});
+
+test('the silent run of a node gives no turn to a restart of the node or of its instance', () => {
+  const machine = new DrainDriver();
+  machine.host('boot', 'node');
+  const { id } = machine.host('boot').registration;
+  machine.setNode(ofRun('silent'));
+  for (const other of ['web-1', 'web-2']) machine.deregister('web', other);
+  machine.pass(30_000);
+  expect(machine.setNode(ofRun('second'))).toMatch(tooFew);
+  expect(machine.set(id, ofRun('third'))).toMatch(tooFew);
+});
+
+test('an instance that a silent run has drained makes no room for a new drain', () => {
+  const machine = afterSilentRun();
+  machine.start('web-2', 2);
+  expect(machine.set('web-2', ofRun('other'))).toMatch(tooFew);
+});

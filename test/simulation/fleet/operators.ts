@@ -13,9 +13,6 @@ import type { Unit } from './unit.ts';
 
 const rebootMs = 20_000;
 
-/** The manual lets a second run take over after this time. To the registry, a run that is cut off has died. */
-const takeOverMs = 30_000;
-
 /** What an operator does with a command. A time is infinite for something that the operator does not do. */
 export interface Habits {
   /** The times of `--wait` and `--stay-up`. */
@@ -37,7 +34,7 @@ export interface Stop {
   readonly program: Program | undefined;
   readonly isReboot: boolean;
   readonly stayUpMs: number;
-  /** Whether the place still has the drain of an operator, or that of a restart that has failed or was cut off. */
+  /** Whether the place still has the drain of an operator, or that of a restart that has failed. */
   readonly wasDrained: boolean;
 }
 
@@ -59,10 +56,9 @@ interface Outcome {
 /** One run of `drain -- COMMAND`, with the drains for which it has asked. */
 interface Run {
   readonly process: ClientProcess['process'];
-  /** The turn that the restart of an instance holds, and whether it took that turn from a run that was cut off. */
-  turn?: { readonly place: Place; readonly sinceMs: number; readonly isTakenOver: boolean } | undefined;
   readonly asked: ReadonlyMap<Spell, Place>;
   readonly isReboot: boolean;
+  hasRunCommand: boolean;
 }
 
 type Subject = Unit['key'] | { readonly node: string };
@@ -125,7 +121,7 @@ export class Operators {
     const run = (shell = machine.spawn()) =>
       this.#runDrain(shell, key, [place], habits, async () => {
         if (habits.installMs > 0) await this.#fleet.sleep(habits.installMs);
-        this.#tellStop({ place, program, isReboot: false, stayUpMs: habits.stayUpMs }, shell);
+        this.#tellStop({ place, program, isReboot: false, stayUpMs: habits.stayUpMs });
         return unit.restart(program);
       });
     const shell = machine.spawn();
@@ -167,26 +163,9 @@ export class Operators {
     );
   }
 
-  #tellStop(stop: Omit<Stop, 'wasDrained'>, shell?: ClientProcess): void {
-    const living = this.#runs.filter(({ process }) => process.isAlive);
-    const isTakenOver = living.some(({ process, turn }) => process === shell?.process && turn?.isTakenOver);
-    this.onStop({ ...stop, wasDrained: isTakenOver || hasDrainBeside(stop.place, living) });
-  }
-
-  #noteTurns(target: RestartTarget, run: Run, place: Place): void {
-    const drain = target.drain.bind(target);
-    target.drain = async () => {
-      run.turn = undefined;
-      const state = await drain();
-      const isTakenOver = this.#runs.some(
-        ({ process, turn }) =>
-          process.isAlive &&
-          turn?.place === place &&
-          place.since(turn.sinceMs, ['cut']).some(({ fromMs, untilMs }) => untilMs - fromMs >= takeOverMs),
-      );
-      if (state === 'draining') run.turn = { place, sinceMs: this.#fleet.truth.nowMs, isTakenOver };
-      return state;
-    };
+  #tellStop(stop: Omit<Stop, 'wasDrained'>): void {
+    const withoutFailure = this.#runs.filter(({ process, hasRunCommand }) => process.isAlive || !hasRunCommand);
+    this.onStop({ ...stop, wasDrained: hasDrainBeside(stop.place, withoutFailure) });
   }
 
   async #runDrain(
@@ -216,9 +195,8 @@ export class Operators {
     const covered = () =>
       'node' in subject ? this.#fleet.truth.places.filter(({ host }) => host === subject.node) : places;
     const asked = noteDrains(target, covered);
-    const noted: Run = { process, asked, isReboot };
+    const noted: Run = { process, asked, isReboot, hasRunCommand: false };
     this.#runs.push(noted);
-    if (!isReboot && places[0]) this.#noteTurns(target, noted, places[0]);
     const patience = {
       waitMs,
       text: `${waitMs / 1_000}s`,
@@ -226,6 +204,7 @@ export class Operators {
     };
     const run = async () => {
       tell('runs its command');
+      noted.hasRunCommand = true;
       await command();
       await new Promise<void>((resolve) => process.run(resolve));
       return { exitCode: 0, hasStarted: true };
