@@ -11,7 +11,7 @@ import { defaultSourceTimes } from '../../src/model/sources/sources.ts';
 import { conditionOf, conditionOfRecord } from '../../src/model/traffic.ts';
 import { newRecord } from '../../src/registry/catalog/views.ts';
 import { deadline } from '../../src/registry/leases.ts';
-import { presumptionLevel } from '../../src/registry/levels.ts';
+import { massSilenceLevel, presumptionLevel } from '../../src/registry/levels.ts';
 import { maxCopiesPerEntry } from '../../src/registry/sources/source-table.ts';
 import {
   bytesOf,
@@ -23,6 +23,8 @@ import {
   throughSnapshot,
   ttl,
 } from '../harness/machine-driver.ts';
+import { sessionRequest } from './locks/lock-commands.ts';
+import { lockStep } from './locks/lock-driver.ts';
 import { changing, opening, putOf } from './sources/source-commands.ts';
 
 let machine: MachineDriver;
@@ -142,6 +144,79 @@ describe('an instance with heartbeats', () => {
     coldStart();
     const damaged = bytesOf(captureOf(machine.state)).toString().replace('"unknown"', '"up"');
     expect(() => decodeCapture(Buffer.from(damaged))).toThrow("the status 'up' is presumed 'up'");
+  });
+});
+
+describe.each([
+  ['heartbeats', 'unknown unhealthy'],
+  ['a probe', 'unknown unknown'],
+])('an instance with %s whose node loses a lock', (kind, doubted) => {
+  beforeEach(() => found(massSilenceLevel));
+
+  function observe(id: string): void {
+    const { leaseId, checks } = listed(id);
+    const report = { leaseId, position: 0, revision: checks?.[0]?.revision ?? 0, output: '' };
+    if (checks) machine.apply({ type: 'report-checks', reports: [{ ...report, status: 'passing', removes: false }] });
+    else machine.heartbeat(leaseId);
+    machine.pass(1);
+  }
+
+  /** Each instance runs on a node with the name of its id, and the node `old` holds the lock. */
+  function start(...ids: string[]): void {
+    for (const id of ids) {
+      const check = { id: 'role', type: 'tcp', target: `${id}:80`, interval: 5, timeout: 1 } as const;
+      register(id, { interfaces: { REST: `http://${id}:80` }, ...(kind === 'a probe' && { checks: [check] }) });
+      observe(id);
+    }
+    const session = sessionRequest('primary', { node: 'old', lifeMs: 10_000, checks: [] });
+    machine.apply({ type: 'create-session', session, maxBytes: 1e6 });
+    const operations = [lockStep('primary', 'primary')];
+    machine.apply({ type: 'transact-keys', operations, quota: { keys: 9, bytes: 1e6 } });
+  }
+
+  function loseLock(): void {
+    machine.pass(10_000);
+    const { leaseId = 0, renewedIndex: heartbeatIndex = 0 } = machine.state.sessions.find('primary') ?? {};
+    const { term } = machine.state.position;
+    machine.apply({ type: 'expire', term, items: [{ leaseId, heartbeatIndex, to: 'removed' }] });
+    machine.pass(1);
+  }
+
+  test.each([
+    ['before', [loseLock, coldStart]],
+    ['after', [coldStart, loseLock]],
+  ])('%s a cold start is not presumed up beside another instance', (_, steps) => {
+    start('old', 'new');
+    for (const step of steps) step();
+    expect(['old', 'new'].map(shown)).toEqual([doubted, 'unknown presumed']);
+    coldStart();
+    expect(shown('old')).toBe(doubted);
+    observe('old');
+    expect(shown('old')).toBe('up up');
+  });
+
+  test('stays presumed as the last instance of its service', () => {
+    start('old');
+    coldStart();
+    loseLock();
+    expect(shown('old')).toBe('unknown presumed');
+  });
+
+  test('is presumed if it was observed after the loss', () => {
+    start('old', 'new');
+    loseLock();
+    machine.pass(kind === 'a probe' ? 60_000 : 1);
+    observe('old');
+    coldStart();
+    expect(shown('old')).toBe('unknown presumed');
+  });
+
+  test('keeps its traffic if it was observed since the cold start', () => {
+    start('old', 'new');
+    coldStart();
+    observe('old');
+    loseLock();
+    expect(shown('old')).toBe('up up');
   });
 });
 

@@ -1,9 +1,9 @@
 import type { Command, Instance } from '../../model/machine.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { MassSilence } from '../../registry/journal/cluster-journal.ts';
 import { massSilenceLevel } from '../../registry/levels.ts';
+import { sessionNodesOf } from '../../registry/locks/lost-locks.ts';
 import { isSpared } from '../../registry/presumptions.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { type Census, countingHosts, isMassSilence, suspectingSilence } from './host-census.ts';
@@ -71,10 +71,9 @@ export class SilenceWatch {
   }
 
   #mayBeFormerPrimary(instance: Instance, { sessions }: RegistryState): boolean {
-    const { registration } = instance;
-    return [nodeNameOf(registration), registration.compat?.consul.agent, hostOf(registration)]
-      .flatMap((name) => name?.toLowerCase() ?? [])
-      .some((node) => this.#holders.has(node) || sessions.lostLocks.isLostSince(node, instance));
+    return sessionNodesOf(instance.registration).some(
+      (node) => this.#holders.has(node) || sessions.lostLocks.isLostSince(node, instance),
+    );
   }
 
   #count(state: RegistryState, nowMs: number): void {

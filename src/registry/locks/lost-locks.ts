@@ -1,5 +1,8 @@
 import { maxSessions } from '../../model/keys/sessions.ts';
 import type { Instance } from '../../model/machine.ts';
+import { hostOf } from '../../model/nodes/hosts.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
+import type { Registration } from '../../model/records.ts';
 import { checkCounts, parsed } from '../../model/stored/stored-values.ts';
 
 /** The latest time at which a session of a node ended while it held a lock. */
@@ -13,10 +16,14 @@ export interface LostLock {
 /** A loss is remembered for at least this long, unless more than `maxSessions` nodes lose a lock. */
 const rememberedMs = 900_000;
 
-/** Remembers which nodes may run a former primary, so that no leader presumes it to be up during a mass silence. */
+/** Remembers which nodes may run a former primary, so that neither a cold start nor a mass silence presumes it to be up. */
 export class LostLocks {
   /** The oldest loss comes first. */
   readonly #byNode = new Map<string, LostLock>();
+
+  get size(): number {
+    return this.#byNode.size;
+  }
 
   all(): LostLock[] {
     return [...this.#byNode.values()];
@@ -31,13 +38,19 @@ export class LostLocks {
     }
   }
 
-  /** Returns whether the node has lost a lock since the last heartbeat of the instance. */
-  isLostSince(node: string, { leaseRenewedAtMs, lastHeartbeatMs, presumed }: Instance): boolean {
+  /** Returns whether the node has lost a lock since the last heartbeat of the instance, and not before `fromLeaseMs`. */
+  isLostSince(node: string, { leaseRenewedAtMs, lastHeartbeatMs, presumed }: Instance, fromLeaseMs = 0): boolean {
     const lost = this.#byNode.get(node);
-    if (!lost) return false;
+    if (!lost || lost.atLeaseMs < fromLeaseMs) return false;
     // A cold start renews the lease without a heartbeat, so only the wall clock still shows the order.
     return lost.atLeaseMs >= leaseRenewedAtMs || (presumed !== undefined && lost.atWallMs >= lastHeartbeatMs);
   }
+}
+
+/** Returns the names, in lower case, that a session of the instance's process can have as its node. */
+export function sessionNodesOf(registration: Registration): string[] {
+  const names = [nodeNameOf(registration), registration.compat?.consul.agent, hostOf(registration)];
+  return names.flatMap((name) => name?.toLowerCase() ?? []);
 }
 
 export function lostLockIn(line: string): LostLock {
