@@ -13,9 +13,11 @@ import {
   readlinkSync,
   realpathSync,
   type Stats,
+  statSync,
 } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
+import type { ReadGuard } from '../storage/guarded-file.ts';
 
 export interface FileUse {
   /** The configuration file that names the file or its directory. */
@@ -27,9 +29,12 @@ export interface FileUse {
 }
 
 /** With `O_PATH`, Linux only locates a file, so opening a device has no effect. */
-const locateOnly = process.platform === 'linux' ? 0o10000000 : constants.O_NONBLOCK;
+export const locateOnly = process.platform === 'linux' ? 0o10000000 : constants.O_NONBLOCK;
 
 const maxLinks = 40;
+
+/** The names are repeated here, because every command loads this file, and must not load the storage with it. */
+export const dataFolders = ['log', 'snapshots', 'history'];
 
 /**
  * Calls `read` with a path to `file` that nobody can redirect after the check.
@@ -54,7 +59,7 @@ export function withOwnerRights<T>(given: string, use: FileUse, read: (path: str
       (found.isFile() && isEntrusted?.(uid, probed) === true);
     const refused = users.find((uid) => !hasRight(uid));
     if (refused === undefined) return read(pinned);
-    const remedy = ownersAlong(place).has(refused)
+    const remedy = choosersOf(place, undefined).has(refused)
       ? 'use a copy of it, because that user may have made this hard link'
       : 'give its real path on the command line, or use a configuration and directories that only root owns';
     throw new Error(
@@ -66,14 +71,29 @@ export function withOwnerRights<T>(given: string, use: FileUse, read: (path: str
   }
 }
 
+/** Applies `withOwnerRights` to a backup, and to each file of a data directory. */
+export const ownerGuard: ReadGuard = {
+  isForeign: (path) => process.geteuid?.() === 0 && choosersOf(path, undefined).size > 0,
+  open: (path) => withOwnerRights(path, {}, (pinned) => openSync(pinned, 'r')),
+};
+
 /** Returns why root must not restore into this directory, or `null` if every user who can choose it also owns it. */
 export function foreignTargetProblem(directory: string, namedIn: string | undefined): string | null {
   if (process.geteuid?.() !== 0) return null;
+  const existing = existingPartOf(directory);
+  return targetProblem(directory, realpathSync(existing), choosersOf(existing, namedIn));
+}
+
+export function existingPartOf(directory: string): string {
   // The program joins names to the directory, which removes each `..` before the kernel follows any link.
   let existing = resolve(directory);
   while (!existsSync(existing)) existing = dirname(existing);
-  const owners = ownersAlong(realpathSync(existing));
-  for (const [uid, path] of choosersOf(existing, namedIn)) {
+  return existing;
+}
+
+export function targetProblem(directory: string, place: string, choosers: ReadonlyMap<number, string>): string | null {
+  const owners = ownersAlong(place);
+  for (const [uid, path] of choosers) {
     if (owners.has(uid)) continue;
     return (
       `root does not write into ${directory}, because the user ${uid} can choose this directory as the owner of ${path}, but does not own it. ` +
@@ -84,10 +104,23 @@ export function foreignTargetProblem(directory: string, namedIn: string | undefi
 }
 
 /** Returns the users who can change where a path leads, other than root and the caller of `sudo`. */
-function choosersOf(path: string, namedIn: string | undefined): ReadonlyMap<number, string> {
-  const trusted = [0, Number(process.env.SUDO_UID)];
-  const owners = [...(namedIn ? ownersAlong(namedIn) : []), ...ownersAlong(path)];
-  return new Map(owners.filter(([uid]) => !trusted.includes(uid)));
+export function choosersOf(path: string, namedIn: string | undefined): ReadonlyMap<number, string> {
+  const paths = namedIn ? [namedIn, path] : [path];
+  const owners = paths.flatMap((each) => [...makersOfHardLink(each), ...ownersAlong(each)]);
+  return new Map(owners.filter(([uid]) => isOtherUser(uid)));
+}
+
+export function isOtherUser(uid: number): boolean {
+  return uid !== 0 && uid !== Number(process.env.SUDO_UID);
+}
+
+/** A hard link has no owner of its own. If root has moved it along with a member's data, the user of that data may have made it. */
+function makersOfHardLink(path: string): (readonly [number, string])[] {
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (!found?.isFile() || found.nlink < 2) return [];
+  const directory = dirname(realpathSync.native(path));
+  const data = dataFolders.map((name) => join(directory, name)).filter(existsSync);
+  return data.map((each) => [lstatSync(each).uid, each]);
 }
 
 /** Resolves only leading dots, since the working directory has no links. The directories that they leave choose nothing. */
@@ -122,7 +155,9 @@ export function ownersAlong(path: string): ReadonlyMap<number, string> {
  * does not count, because the user may have made it.
  */
 function belongsTo(uid: number, found: Stats, place: string): boolean {
-  return found.uid === uid || (found.isFile() && found.nlink === 1 && ownersAlong(dirname(place)).has(uid));
+  // A hard link that the user deletes after it was opened leaves a count of 1, too.
+  const isOnlyName = found.nlink === 1 && !place.endsWith(' (deleted)');
+  return found.uid === uid || (found.isFile() && isOnlyName && ownersAlong(dirname(place)).has(uid));
 }
 
 function canRead(uid: number, found: Stats, place: string): boolean {
@@ -152,17 +187,31 @@ const unix = process as UnixProcess;
 const noGroup = 65_534;
 
 function asUser<T>(uid: number, action: () => T): T {
+  const becomeRoot = become(uid);
+  try {
+    return action();
+  } finally {
+    becomeRoot();
+  }
+}
+
+/** Gives this process the rights of a user, and returns the function that undoes that. */
+export function become(uid: number): () => void {
   const [ownGroup, ownGroups, group] = [unix.getegid(), unix.getgroups(), groupOf(uid)];
+  const becomeRoot = (): void => {
+    unix.seteuid(0);
+    unix.setegid(ownGroup);
+    unix.setgroups(ownGroups);
+  };
   try {
     if (group === null) unix.setgroups([]);
     else unix.initgroups(uid, group);
     unix.setegid(group ?? noGroup);
     unix.seteuid(uid);
-    return action();
-  } finally {
-    unix.seteuid(0);
-    unix.setegid(ownGroup);
-    unix.setgroups(ownGroups);
+    return becomeRoot;
+  } catch (error) {
+    becomeRoot();
+    throw error;
   }
 }
 

@@ -43,8 +43,12 @@ export function secretsOfRootMember(dataDir: string, clusterSecrets: readonly st
       if (!fingerprints || asRoot?.users.includes(uid) === false) return false;
       const known = [...fingerprints.clusterSecrets, ...fingerprints.authTokens, ...(asRoot?.tokens ?? [])];
       const lines = secretsIn(readSavedFile(path), () => {});
-      const found = [...fingerprintsOfEach(lines), ...fingerprintsOf(clusterSecrets, lines).authTokens];
-      return found.some((fingerprint) => known.includes(fingerprint));
+      const isKnown = (line: string): boolean =>
+        [...fingerprintsOfEach([line]), ...fingerprintsOf(clusterSecrets, [line]).authTokens].some((each) =>
+          known.includes(each),
+        );
+      // One known line is no proof, because many secret files have a line that anybody can guess.
+      return lines.length > 0 && lines.every(isKnown);
     } catch {
       return false;
     }

@@ -1,8 +1,9 @@
-import { existsSync } from 'node:fs';
-import { mkdtemp, open, rm, symlink } from 'node:fs/promises';
+import { closeSync, existsSync } from 'node:fs';
+import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { type DataFile, DiskFiles, type Files, lockPath, refuseIfLocked } from './files.ts';
+import { openGuarded, type ReadGuard } from './guarded-file.ts';
 
 /**
  * Gives read access to the data directory of a stopped member. The repairs that a normal start makes are skipped: the
@@ -12,8 +13,10 @@ export class ReadOnlyFiles implements Files {
   readonly backend = 'disk';
   readonly place: string;
   readonly #disk: DiskFiles;
+  readonly #guard: ReadGuard | undefined;
 
-  constructor(directory: string) {
+  constructor(directory: string, guard?: ReadGuard) {
+    this.#guard = guard;
     this.place = directory;
     this.#disk = new DiskFiles(directory);
   }
@@ -22,13 +25,21 @@ export class ReadOnlyFiles implements Files {
     const lock = resolve(this.place, lockPath);
     // Without a lock file there is no lock to test, and `refuseIfLocked` would create the file.
     if (!existsSync(lock)) return;
-    // `refuseIfLocked` writes next to the lock file, so it gets a link in a temporary folder. If that is impossible,
-    // the lock is tested in place.
+    if (!this.#guard?.isForeign(lock)) return this.#testLock(lock, true);
+    // LevelDB would create the file to which a new link leads, so it gets the file that is open already.
+    const descriptor = this.#guard.open(lock);
+    const pinned = process.platform === 'linux' ? `/proc/self/fd/${descriptor}` : lock;
+    await this.#testLock(pinned, false).finally(() => closeSync(descriptor));
+  }
+
+  /** `refuseIfLocked` writes next to the lock file, so it gets a link in a temporary folder if that is possible. */
+  async #testLock(lock: string, mayTestInPlace: boolean): Promise<void> {
     let folder: string | undefined;
     try {
       folder = await mkdtemp(join(tmpdir(), 'manifest-'));
-      await symlink(lock, join(folder, basename(lock)));
-    } catch {
+      await symlink(lock, join(folder, basename(lockPath)));
+    } catch (cause) {
+      if (!mayTestInPlace) throw new Error('set TMPDIR to a directory in which this command can write', { cause });
       return await refuseIfLocked(this.place);
     }
     await refuseIfLocked(this.place, folder).finally(() => rm(folder, { recursive: true }));
@@ -39,20 +50,18 @@ export class ReadOnlyFiles implements Files {
     return existsSync(join(this.place, folder)) ? this.#disk.list(folder) : [];
   }
 
-  read(path: string): Promise<Buffer | null> {
-    return this.#disk.read(path);
+  async read(path: string): Promise<Buffer | null> {
+    try {
+      const file = await openGuarded(join(this.place, path), this.#guard);
+      return await file.readAll().finally(file.close);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+      throw error;
+    }
   }
 
   async open(path: string): Promise<DataFile> {
-    const handle = await open(join(this.place, path), 'r');
-    return {
-      read: async (offset, sizeBytes) => {
-        const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(sizeBytes), 0, sizeBytes, offset);
-        return buffer.subarray(0, bytesRead);
-      },
-      write: async () => {},
-      close: () => handle.close(),
-    };
+    return { ...(await openGuarded(join(this.place, path), this.#guard)), write: async () => {} };
   }
 
   async create(): Promise<DataFile> {

@@ -7,6 +7,7 @@ import { asWritten, configOf, type GivenOption, gatherOptions } from '../../conf
 import { isInherited } from '../../config/inheritance.ts';
 import { configVariable } from '../../config/option-table.ts';
 import { withOwnerRights } from '../../config/owner-rights.ts';
+import { writingAsOwner } from '../../config/owner-writes.ts';
 import { peerList } from '../../config/peers.ts';
 import { secretsOfRootMember } from '../../config/root-member.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from '../../config/secret-files.ts';
@@ -38,13 +39,16 @@ const secretFiles = [
   { option: 'auth-token-file', name: 'auth-token', read: readTokenFile },
 ] as const;
 
-/** @throws CommandError if a link among the old data leads root to a file that is closed to the link's owner */
+/**
+ * Reports a refused file before anything is restored. Each file is checked again when it is read.
+ * @throws CommandError if a link among the old data leads root to a file that is closed to the link's maker
+ */
 function checkLinksIn(directory: string): void {
   const folders = [logFolder, snapshotFolder].map((name) => join(directory, name)).filter(existsSync);
   const inFolders = folders.flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)));
   for (const file of [restoreFileIn(directory), join(directory, memberPath), ...inFolders].filter(existsSync)) {
     try {
-      if (realpathSync(file) !== file) withOwnerRights(file, {}, () => {});
+      withOwnerRights(file, {}, () => {});
     } catch (error) {
       throw new CommandError(`${file}: ${(error as Error).message}`, exitCodes.usage);
     }
@@ -151,11 +155,13 @@ export class RestoredMember {
     for (const name of ['backup-dir', 'auth-token-file', 'cluster-secret-file', 'tls-cert', 'tls-key'])
       if (stored[name]) stored[name] = resolve(String(stored[name]));
     const dnsWarnings = await this.#moveDnsPort(stored, backup);
-    for (const [name, lines] of this.#secrets) writeSecretFile(join(this.#dataDir, name), lines);
-    storeOptions(this.#dataDir, stored);
     // The member may be started with other options than the stored ones, and must then know that its data was secured.
     const recorded = { options: origin?.options, hasToken: origin?.hasToken };
-    writeSecretFile(restoreFileIn(this.#dataDir), [JSON.stringify(recorded)]);
+    await writingAsOwner(this.#dataDir, (directory) => {
+      for (const [name, lines] of this.#secrets) writeSecretFile(join(directory, name), lines);
+      storeOptions(directory, stored);
+      writeSecretFile(restoreFileIn(directory), [JSON.stringify(recorded)]);
+    });
     const warnings = restoreWarningsOf({
       origin,
       fingerprints: origin?.fingerprints ?? this.#fingerprintsInOldDirectory(),

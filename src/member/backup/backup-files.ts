@@ -12,6 +12,7 @@ import { type CaptureHeader, headerOf, type SnapshotHeader, withHeader } from '.
 import { DurableStorage } from '../../storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../storage/failures.ts';
 import { type DataFile, DiskFiles, type Files } from '../../storage/files.ts';
+import { openGuarded, type ReadGuard } from '../../storage/guarded-file.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { ReadOnlyFiles } from '../../storage/read-only-files.ts';
 import {
@@ -53,16 +54,12 @@ export interface BackupFile extends Pick<DataFile, 'read'> {
   readonly path: string;
 }
 
-async function withFile<T>(path: string, use: (file: BackupFile) => Promise<T>): Promise<T> {
-  const handle = await open(path, 'r').catch((error: Error) => {
+export async function withFile<T>(path: string, use: (file: BackupFile) => Promise<T>, guard?: ReadGuard): Promise<T> {
+  const handle = await openGuarded(path, guard).catch((error: Error) => {
     throw new BackupError(`The backup cannot be opened: ${error.message}`);
   });
-  const read = async (offset: number, sizeBytes: number) => {
-    const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(sizeBytes), 0, sizeBytes, offset);
-    return buffer.subarray(0, bytesRead);
-  };
   try {
-    return await use({ path, read });
+    return await use({ path, read: handle.read });
   } finally {
     await handle.close();
   }
@@ -169,11 +166,18 @@ export function numbersOfRestore(header: CaptureHeader, wallMs: number): Partial
  */
 export function restoreBackup(path: string, directory: string, wallMs: number): Promise<Backup> {
   return withFile(path, async (file) => {
-    // The directory is checked read-only first. Otherwise, a refused restore by root would leave files with which the member
-    // could not start.
-    await (await openUnused(new ReadOnlyFiles(directory))).close();
+    await requireUnused(directory);
     return restoreInto(new DiskFiles(directory), file, wallMs);
   });
+}
+
+/**
+ * Checks the directory without writing, because a refused restore by root must leave no files with which the member could
+ * not start.
+ * @throws BackupError if a member has used the directory
+ */
+export async function requireUnused(directory: string, guard?: ReadGuard): Promise<void> {
+  await (await openUnused(new ReadOnlyFiles(directory, guard))).close();
 }
 
 /** @throws BackupError if a member has used the directory */
@@ -209,8 +213,8 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
 }
 
 /** A backup of all that a stopped member has in its data directory. @throws BackupError, or what is wrong with the directory */
-export async function backUpDirectory(directory: string): Promise<AsyncIterable<Uint8Array>> {
-  const files = new ReadOnlyFiles(directory);
+export async function backUpDirectory(directory: string, guard?: ReadGuard): Promise<AsyncIterable<Uint8Array>> {
+  const files = new ReadOnlyFiles(directory, guard);
   if (!statSync(join(directory, memberPath), { throwIfNoEntry: false })) {
     // A directory into which a backup was restored has a snapshot, but no member file yet.
     const [snapshot] = await listSnapshots(files);
@@ -240,7 +244,7 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
     }
     const { clusterId, nodeId } = opened.identity;
     const clusterIdentity = identityOf(clusterId, opened.founders);
-    const origin = { ...forRestoreIn(directory), clusterId, clusterIdentity, savedBy: nodeId };
+    const origin = { ...forRestoreIn(directory, guard), clusterId, clusterIdentity, savedBy: nodeId };
     return await encodeBackup(state, processScheduler, membership, origin);
   } catch (error) {
     if (!(error instanceof DamagedDirectoryError)) throw error;

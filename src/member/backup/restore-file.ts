@@ -1,5 +1,6 @@
-import { readFileSync } from 'node:fs';
+import { closeSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ReadGuard } from '../../storage/guarded-file.ts';
 import type { RecordedOptions } from './backup.ts';
 
 /**
@@ -9,10 +10,14 @@ import type { RecordedOptions } from './backup.ts';
 export const restoreFileIn = (directory: string): string => join(directory, 'restore.json');
 
 /** Returns `undefined` if an earlier release wrote the directory, or if the file is damaged. The restore then warns. */
-export function forRestoreIn(directory: string): RecordedOptions | undefined {
+export function forRestoreIn(directory: string, guard?: ReadGuard): RecordedOptions | undefined {
+  let descriptor: number | undefined;
   try {
-    return JSON.parse(readFileSync(restoreFileIn(directory), 'utf8'));
+    descriptor = guard?.open(restoreFileIn(directory));
+    return JSON.parse(readFileSync(descriptor ?? restoreFileIn(directory), 'utf8'));
   } catch {
     return undefined;
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
   }
 }

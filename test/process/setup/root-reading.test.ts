@@ -53,6 +53,14 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     ['a hard link', 'ln private/cluster-secret own/secret', 'ca --cluster-secret-file own/secret'],
     ["a file behind root's links", `${named}; ln -s ../own/options.json old/a; ln -s a old/b`, 'ca --config old/b'],
     ['a link to recorded options', `rm old/restore.json; ${link('../data/restore.json', 'old/restore.json')}`, recover],
+    ['a hard link to a secret among the old data', 'ln private/cluster-secret old', recover],
+    ['a hard link to recorded options', 'ln -f data/restore.json old', recover],
+    ['a hard link to a log', 'ln -f data/log/* old/log', recover],
+    [
+      "a file of which root's member uses only one line",
+      `(cat private/other; echo; cat private/cluster-secret) >private/both; chmod 600 private/both; ${configuring('data', 'private/both')}`,
+      'ca --config own/options.json',
+    ],
     ['a link to a log', `rm -r old/log; ${link('../data/log', 'old/log')}`, recover],
     ["a secret that root's member does not use", configuring('data', 'private/other'), 'ca --config own/options.json'],
     ["a secret that only the user's own data records", configuring('old'), 'ca --config own/options.json'],
@@ -74,6 +82,46 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     expect(err).toContain('give its real path with --data-dir');
   });
 
+  /** The command reads its secret from a pipe after its first checks, and `change` runs at that moment. */
+  const interrupted = (command: string, change: string) =>
+    machine.run(
+      `rm -f pipe; mkfifo pipe; (${change}; cat private/cluster-secret) >pipe & chora-manifest ${command} --cluster-secret-file pipe`,
+    );
+
+  test('recover no log to which the user links during the recovery', async () => {
+    const { code, err } = await interrupted(recover, `rm -r old/log; ${link('../data/log', 'old/log')}`);
+    expect([code, machine.has('new/snapshots')]).toEqual([1, false]);
+    expect(err).toContain('the user 65534 can choose this file');
+  });
+
+  test("restore no backup of root to which the user's link leads", async () => {
+    await succeeds(link('../backup', 'own/backup'));
+    const { err } = await machine.run('chora-manifest snapshot restore own/backup --data-dir new');
+    expect(err).toContain('the user 65534 can choose this file');
+    expect(machine.has('new')).toBe(false);
+  });
+
+  test.each([
+    ['snapshots', 'snapshot restore backup'],
+    ['history', 'recover --from old'],
+  ])("write nothing through the user's link in place of the folder %s", async (folder, command) => {
+    await succeeds('mkdir -m 755 new');
+    const { code, err } = await interrupted(`${command} --data-dir own`, link('../new', `own/${folder}`));
+    expect([code, (await machine.run('ls -A new')).out]).toEqual([1, '']);
+    expect(err).toContain(`${machine.root}/own/${folder}`);
+    expect(err).toContain('with the rights of the user 65534');
+  });
+
+  test.each([
+    ["the user's directory inside a closed one", 'mkdir -m 700 new; install -d -o nobody new/data', 'new/data', 65_534],
+    ["root's directory inside the user's", 'mkdir -m 700 own/data', 'own/data', 0],
+  ])('restore twice into %s, as its owner', async (_, preparation, target, uid) => {
+    await succeeds(`${preparation}; chmod 700 old`);
+    for (const source of ['backup', 'old'])
+      await succeeds(`chora-manifest recover --from ${source} --data-dir ${target}`);
+    expect((await machine.run(`find ${target} ! -uid ${uid}`)).out).toBe('');
+  });
+
   test("restore into the user's own directory, which the user's configuration names", async () => {
     await succeeds(
       `${naming('data-dir', 'own/data')}; chora-manifest snapshot restore backup --config own/options.json`,
@@ -81,13 +129,13 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
     expect(machine.has('own/data/snapshots')).toBe(true);
   });
 
-  test("recover with the user's own secret, and use it before the new files belong to that user", async () => {
+  test("recover with the user's own secret, and use it even if the new files belong to root", async () => {
     await succeeds('cp private/cluster-secret old; chown nobody old/cluster-secret');
     await succeeds(
       `${naming('data-dir', 'own', 'old/options.json')}; chora-manifest recover --from old --data-dir own`,
     );
     expect(machine.read('own/cluster-secret').trim()).toBe(secret);
-    await succeeds('chora-manifest ca --config own/options.json');
+    await succeeds('chown root own/*; chora-manifest ca --config own/options.json');
   });
 
   test.each([

@@ -5,19 +5,26 @@ import { Argument, type Command } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
 import { optionTable } from '../../../config/option-table.ts';
+import { ownerGuard } from '../../../config/owner-rights.ts';
+import { writingAsOwner } from '../../../config/owner-writes.ts';
 import {
   type Backup,
+  type BackupFile,
   backUpDirectory,
   beginsLikeBackup,
   readBackup,
+  requireUnused,
   restoreBackup,
+  restoreInto,
   saveBackup,
   UsedDirectoryError,
+  withFile,
 } from '../../../member/backup/backup-files.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { formatTimestamp } from '../../../registry/catalog/views.ts';
 import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
 import { reasonsOf } from '../../../storage/failures.ts';
+import { DiskFiles } from '../../../storage/files.ts';
 import { makeDirectory, privateUmask } from '../../../storage/make-directory.ts';
 import { StorageFailedError, StorageLockedError } from '../../../storage/storage.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
@@ -276,20 +283,34 @@ function isDirectory(path: string): boolean {
 async function inspectDirectory(source: string): Promise<Backup> {
   const folder = mkdtempSync(join(tmpdir(), 'manifest-'));
   try {
-    return await saveBackup(join(folder, 'backup'), await backUpDirectory(source));
+    return await saveBackup(join(folder, 'backup'), await backUpDirectory(source, ownerGuard));
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
 async function restore(source: string, dataDirectory: string): Promise<Backup> {
-  if (!isDirectory(source)) return restoreBackup(source, dataDirectory, Date.now());
+  // The source is opened first, because the owner of the data directory may have no right to it.
+  const writing = async (write: (directory: string) => Promise<Backup>): Promise<Backup> => {
+    await requireUnused(dataDirectory, ownerGuard);
+    return writingAsOwner(dataDirectory, write);
+  };
+  if (isDirectory(source)) {
+    const parts = await backUpDirectory(source, ownerGuard);
+    return writing((directory) => restoreParts(parts, directory));
+  }
+  const restoreFile = (file: BackupFile) =>
+    writing((directory) => restoreInto(new DiskFiles(directory), file, Date.now()));
+  return withFile(source, restoreFile, ownerGuard);
+}
+
+async function restoreParts(parts: AsyncIterable<Uint8Array>, dataDirectory: string): Promise<Backup> {
   await makeDirectory(dataDirectory);
   // The temporary backup goes into the data directory, which has space for it. If a crash leaves the file behind, the
   // member deletes it at its start, like every file that ends in `.new`.
   const backup = join(dataDirectory, 'backup.new');
   try {
-    await saveBackup(backup, await backUpDirectory(source));
+    await saveBackup(backup, parts);
     return await restoreBackup(backup, dataDirectory, Date.now());
   } finally {
     rmSync(backup, { force: true });
