@@ -100,7 +100,7 @@ export const restartMutations: readonly Mutation[] = [
     file: 'src/registry/drains/runs.ts',
     search: "held.id === ''",
     replacement: "held.id !== ''",
-    caughtBy: story('two-runs'),
+    caughtBy: [{ test: 'test/registry/drains/runs.test.ts', named: 'a second run waits until the first has died' }],
   },
   {
     problem: null,
