@@ -70,6 +70,7 @@ export class InstanceTarget implements RestartTarget {
   unguarded: readonly string[] = [];
   unobserved: readonly string[] = [];
   untestedAddress: string | null = null;
+  possibleSuccessor: string | undefined;
   leftovers: readonly string[] = [];
   leastReturnMs: number;
   readonly #restart: TargetContext;
@@ -152,6 +153,8 @@ export class InstanceTarget implements RestartTarget {
     this.#mayHavePeer = instances.some(
       (each) => each.id !== this.#key.id && this.#latest && isAtSiteOf(this.#latest, each),
     );
+    const newer = own && !needsHeartbeats(own) ? successorOf(own, instances.filter(isGuarded)) : undefined;
+    this.possibleSuccessor = newer && `${newer.name}/${newer.id}`;
     await this.#testPort(instances);
     return 'draining';
   }

@@ -5,7 +5,7 @@
 
 import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
-import { agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
+import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { downText, isUnobserved, proofMsOf, Recovery } from './recovery.ts';
@@ -39,6 +39,8 @@ export class NodeTarget implements RestartTarget {
   #exactName: string | undefined;
   /** The instances of the node before this command has changed them. */
   #before: readonly InstanceRecord[] = [];
+  /** The instances that have come since the turn, as of the last `isOutOfUse`. */
+  #newcomers: readonly InstanceRecord[] = [];
   /** True if a drain has succeeded, or may have. */
   #hasWritten = false;
   /** True if this command has begun the drain, or may have. */
@@ -104,12 +106,15 @@ export class NodeTarget implements RestartTarget {
 
   async isOutOfUse(): Promise<boolean> {
     await refuseSelfRegistered(this.#restart.client, this.#node, this.#restart.request);
-    return this.#covered(await this.#read()).every(({ draining }) => draining);
+    const records = await this.#read();
+    this.#newcomers = this.#newcomersAmong(records);
+    return this.#covered(records).every(({ draining }) => draining);
   }
 
   async isNeeded(): Promise<boolean> {
     const { client, request, stopped: signal } = this.#restart;
     const taken = this.#before.filter((each) => this.#ownsDrain && !each.draining && !isNodeInstance(each));
+    taken.push(...assumingUp([], this.#newcomers));
     for (const name of new Set(taken.map((each) => each.name))) {
       const own = taken.filter((each) => each.name === name);
       const ids = own.map(({ id }) => id);
@@ -117,6 +122,18 @@ export class NodeTarget implements RestartTarget {
       if (wouldBeRefused(instances, ids, request)) return true;
     }
     return false;
+  }
+
+  /**
+   * Returns the instances that the agent has registered since the turn, as they would be without this command. They have
+   * got the drain of the node without the guard, for example because a deployment was just replacing a container.
+   */
+  #newcomersAmong(records: readonly InstanceRecord[]): readonly InstanceRecord[] {
+    if (this.#before.find(isNodeInstance)?.draining) return [];
+    const known = new Set(this.#before.map(labelOf));
+    return records
+      .filter((each) => !known.has(labelOf(each)) && !isNodeInstance(each) && each.checks?.[0]?.id === agentCheckId)
+      .map((each) => ({ ...each, draining: undefined }));
   }
 
   async confirmTakeover(): Promise<void> {

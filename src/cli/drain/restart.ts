@@ -4,6 +4,7 @@ import { errorText } from '../../base/text/error-text.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { sleep } from '../../client/calls/facilities.ts';
+import { shortfallIn } from '../../model/drains/refusal.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';
@@ -116,8 +117,15 @@ async function lossOfTurn(target: RestartTarget): Promise<string | null> {
     await target.takeBack();
     return 'is back in use, because too few other instances are still up';
   }
-  await target.confirmTakeover();
-  return null;
+  try {
+    await target.confirmTakeover();
+    return null;
+  } catch (error) {
+    if (!shortfallIn(error)) throw error;
+    // Two runs that kept their turns while they wait would block each other.
+    await target.takeBack();
+    return 'stays drained but has lost its turn, because too few other instances are still up';
+  }
 }
 
 /** A short `--wait` must still leave a working instance the time to start, and to prove that it works. */
@@ -125,7 +133,8 @@ function returnLimitMsOf({ patience, target }: Restart): number {
   return Math.max(patience?.waitMs ?? defaultReturnMs, 2 * target.leastReturnMs);
 }
 
-function warningsOf({ target: { unguarded, unobserved, untestedAddress }, isForced }: Restart): readonly string[] {
+function warningsOf({ target, isForced }: Restart): readonly string[] {
+  const { unguarded, unobserved, untestedAddress, possibleSuccessor } = target;
   const warnings: string[] = [];
   if (unguarded.length > 0 && !isForced) {
     const subject = `${unguarded.join(', ')} ${unguarded.length === 1 ? 'has' : 'have'}`;
@@ -140,6 +149,10 @@ function warningsOf({ target: { unguarded, unobserved, untestedAddress }, isForc
   if (untestedAddress)
     warnings.push(
       `${untestedAddress} already refuses connections from this machine, so the restart will not wait for that port`,
+    );
+  if (possibleSuccessor)
+    warnings.push(
+      `${possibleSuccessor} has the same address and stays in use. If it is the same process, deregister ${target.label} and restart the process with the newer id`,
     );
   return warnings;
 }

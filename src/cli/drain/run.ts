@@ -23,18 +23,24 @@ export const isOfOtherRun = (error: unknown): boolean => shortfallIn(error)?.run
 const isUnknownField = (error: unknown): boolean => hasCode(error, 'validation_error');
 
 export class Run {
-  readonly #id: string;
+  readonly #firstId: string;
   readonly #facilities: Facilities;
   readonly #write: Write<unknown>;
   /** It is `null` while the run has no drain. */
   #renewals: AbortController | null = null;
   #dueMs = 0;
+  #cancellations = 0;
 
   /** @param write sends the renewals to the run's instance or node */
   constructor(facilities: Facilities, write: Write<unknown>) {
-    this.#id = [facilities.random(), facilities.random()].map((each) => each.toString(36).slice(2, 8)).join('-');
+    this.#firstId = [facilities.random(), facilities.random()].map((each) => each.toString(36).slice(2, 8)).join('-');
     this.#facilities = facilities;
     this.#write = write;
+  }
+
+  /** Each turn has its own id. The registry would resume a cancelled run, and with it the proof of an earlier boot. */
+  get #id(): string {
+    return this.#cancellations === 0 ? this.#firstId : `${this.#firstId}.${this.#cancellations}`;
   }
 
   /** Sets the time after which the restart is overdue. The next write carries it. */
@@ -83,6 +89,7 @@ export class Run {
   /** With `cancel`, a drain stays that this run has only taken over. */
   async end<Result>(write: Write<Result>, step?: 'cancel'): Promise<Result> {
     const result = await this.#send(write, false, { step });
+    if (step === 'cancel') this.#cancellations++;
     this.#stopRenewing();
     return result;
   }

@@ -48,6 +48,8 @@ export interface RestartTarget {
   readonly unobserved: readonly string[];
   /** An address that refused connections even while it was in use, as of the last `drain`. */
   readonly untestedAddress?: string | null;
+  /** A newer id in use that may be the target's own process, as of the last `drain`. */
+  readonly possibleSuccessor?: string | undefined;
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
@@ -56,7 +58,10 @@ export interface RestartTarget {
   drain(): Promise<'draining' | 'unregistered'>;
   /** Whether the target is still out of use. */
   isOutOfUse(): Promise<boolean>;
-  /** Whether a service can no longer spare what `drain` has taken out of use, because another instance has failed since. */
+  /**
+   * Whether a service cannot spare what the drain keeps out of use, because an instance has failed or has come to the node
+   * since the turn. The call must follow `isOutOfUse`.
+   */
   isNeeded(): Promise<boolean>;
   /** Throws the guard's refusal if `drain` has taken over from a silent run, and the service has no room for that now. */
   confirmTakeover(): Promise<void>;

@@ -139,6 +139,14 @@ describe('before the command runs', () => {
     expect([run.end, registry.draining]).toMatchObject([{ exitCode: 126 }, []]);
   });
 
+  it('an id without heartbeats gets a warning if a newer id at its address stays in use', async () => {
+    const interfaces = { REST: 'http://10.0.0.1:8080' };
+    for (const id of ['b-1', 'b-2']) registry.register(id, { interfaces, permanent: true });
+    const run = registry.start();
+    await pass(0);
+    expect(run.lines).toContainEqual(expect.stringContaining('warning: billing/b-2 has the same address'));
+  });
+
   it('a service without a minimum, or without any evidence of life, gets a warning', async () => {
     for (const id of ['b-1', 'b-2', 'b-3']) registry.register(id, { metadata: {}, permanent: true });
     const [bare, guarded] = [registry.start(), registry.start({ id: 'b-2', request: { min_up: 1 } })];

@@ -11,7 +11,7 @@ import type { InstanceRecord } from '../../../src/model/records.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
 
 interface Start {
-  /** The id of an instance of `billing`. */
+  readonly name?: string;
   readonly id?: string;
   readonly node?: string;
   readonly waitMs?: number;
@@ -173,7 +173,7 @@ export class ScriptedRegistry {
   }
 
   /** Starts a restart. Its `end` is `null` while it runs, and then `done` or its error. */
-  start({ id = 'b-1', node, waitMs, request = {}, command = () => 0 }: Start = {}) {
+  start({ name = 'billing', id = 'b-1', node, waitMs, request = {}, command = () => 0 }: Start = {}) {
     const stopping = new AbortController();
     const run = { lines: [] as string[], commands: 0, end: null as unknown, stop: () => stopping.abort(143) };
     const shared = {
@@ -189,7 +189,7 @@ export class ScriptedRegistry {
     const follow = () => ({ next: (signal?: AbortSignal) => this.#next(signal), close: () => {} });
     restart({
       ...shared,
-      target: node ? new NodeTarget(node, shared) : new InstanceTarget({ name: 'billing', id }, shared),
+      target: node ? new NodeTarget(node, shared) : new InstanceTarget({ name, id }, shared),
       patience: waitMs === undefined ? undefined : { waitMs, text: `${waitMs / 1_000}s`, follow },
       isForced: request.force === true,
       command: ['restart'],

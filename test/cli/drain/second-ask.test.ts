@@ -1,0 +1,97 @@
+/** Runs the command against the real state machine, because only that knows whether a run has taken over a drain. */
+
+import { beforeEach, expect, it, vi } from 'vitest';
+import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
+import type { Command } from '../../../src/model/machine.ts';
+import { agentService } from '../../../src/model/nodes/nodes.ts';
+import { newRecord } from '../../../src/registry/catalog/views.ts';
+import { instancesOfService } from '../../../src/registry/drains/drains.ts';
+import { DrainDriver, ofRun } from '../../registry/drains/drain-driver.ts';
+import { ScriptedRegistry } from './scripted-registry.ts';
+
+const name = 'web';
+let machine: DrainDriver;
+let registry: ScriptedRegistry;
+
+const recordsOf = (service: string) => instancesOfService(machine.state.catalog, service).map(newRecord);
+
+async function write(command: Command) {
+  const { result } = machine.apply(command);
+  if (result.type === 'refused' && result.code === 'too_few_instances') throw tooFewInstances(result.details);
+  return result;
+}
+
+beforeEach(() => {
+  machine = new DrainDriver();
+  registry = new ScriptedRegistry();
+  const services = [{ name }, { name: agentService }];
+  Object.assign(registry.client, {
+    getInstances: async (service: string) => recordsOf(service),
+    list: async () => [agentService, name].flatMap(recordsOf).filter(({ metadata }) => metadata.manifest_node),
+    setMaintenance: (update: object) => write({ type: 'set-maintenance', ...update } as Command),
+    setNodeMaintenance: (update: { node: string; draining: boolean }) => write({ type: 'set-node-maintenance', services, ...update }),
+  });
+});
+
+/** Lets the restarts get their turns, and then removes instances while clients notice the drains. */
+async function loseAfterTurn(...ids: string[]): Promise<void> {
+  await registry.time.pass(1_000);
+  for (const id of ids) machine.deregister(name, id);
+  await registry.time.pass(10_000);
+}
+
+it('two runs that have taken over do not wait for each other if room for one remains', async () => {
+  const ids = ['web-1', 'web-2'];
+  machine.start('web-4', 4);
+  for (const id of ids) machine.set(id, ofRun(`silent-${id}`));
+  machine.pass(30_000);
+  const runs = ids.map((id, at) => {
+    vi.spyOn(registry.time, 'random').mockReturnValue((at + 1) / 7);
+    return registry.start({ name, id, waitMs: 600_000 });
+  });
+  await loseAfterTurn('web-4');
+  expect(runs.map(({ commands }) => commands).sort()).toEqual([0, 1]);
+});
+
+it('a reboot that has taken over asks again before its command, and then needs a new boot', async () => {
+  const node = machine.host('first', 'node');
+  machine.host('first');
+  machine.setNode(ofRun('silent'));
+  machine.pass(30_000);
+  machine.expire(node.leaseId, 'unhealthy');
+  machine.host('second', 'node');
+  const { id } = machine.host('second').registration;
+  const run = registry.start({ node: 'h1', waitMs: 600_000 });
+  await loseAfterTurn('web-1', 'web-2');
+  expect([run.lines[0], run.commands, run.end]).toEqual([expect.stringContaining('h1 is draining'), 0, null]);
+  machine.start('web-1', 1);
+  await registry.time.pass(65_000);
+  expect([run.commands, machine.drains(id)]).toEqual([1, true]);
+  expect(machine.web(id).maintenance?.nodeRun).not.toHaveProperty('hasBooted');
+});
+
+it.each([
+  ['waits for', ['web-1', 'web-2'], 0, false],
+  ['can spare', ['web-1'], 1, true],
+])('a reboot %s an instance that registers after the turn', async (_title, lost, commands, drains) => {
+  machine.host('boot', 'node');
+  const run = registry.start({ node: 'h1', waitMs: 600_000 });
+  await registry.time.pass(1_000);
+  const { id } = machine.host('boot').registration;
+  await loseAfterTurn(...lost);
+  expect([run.commands, run.end, machine.drains(id)]).toEqual([commands, null, drains]);
+});
+
+it('a run that is stopped before its command leaves neither a living run nor a free turn', async () => {
+  machine.set('web-1', ofRun('silent'));
+  machine.deregister(name, 'web-1');
+  machine.pass(30_000);
+  const run = registry.start({ name, id: 'web-1' });
+  await registry.time.pass(1_000);
+  run.stop();
+  await registry.time.pass(0);
+  expect(run).toMatchObject({ commands: 0, end: { exitCode: 143 } });
+  machine.start('web-1', 1);
+  machine.deregister(name, 'web-2');
+  expect(machine.set('web-1', ofRun('next'))).toMatch(/^web needs 2 instances/);
+});
