@@ -1,15 +1,15 @@
 import { sleep } from '../../client/calls/facilities.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
-import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
-import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
-import { shortFailureMs } from '../../model/drains/runs.ts';
+import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
+import { shortfallIn } from '../../model/drains/refusal.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { guardDeparture } from './departures.ts';
 import { refusingAddressOf, untestableAddressOf } from './ports.ts';
 import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
@@ -222,20 +222,12 @@ export class InstanceTarget implements RestartTarget {
    * command would restart a serving instance without any guard. The history tells the two cases apart.
    */
   #guardUnregistered({ instances, removal, removals = [] }: Found): void {
-    const { request, wallMs } = this.#restart;
-    if (request.force) return;
+    if (this.#restart.request.force) return;
     if (!removal) {
       const message = `${this.label} is not registered, and the history does not know it. If the id is right, add --force.`;
       throw new RegistryError('service_not_found', message);
     }
-    // An instance that has only just left may register again at any moment.
-    const { id } = this.#key;
-    const since = downSince(removal, removals, this.#sharesAddress);
-    const leftMs = Date.parse(since) + shortFailureMs - wallMs();
-    const shortfall = leftMs > 0 && shortfallOf([...instances, recordOf(removal)], [id], request.min_up);
-    if (!shortfall) return;
-    const failing = { id, since };
-    throw tooFewInstances({ ...shortfall, impossible: false, failing, retry_in: Math.ceil(leftMs / 1_000) });
+    guardDeparture(recordOf(removal), downSince(removal, removals, this.#sharesAddress), instances, this.#restart);
   }
 
   async isNeeded(): Promise<boolean> {

@@ -8,6 +8,7 @@ import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
+import { guardDeparturesOfNode } from './departures.ts';
 import { downText, isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSelfRegistered } from './self-registered.ts';
@@ -65,7 +66,10 @@ export class NodeTarget implements RestartTarget {
   async drain(): Promise<'draining'> {
     const { client, request, stayUpMs } = this.#restart;
     if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request);
-    if (!this.#hasWritten) this.#before = await this.#read();
+    if (!this.#hasWritten) {
+      this.#before = await this.#read();
+      await guardDeparturesOfNode(this.#before, this.#restart);
+    }
     const wasInUse = !this.#before.find(isNodeInstance)?.draining;
     try {
       this.#result = await this.run.begin(
@@ -126,7 +130,7 @@ export class NodeTarget implements RestartTarget {
 
   /**
    * Returns the instances that the agent has registered since the turn, as they would be without this command. They have
-   * got the drain of the node without the guard, for example because a deployment was just replacing a container.
+   * got the drain of the node without the guard.
    */
   #newcomersAmong(records: readonly InstanceRecord[]): readonly InstanceRecord[] {
     if (this.#before.find(isNodeInstance)?.draining) return [];

@@ -375,6 +375,16 @@ describe('the restart of a node', () => {
     expect(run.lines).toContainEqual(expect.stringContaining('has lost its drain'));
   });
 
+  it('waits a minute for a needed instance that has just left', async () => {
+    registry.change('b-2', { draining: true });
+    registry.deregister('b-1');
+    const run = registry.start({ node: 'db-1', waitMs: 600_000 });
+    await pass(59_000);
+    expect(registry.draining).toEqual(['b-2']);
+    await pass(7_000);
+    expect(run.commands).toBe(1);
+  });
+
   it('leaves the end of the drain to the next boot, and waits for all instances', async () => {
     const run = registry.start({ node: 'DB-1' });
     await pass(5_000);

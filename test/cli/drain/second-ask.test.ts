@@ -29,7 +29,8 @@ beforeEach(() => {
     getInstances: async (service: string) => recordsOf(service),
     list: async () => [agentService, name].flatMap(recordsOf).filter(({ metadata }) => metadata.manifest_node),
     setMaintenance: (update: object) => write({ type: 'set-maintenance', ...update } as Command),
-    setNodeMaintenance: (update: { node: string; draining: boolean }) => write({ type: 'set-node-maintenance', services, ...update }),
+    setNodeMaintenance: (update: { node: string; draining: boolean }) =>
+      write({ type: 'set-node-maintenance', services, ...update }),
   });
 });
 
