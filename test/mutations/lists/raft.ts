@@ -546,7 +546,7 @@ export const raftMutations: readonly Mutation[] = [
     replacement: 'if (!isVoter(this.#membership, this.#id) || ',
     caughtBy: [
       { test: 'test/raft/problems/reads-and-disk.test.ts', named: 'leader disk stall:' },
-      { simulatorSeeds: 60 },
+      { simulatorSeeds: 200, from: 210 },
     ],
   },
   {
