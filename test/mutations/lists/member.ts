@@ -308,7 +308,7 @@ export const memberMutations: readonly Mutation[] = [
     replacement: '  return ',
     caughtBy: [
       { test: 'test/registry/commands.test.ts', named: "a client's command" },
-      { simulatorSeeds: 30, from: laterClientsFrom },
+      { simulatorSeeds: 100, from: laterClientsFrom + 41 },
     ],
   },
   {
