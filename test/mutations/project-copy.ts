@@ -15,6 +15,7 @@ const parts = [
   'docs/monitoring',
   'package.json',
   'tsconfig.json',
+  'tsconfig.build.json',
   'vitest.config.ts',
 ];
 
@@ -30,6 +31,11 @@ export class ProjectCopy {
       });
     }
     symlinkSync(join(project, 'node_modules'), join(this.directory, 'node_modules'));
+  }
+
+  /** Returns false if a bug that is in the copy has changed or repeated the text of this one. */
+  fits({ file, search }: Mutation): boolean {
+    return readFileSync(join(this.directory, file), 'utf8').split(search).length === 2;
   }
 
   /** Runs `body` while the bug is in the copy. @throws Error when the mutation does not fit its file */

@@ -2,6 +2,7 @@ import { describeCatcher, type Finding, find, type Outcome, vitest } from './cat
 import type { Mutation } from './mutation.ts';
 import { ProjectCopy } from './project-copy.ts';
 import { describeOutcome, type Tried } from './report.ts';
+import { expectKnownNames } from './unknown-names.ts';
 
 export interface RunOptions {
   readonly mutations: readonly Mutation[];
@@ -20,7 +21,10 @@ export async function tryMutations({ mutations, jobs, say, signal }: RunOptions)
   try {
     for (let job = 0; job < Math.min(jobs, mutations.length); job++) copies.push(new ProjectCopy());
     const [first] = copies;
-    if (first) await expectGreen(mutations, first.directory, say, signal);
+    if (first) {
+      await expectKnownNames(mutations, first, signal);
+      await expectGreen(mutations, first.directory, say, signal);
+    }
     const tried: Tried[] = [];
     let next = 0;
     const work = async (copy: ProjectCopy) => {

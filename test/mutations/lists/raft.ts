@@ -267,7 +267,8 @@ export const raftMutations: readonly Mutation[] = [
     title: 'A candidate counts its own vote before it is on disk',
     file: 'src/raft/roles/roles.ts',
     search: "    // The candidate's own vote counts only once it is durable: see `writeCompleted`.\n",
-    replacement: "    campaign.record(this.#id, true, false);\n    this.#countVotes('candidate', campaign);\n",
+    replacement:
+      "    this.#state.campaign.record(this.#id, true, false);\n    this.#countVotes('candidate', this.#state.campaign);\n",
     caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'single-voter durability:' }],
   },
   {
@@ -651,7 +652,7 @@ export const raftMutations: readonly Mutation[] = [
     title: 'The name of a peer is looked up a second time, within the limit for the handshake',
     file: 'src/transport/grpc/peer-connection.ts',
     search: 'this.#connect(reached)',
-    replacement: 'this.#connect(this.#options.address)',
+    replacement: 'this.#connect(address)',
     caughtBy: [{ test: 'test/transport/grpc/grpc-failures.test.ts', named: 'takes longer to look up' }],
   },
   {

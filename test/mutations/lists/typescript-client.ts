@@ -40,7 +40,7 @@ export const typescriptClientMutations: readonly Mutation[] = [
     problem: 35,
     title: 'The attempts at a registration have no idempotency key',
     search: 'send(member, { ...attempt, idempotencyKey })',
-    replacement: 'member.register(registration, attempt)',
+    replacement: 'send(member, attempt)',
     ...caughtByKeptTest('keeps its lease if an earlier attempt at its registration arrives late'),
   },
   {
