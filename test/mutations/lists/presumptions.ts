@@ -27,7 +27,10 @@ export const presumptionMutations: readonly Mutation[] = [
     file: 'src/registry/presumptions.ts',
     search: " || (health === 'unhealthy' && (coversChecks || !instance.checks)) ? health",
     replacement: ' ? health',
-    caughtBy: [{ test: unitTests, named: 'gets no traffic back' }, { simulatorSeeds: 30 }],
+    caughtBy: [
+      { test: unitTests, named: 'gets no traffic back' },
+      { simulatorSeeds: 100, from: 33 },
+    ],
   },
   {
     problem: null,

@@ -20,7 +20,7 @@ export const verdictMutations: readonly Mutation[] = [
   },
   {
     problem: null,
-    title: 'The overview misses a service that drains in one environment and is up in another',
+    title: 'The overview misses a service that has only warnings in one environment and passes in another',
     file: 'src/views/verdict/tally.ts',
     search: ' || (largest > 0 && largest < size)',
     replacement: '',

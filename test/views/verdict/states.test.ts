@@ -61,6 +61,15 @@ test('names the environment that needs attention, and shows a dependent the verd
   expect(verdictText(verdictFor(verdictOf('web'), verdictOf('db')))).toBe('down in production');
 });
 
+test('reports an environment that has only warnings, although all instances of its service are up', () => {
+  world.start('api/a', { ...production, host: 'h1', hasCheck: true });
+  world.start('api/b', { environment: 'staging', host: 'h2', hasCheck: true });
+  world.report('api/a', 'passing');
+  world.report('api/b', 'warning');
+  expect(said('api')).toEqual(['partly served in staging', true]);
+  expect(readsOf(world).overview.problems.map(({ service }) => service)).toContain('api');
+});
+
 test('does not let an instance without an environment stand in for those that name production', async () => {
   const withPort = { ...registration('mail', 'a-old'), interfaces: { REST: 'http://10.0.0.1:80' } };
   world.apply({ type: 'register', registration: withPort, validateDependencies: false });
