@@ -207,7 +207,14 @@ function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly
   const addressesOf = ({ instance }: RegistryEvent) => namesOf(instance).slice(1).join(' ') || instance.registration.id;
   const expiredIds = new Set<string>();
   const restartingIds = new Set<string>();
-  const places = new Map<string, Record<'started' | 'stopped', RegistryEvent[]>>();
+  const failedNames = new Set<string>();
+  let firstFailureMs = Number.POSITIVE_INFINITY;
+  for (const event of expired) {
+    if (slice.isOver(longStep)) yield;
+    for (const name of namesOf(event.instance)) failedNames.add(name);
+    firstFailureMs = Math.min(firstFailureMs, earliestFailureMs(event));
+  }
+  const places = new Map<string, Record<'started' | 'stopped' | 'stoppedYoung', RegistryEvent[]>>();
   for (const event of startsAndStops) {
     if (slice.isOver()) yield;
     const { id } = event.instance.registration;
@@ -217,14 +224,18 @@ function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly
       continue;
     }
     const place = placeOf(event);
-    const { started, stopped } = places.get(place) ?? { started: [], stopped: [] };
-    places.set(place, { started, stopped });
+    const { started, stopped, stoppedYoung } = places.get(place) ?? { started: [], stopped: [], stoppedYoung: [] };
+    places.set(place, { started, stopped, stoppedYoung });
     if (event.type === 'registered') {
       // An instance that returns after its expiry replaces itself, so it is not paired with a deregistration.
       if (!expiredIds.delete(id)) {
         if (vacated.delete(vacatedBy.get(id) ?? addressesOf(event))) continue;
         const stop = stopped.pop();
         if (stop && isExchange(event, stop)) continue;
+        const isSuccessor = namesOf(event.instance).some((name) => failedNames.has(name));
+        let young = isSuccessor ? undefined : stoppedYoung.pop();
+        while (young && !vacated.has(addressesOf(young))) young = stoppedYoung.pop();
+        if (young && isExchange(event, young) && vacated.delete(addressesOf(young))) continue;
         started.push(event);
       }
       // An instance that returns from its restart adds no capacity.
@@ -241,6 +252,8 @@ function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly
     else if (start === own && own.revision < firstFailure) {
       vacated.add(addressesOf(event));
       vacatedBy.set(id, addressesOf(event));
+      // It served when the failures began, so a start with another id and address only makes up for this stop.
+      if (event.atMs >= firstFailureMs && !hasSucceeded(event)) stoppedYoung.push(event);
     }
     startOf.delete(id);
   }
