@@ -14,6 +14,9 @@ export const electionMs = 4 * electionTimeoutMs;
 const agentSilenceMs = 15_000;
 export const reconnectMs = 30_000;
 
+/** A request that a host sends within this time before the end of a cut can still arrive. */
+export const resendMs = 2_000;
+
 /** The time for a second member's probe, and for the write of a result. */
 const reportMs = 4_000;
 
@@ -40,12 +43,15 @@ export function isKnown(truth: Truth, place: Place, kinds: readonly SpellKind[])
 
 /**
  * Returns whether the place is in the bound of a death that began so shortly before the end of a cut that the latest probe
- * of its agent can have passed. The agent then rightly reports it as up, so the cut does not count towards that bound.
+ * of its agent can have passed, or that its own registration or heartbeat can still arrive. The registry then rightly
+ * takes it as up, so the cut does not count towards that bound.
  */
 function hasDiedUnseen(truth: Truth, place: Place): boolean {
-  if (!place.service.isHosted || isKnown(truth, place, deaths)) return false;
+  const { isHosted, health } = place.service;
+  if ((!isHosted && health !== 'heartbeats') || isKnown(truth, place, deaths)) return false;
+  const lateMs = isHosted ? probeMs : resendMs;
   const diedMs = place.unbrokenSinceMs(deaths);
-  return place.since(diedMs, ['cut']).some(({ untilMs }) => untilMs <= Math.min(truth.nowMs, diedMs + probeMs));
+  return place.since(diedMs, ['cut']).some(({ untilMs }) => untilMs <= Math.min(truth.nowMs, diedMs + lateMs));
 }
 
 /** Returns whether the registry must know of a failure that began at this time. */

@@ -1,8 +1,7 @@
 import type { SimulatedRandom } from '../random.ts';
 import { type Direction, Link } from '../regions/link.ts';
 import type { SimulatedWorld } from '../world.ts';
-
-const resendMs = 2_000;
+import { resendMs } from './bounds.ts';
 
 /** The network between a host and the members. A request outlasts only the last moments of a cut, as on a new connection. */
 export class HostLink extends Link {
