@@ -127,10 +127,8 @@ export const typescriptClientMutations: readonly Mutation[] = [
     problem: null,
     title: 'What ends a wait is held by nobody but the garbage collector',
     file: 'src/client/calls/ending.ts',
-    search: '    return this.#controller.signal;',
-    replacement:
-      '    return (this.#any ??= AbortSignal.any([...this.#sources, AbortSignal.timeout(60)]));\n  }\n\n  #any: AbortSignal | undefined;\n  get #own(): AbortSignal {\n    return this.#controller.signal;',
-    // Where Node's own is held: 22 and 24 hold it.
+    search: 'after(timeoutMs, this.#expire)',
+    replacement: 'after(timeoutMs, ((weak) => () => weak.deref()?.())(new WeakRef(this.#expire)))',
     caughtBy: [{ test: 'test/client/calls/ending.test.ts', named: 'the garbage collector came by' }],
   },
   {
