@@ -39,6 +39,7 @@ test('a global install from a git URL runs a cluster', { timeout: 900_000 }, asy
   const cluster = await Cluster.start({ program: at('global/bin/chora-manifest') });
   onTestFinished(() => cluster.stop());
   expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'w-1'))).status).toBe(201);
+  expect((await call(cluster.url(1), 'GET', '/v1/services/web/instances')).body).toMatchObject([{ id: 'w-1' }]);
   expect((await call(cluster.url(1), 'GET', '/ui/')).status).toBe(200);
   expect((await call(cluster.url(1), 'GET', '/manual/')).status).toBe(200);
 });
