@@ -24,7 +24,8 @@ export function* findingFormerPrimaries(
   leaseMs: number,
   isColdStart: boolean,
 ): Sliced<ReadonlySet<number>> {
-  if (lostLocks.size === 0) return new Set();
+  // Only an unknown instance has a presumption, so on an ordinary day the expiry of a session needs no search.
+  if (lostLocks.size === 0 || (!isColdStart && catalog.counts().unknown === 0)) return new Set();
   const isDoubted = (instance: Instance): boolean => {
     const { registration, presumed, leaderToken } = instance;
     if (!(presumed || isColdStart) || !isTakenAsUp(instance)) return false;
