@@ -11,6 +11,7 @@ export interface Moment extends Stamp {
 export const noResult: CheckResult = { status: 'unknown', output: '' };
 export const heartbeatArrived: CheckResult = { status: 'passing', output: '' };
 export const heartbeatsExcused: CheckResult = { status: 'unknown', output: 'TTL expired during a mass silence' };
+const lockLost: CheckResult = { status: 'unknown', output: 'The node has lost a lock since the last result' };
 
 export function isExcused({ status, output }: CheckResult): boolean {
   return status === heartbeatsExcused.status && output === heartbeatsExcused.output;
@@ -67,6 +68,17 @@ export function withoutResults(
     const keepsOutput = keepsOutputs && (state.status === 'critical' || state.status === 'unknown');
     const unknown = withResult(state, keepsOutput ? { ...noResult, output: state.output } : noResult, now);
     return marksFailures && state.status === 'critical' ? { ...unknown, sinceMs: registeredAtMs } : unknown;
+  });
+}
+
+/**
+ * Marks each check without a result as never checked, as in `withoutResults`. Otherwise Consul's API would show only a
+ * warning, and proxies such as Traefik use an instance with a warning. A critical result would end other sessions.
+ */
+export function afterLostLock({ checks = [], registeredAtMs }: Instance, now: Moment): CheckState[] {
+  return checks.map((state) => {
+    if (state.status !== 'unknown') return state;
+    return { ...(isExcused(state) ? state : withResult(state, lockLost, now)), sinceMs: registeredAtMs };
   });
 }
 

@@ -8,7 +8,8 @@ import type { Sliced } from '../base/slices.ts';
 import { isProbed } from '../model/checks/checks.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import type { Instance } from '../model/machine.ts';
-import type { Presumption, Registration } from '../model/records.ts';
+import { isNodeInstance } from '../model/nodes/nodes.ts';
+import type { Registration } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
 import { sliceInstances } from './local-instances.ts';
@@ -29,8 +30,8 @@ export function* findingFormerPrimaries(
   const isDoubted = (instance: Instance): boolean => {
     const { registration, presumed, leaderToken } = instance;
     if (!(presumed || isColdStart) || !isTakenAsUp(instance)) return false;
-    // A leader still holds its own election, and the locks of a source's instances are in another system.
-    if (leaderToken !== undefined || registration.source) return false;
+    // A leader still holds its own election, the locks of a source's instances are in another system, and nobody calls a node.
+    if (leaderToken !== undefined || registration.source || isNodeInstance(registration)) return false;
     const fromMs = leaseMs - unobservedMs(registration);
     return sessionNodesOf(registration).some((node) => lostLocks.isLostSince(node, instance, fromMs));
   };
@@ -43,14 +44,6 @@ export function* findingFormerPrimaries(
     if (++count % sliceInstances === 0) yield;
   }
   return new Set(doubted.filter((instance) => served.has(groupOf(instance))).map(({ leaseId }) => leaseId));
-}
-
-/**
- * A former primary is treated as if its observation were overdue. Its checks only stay without a result, because a
- * failed check would end other sessions before their time.
- */
-export function presumptionOfFormerPrimary({ checks }: Instance): Presumption | undefined {
-  return checks ? undefined : 'unhealthy';
 }
 
 function groupOf({ registration: { name, metadata } }: Instance): string {

@@ -5,6 +5,7 @@ import { toChangeEvent } from '../../src/history/watching.ts';
 import { completeChecks } from '../../src/model/checks/check-schemas.ts';
 import type { CheckStatus } from '../../src/model/checks/checks.ts';
 import type { Instance } from '../../src/model/machine.ts';
+import { agentService, nodeKey } from '../../src/model/nodes/nodes.ts';
 import type { Registration } from '../../src/model/records.ts';
 import type { ChangeSourceCommand } from '../../src/model/sources/source-commands.ts';
 import { defaultSourceTimes } from '../../src/model/sources/sources.ts';
@@ -149,7 +150,7 @@ describe('an instance with heartbeats', () => {
 
 describe.each([
   ['heartbeats', 'unknown unhealthy'],
-  ['a probe', 'unknown unknown'],
+  ['a probe', 'unknown unchecked'],
 ])('an instance with %s whose node loses a lock', (kind, doubted) => {
   beforeEach(() => found(massSilenceLevel));
 
@@ -193,6 +194,26 @@ describe.each([
     expect(shown('old')).toBe(doubted);
     observe('old');
     expect(shown('old')).toBe('up up');
+  });
+
+  test('leaves the other sessions of the node alive', () => {
+    start('old', 'new');
+    const checks = kind === 'a probe' ? [{ name: 'billing', id: 'old', check: 'role', shownId: 'role' }] : [];
+    machine.apply({ type: 'create-session', session: sessionRequest('other', { node: 'old', checks }), maxBytes: 1e6 });
+    for (const step of [loseLock, coldStart, coldStart]) step();
+    expect(shown('old')).toBe(doubted);
+    expect(machine.state.sessions.all().map(({ id }) => id)).toEqual(['other']);
+  });
+
+  test('casts no doubt on the node itself', () => {
+    for (const id of ['old', 'new']) {
+      const node = { ...registration(agentService, id), metadata: { [nodeKey]: id } };
+      machine.apply({ type: 'register', registration: node, validateDependencies: false });
+    }
+    start('old', 'new');
+    loseLock();
+    coldStart();
+    expect(machine.state.catalog.find(agentService, 'old')?.presumed).toBe('up');
   });
 
   test('stays presumed as the last instance of its service', () => {

@@ -79,7 +79,7 @@ export class SessionTable {
     const existing = this.find(request.id);
     if (existing) return { type: 'session', outcome: 'done', createIndex: existing.session.createIndex };
     for (const [position, check] of request.checks.entries()) {
-      const outcome = this.#problemOf(check);
+      const outcome = this.#problemOf(check, true);
       if (outcome) return { type: 'session', outcome, position };
     }
     if (this.#leaseIds.size >= maxSessions) return { type: 'session', outcome: 'full', limit: 'count' };
@@ -134,24 +134,26 @@ export class SessionTable {
 
   /** Ends the sessions whose checks the current entry has removed or made critical. */
   *settling(): Sliced<void> {
+    // The checks of a possible former primary count as never checked, but that doubt must not take a lock from anybody.
+    const needsResult = this.#counters.featureLevel < massSilenceLevel;
     for (const text of this.#changed) {
       for (const id of this.#byInstance.get(text) ?? []) {
         const lease = this.find(id);
-        if (lease?.session.checks.some((check) => this.#problemOf(check))) yield* this.ending(lease);
+        if (lease?.session.checks.some((check) => this.#problemOf(check, needsResult))) yield* this.ending(lease);
         yield;
       }
     }
     this.#changed.clear();
   }
 
-  #problemOf({ name, id, check }: SessionCheck): 'missing-check' | 'critical-check' | null {
+  #problemOf({ name, id, check }: SessionCheck, needsResult: boolean): 'missing-check' | 'critical-check' | null {
     const instance = this.#catalog.entry(name, id)?.instance;
     const state = instance?.checks?.[instance.registration.checks?.findIndex((each) => each.id === check) ?? -1];
     if (!instance || !state) return 'missing-check';
     // A mass silence keeps the traffic of an instance, but not its locks.
     if (isExcused(state)) return 'critical-check';
     // Consul's API shows a check that has never had a result as critical.
-    return state.status === 'critical' || isUnchecked(state, instance) ? 'critical-check' : null;
+    return state.status === 'critical' || (needsResult && isUnchecked(state, instance)) ? 'critical-check' : null;
   }
 
   #announce(id: string): number {
