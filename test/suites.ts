@@ -9,6 +9,7 @@ export const pathOf = (name: string): string => `test/${name}.test.ts`;
 export const isolated: readonly string[] = [
   'api/admission/stuck-clients',
   'client/grpc/grpc-lookup',
+  'config/owner-races',
   'member/backup/hanging-backup-disk',
   'probes/probe-process',
   'storage/disk-files',

@@ -17,6 +17,7 @@ import {
 } from 'node:fs';
 import { userInfo } from 'node:os';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { dataFolders } from '../storage/folders.ts';
 import type { ReadGuard } from '../storage/guarded-file.ts';
 
 export interface FileUse {
@@ -32,9 +33,7 @@ export interface FileUse {
 export const locateOnly = process.platform === 'linux' ? 0o10000000 : constants.O_NONBLOCK;
 
 const maxLinks = 40;
-
-/** The names are repeated here, because every command loads this file, and must not load the storage with it. */
-export const dataFolders = ['log', 'snapshots', 'history'];
+const stickyBit = 0o1000;
 
 /**
  * Calls `read` with a path to `file` that nobody can redirect after the check.
@@ -81,7 +80,8 @@ export const ownerGuard: ReadGuard = {
 export function foreignTargetProblem(directory: string, namedIn: string | undefined): string | null {
   if (process.geteuid?.() !== 0) return null;
   const existing = existingPartOf(directory);
-  return targetProblem(directory, realpathSync(existing), choosersOf(existing, namedIn));
+  const problem = targetProblem(directory, realpathSync(existing), choosersOf(existing, namedIn));
+  return problem && `${problem} with --data-dir`;
 }
 
 export function existingPartOf(directory: string): string {
@@ -91,20 +91,20 @@ export function existingPartOf(directory: string): string {
   return existing;
 }
 
-export function targetProblem(directory: string, place: string, choosers: ReadonlyMap<number, string>): string | null {
+export function targetProblem(target: string, place: string, choosers: ReadonlyMap<number, string>): string | null {
   const owners = ownersAlong(place);
   for (const [uid, path] of choosers) {
     if (owners.has(uid)) continue;
     return (
-      `root does not write into ${directory}, because the user ${uid} can choose this directory as the owner of ${path}, but does not own it. ` +
-      'If it is the right directory, give its real path with --data-dir'
+      `root does not write into ${target}, because the user ${uid} can choose this place as the owner of ${path}, but does not own it. ` +
+      'If it is the right place, give its real path'
     );
   }
   return null;
 }
 
 /** Returns the users who can change where a path leads, other than root and the caller of `sudo`. */
-export function choosersOf(path: string, namedIn: string | undefined): ReadonlyMap<number, string> {
+function choosersOf(path: string, namedIn: string | undefined): ReadonlyMap<number, string> {
   const paths = namedIn ? [namedIn, path] : [path];
   const owners = paths.flatMap((each) => [...makersOfHardLink(each), ...ownersAlong(each)]);
   return new Map(owners.filter(([uid]) => isOtherUser(uid)));
@@ -128,15 +128,33 @@ function absolute(path: string): string {
   return isAbsolute(path) ? path : path.replace(/^(\.\.?\/+)*/, (dots) => join(resolve(dots), '/'));
 }
 
-/** Follows a path as the kernel does, and returns each owner on the way with its first directory, link or file. */
+interface Route {
+  /** Each owner on the way, with its first directory, link or file. */
+  readonly owners: ReadonlyMap<number, string>;
+  /** Whether the mode of a directory on the way lets other users replace root's entries. */
+  readonly isShared: boolean;
+  /** The end of the route, as a path without links. */
+  readonly place: string;
+}
+
 export function ownersAlong(path: string): ReadonlyMap<number, string> {
+  return routeOf(path).owners;
+}
+
+export function othersCanWrite({ mode }: Stats): boolean {
+  return (mode & (constants.S_IWGRP | constants.S_IWOTH)) !== 0;
+}
+
+/** Follows a path as the kernel does. */
+export function routeOf(path: string): Route {
   const names = absolute(path).split('/');
   const owners = new Map<number, string>();
-  let [reached, links] = ['/', 0];
+  let [reached, links, isShared] = ['/', 0, false];
   for (let name = names.shift(); name !== undefined; name = names.shift()) {
     const next = join(reached, name);
     const found = lstatSync(next);
     if (!owners.has(found.uid)) owners.set(found.uid, next);
+    isShared ||= found.isDirectory() && othersCanWrite(found) && (found.mode & stickyBit) === 0;
     // A descriptor of this process, such as a pipe, is open already, and may have no path.
     if (!found.isSymbolicLink() || /^\/proc\/\d+\/fd$/.test(reached)) {
       reached = next;
@@ -147,14 +165,14 @@ export function ownersAlong(path: string): ReadonlyMap<number, string> {
     names.unshift(...target.split('/'));
     if (isAbsolute(target)) reached = '/';
   }
-  return owners;
+  return { owners, isShared, place: reached };
 }
 
 /**
  * A recovery has the user's files in a directory of root, and then root's files in a directory of the user. A hard link
  * does not count, because the user may have made it.
  */
-function belongsTo(uid: number, found: Stats, place: string): boolean {
+export function belongsTo(uid: number, found: Stats, place: string): boolean {
   // A hard link that the user deletes after it was opened leaves a count of 1, too.
   const isOnlyName = found.nlink === 1 && !place.endsWith(' (deleted)');
   return found.uid === uid || (found.isFile() && isOnlyName && ownersAlong(dirname(place)).has(uid));

@@ -1,44 +1,83 @@
-import { closeSync, fstatSync, lstatSync, openSync, realpathSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { closeSync, fstatSync, lstatSync, openSync, readlinkSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, relative } from 'node:path';
 import { reasonsOf } from '../storage/failures.ts';
+import { dataFolders } from '../storage/folders.ts';
+import { makeDirectory } from '../storage/make-directory.ts';
 import {
   become,
-  choosersOf,
-  dataFolders,
+  belongsTo,
   existingPartOf,
   isOtherUser,
   locateOnly,
+  othersCanWrite,
   ownersAlong,
+  routeOf,
   targetProblem,
 } from './owner-rights.ts';
 
+type Write<T> = (path: string) => Promise<T> | T;
+
 /**
- * Calls `write` with a path to `directory`. If root writes into another user's directory, the whole process has only that
- * user's rights meanwhile, so no link in the directory leads any further. On Linux, nobody can redirect the path either.
+ * Calls `write` with a path to the existing file or directory `target`. On Linux, no other user can redirect that path.
+ * @throws Error if this process is root's, and a user who can choose the target does not own it
  */
-export async function writingAsOwner<T>(directory: string, write: (path: string) => Promise<T> | T): Promise<T> {
-  if (process.geteuid?.() !== 0) return write(directory);
-  const existing = existingPartOf(directory);
-  const descriptor = openSync(existing, locateOnly);
-  const pinned = process.platform === 'linux' ? `/proc/self/fd/${descriptor}` : realpathSync(existing);
+export async function writingInto<T>(target: string, write: Write<T>): Promise<T> {
+  if (process.geteuid?.() !== 0) return write(target);
+  const { owners, isShared, place } = routeOf(target);
+  const choosers = new Map([...owners].filter(([uid]) => isOtherUser(uid)));
+  if (choosers.size === 0 && !isShared) return write(target);
+  const problem = targetProblem(target, place, choosers);
+  if (problem !== null) throw new Error(problem);
+  const descriptor = openSync(target, locateOnly);
+  const pinned = process.platform === 'linux' ? `/proc/self/fd/${descriptor}` : place;
   try {
-    const choosers = choosersOf(existing, undefined);
-    const problem = targetProblem(directory, realpathSync(pinned), choosers);
-    if (problem !== null) throw new Error(problem);
-    const missing = relative(existing, directory);
-    const found = fstatSync(descriptor);
-    const inside = missing || !found.isDirectory() ? [] : ownersOfFoldersIn(pinned);
-    const writer = [found.uid, ...inside].find(isOtherUser);
-    if (writer === undefined && choosers.size === 0) return await write(directory);
-    const work = async () => write(join(pinned, missing));
-    return await (writer === undefined ? work() : writingAs(writer, directory, work));
+    const [found, checked] = [fstatSync(descriptor), lstatSync(place)];
+    const opened = process.platform === 'linux' ? readlinkSync(pinned) : place;
+    const refusal = `root does not write into ${target}, because`;
+    if (opened !== place || found.dev !== checked.dev || found.ino !== checked.ino)
+      throw new Error(`${refusal} it no longer leads to ${place}. Check the links in this path`);
+    if (found.isFile() && ![...choosers.keys()].every((uid) => belongsTo(uid, found, place)))
+      throw new Error(`${refusal} another user may have made this hard link. Choose another name`);
+    return await write(pinned);
   } catch (error) {
     for (let each = error; each instanceof Error; each = each.cause)
-      each.message = each.message.replaceAll(pinned, () => existing);
+      if (each.message.includes(pinned))
+        each.message = each.message.replaceAll(pinned, () => target.replace(/\/$/, ''));
     throw error;
   } finally {
     closeSync(descriptor);
   }
+}
+
+/**
+ * Applies `writingInto` to the directory of `file`. Root keeps its rights, so that the directory's owner cannot read a
+ * new backup or secret. `write` must therefore follow no link at its path: it may create exclusively, rename and delete.
+ */
+export function creatingFile<T>(file: string, write: Write<T>): Promise<T> {
+  const directory = `${dirname(file)}/`;
+  const name = file.slice(file.lastIndexOf(basename(file)));
+  return writingInto(directory, (pinned) => write(pinned === directory ? file : `${pinned}/${name}`));
+}
+
+/**
+ * Applies `writingInto` to a data directory, which may be missing. If root writes into another user's directory, the whole
+ * process has only that user's rights meanwhile, so no link in the directory leads any further.
+ */
+export async function writingAsOwner<T>(directory: string, write: Write<T>): Promise<T> {
+  if (process.geteuid?.() !== 0) return write(directory);
+  const existing = existingPartOf(directory);
+  const missing = relative(existing, directory);
+  return writingInto(existing, async (pinned) => {
+    const found = statSync(pinned);
+    const inside = missing || !found.isDirectory() ? [] : ownersOfFoldersIn(pinned);
+    const writer = [found.uid, ...inside].find(isOtherUser);
+    const path = pinned === existing ? directory : join(pinned, missing);
+    if (writer !== undefined) return writingAs(writer, directory, async () => write(path));
+    if (!missing || !othersCanWrite(found)) return write(path);
+    // In a directory such as /tmp, another user can take the missing name first, so it is checked once it exists.
+    await makeDirectory(join(pinned, missing.replace(/\/.*/s, '')));
+    return writingAsOwner(directory, write);
+  });
 }
 
 async function writingAs<T>(uid: number, directory: string, write: () => Promise<T>): Promise<T> {

@@ -3,8 +3,9 @@ import { initialMembership } from '../raft/membership.ts';
 import type { Entry, Founder, HardState, LogWrite, Membership, NodeId, SnapshotMeta } from '../raft/types.ts';
 import { damage, openFailure, writeFailure } from './failures.ts';
 import type { Files } from './files.ts';
+import { logFolder, snapshotFolder } from './folders.ts';
 import type { LogPositions } from './log-positions.ts';
-import { isBlank, logFolder, recoverLog, segmentPath } from './log-recovery.ts';
+import { isBlank, recoverLog, segmentPath } from './log-recovery.ts';
 import { createSegment, LogStore } from './log-store.ts';
 import {
   decodeMember,
@@ -14,15 +15,7 @@ import {
   UnknownFormatError,
   writeMember,
 } from './member-file.ts';
-import {
-  type Change,
-  isRestored,
-  listSnapshots,
-  SnapshotFile,
-  StagedSnapshot,
-  snapshotFolder,
-  snapshotPath,
-} from './snapshot-file.ts';
+import { type Change, isRestored, listSnapshots, SnapshotFile, StagedSnapshot, snapshotPath } from './snapshot-file.ts';
 import {
   type OpenedStorage,
   type SnapshotReader,

@@ -1,11 +1,11 @@
 import { checksum } from '../codec/checksum.ts';
 import type { Entry, HardState, LogStart } from '../raft/types.ts';
 import type { Files } from './files.ts';
+import { logFolder } from './folders.ts';
 import { type FrameHeader, nextSector, readEntries, readHeader, sectorBytes } from './frame.ts';
 import { LogPositions } from './log-positions.ts';
 import { StorageDamagedError } from './storage.ts';
 
-export const logFolder = 'log';
 export const acknowledgedPath = `${logFolder}/acknowledged`;
 export const segmentPath = (number: number) => `${logFolder}/${String(number).padStart(8, '0')}.log`;
 

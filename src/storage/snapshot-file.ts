@@ -2,6 +2,7 @@ import { checksum } from '../codec/checksum.ts';
 import type { LogStart, SnapshotMeta } from '../raft/types.ts';
 import { damage } from './failures.ts';
 import type { DataFile, Files } from './files.ts';
+import { snapshotFolder } from './folders.ts';
 import { type SnapshotReader, type SnapshotWriter, StorageDamagedError, type StoredSnapshot } from './storage.ts';
 
 /*
@@ -9,7 +10,6 @@ import { type SnapshotReader, type SnapshotWriter, StorageDamagedError, type Sto
  * the size of its content (4), whether it is the description (1), and the content.
  */
 
-export const snapshotFolder = 'snapshots';
 const headerBytes = 9;
 /** This limit is larger than any chunk. It keeps a damaged size field from allocating all memory. */
 const maxContentBytes = 64 * 1024 * 1024;

@@ -177,6 +177,85 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
       expect((await machine.run(`${closing}; ${ca}`)).err).toContain('the user 65534 can choose this file');
   });
 
+  test('restore into no directory of the user without the capability to become that user', async () => {
+    const { code, err } = await machine.run(
+      `chmod 777 own; ${withoutCapabilities} chora-manifest snapshot restore backup --data-dir own`,
+    );
+    expect([code, (await machine.run('ls -A own')).out]).toEqual([1, '']);
+    expect(err).toContain('Run this command as that user');
+  });
+
+  test("do not test the user's lock in its own folder if there is no temporary directory", async () => {
+    const { code, err } = await machine.run(`rm old/history/LOG*; TMPDIR=missing chora-manifest ${recover}`);
+    expect([code, machine.has('old/history/LOG')]).toEqual([1, false]);
+    expect(err).toContain('set TMPDIR');
+  });
+
+  test.each(['1777', '777', '2775'])("restore into and below root's directory with the mode %s", async (mode) => {
+    await succeeds(`install -d -g 65534 -m ${mode} new; chora-manifest ${restore}/a/b; chora-manifest ${restore}`);
+    expect([machine.access('new/snapshots'), machine.access('new/a/b')]).toEqual(['root 700', 'root 700']);
+  });
+
+  describe('that write one file', () => {
+    const host = `127.${randomInt(1, 255)}.${randomInt(255)}.3`;
+    const flags = `--url http://${host}:8500 --cluster-secret-file private/cluster-secret`;
+    const save = `chora-manifest snapshot save ${flags}`;
+    const bundle = `chora-manifest doctor ${flags} --bundle`;
+
+    beforeAll(async () => {
+      machine.write(
+        'run/manifest.sh',
+        `cd ..; exec chora-manifest serve --config served --data-dir live --host ${host}`,
+      );
+      await succeeds('systemctl start manifest');
+      await waitFor(() => succeeds(`${save} first`).then(() => true), { timeoutMs: 60_000, what: 'a backup' });
+      return () => succeeds('systemctl stop manifest');
+    }, 90_000);
+
+    describe.each([
+      ['snapshot save', save],
+      ['secret', 'chora-manifest secret --file'],
+      ['doctor', bundle],
+    ])('%s', (_, command) => {
+      test.each([
+        ["the user's directory", 'true'],
+        ['a directory like /tmp', 'chown root own; chmod 1777 own'],
+      ])("refuses the user's link from %s to a directory of root", async (_, preparation) => {
+        await succeeds(`mkdir new; ${preparation}; ${link('../new', 'own/to')}`);
+        const { code, err } = await machine.run(`${command} own/to/file`);
+        expect([code === 0, machine.has('new/file')]).toEqual([false, false]);
+        expect(err).toContain('the user 65534 can choose this place');
+      });
+
+      test.each([
+        ["the user's directory that root has linked", 'ln -s own new'],
+        ["root's directory that root has linked", 'ln -s old new'],
+        ['a directory like /tmp', 'mkdir -m 1777 new'],
+        ['the volume of a group', 'install -d -g 65534 -m 2777 new'],
+      ])('writes a file of root twice into %s', async (_, preparation) => {
+        await succeeds(preparation);
+        const { err } = await machine.run(`${command} new/file || true; ${command} new/file`);
+        // On a busy machine, `doctor` can find problems.
+        expect(err).not.toMatch(/error: (?!found \d)/);
+        expect(machine.access('new/file')).toBe('root 600');
+      });
+    });
+
+    test.each([
+      ['link to a missing file', link('../new/missing', 'own/file')],
+      ['link to an empty file', link('../new/empty', 'own/file')],
+      ['hard link', 'ln new/empty own/file'],
+    ])("write no bundle through the user's %s", async (_, preparation) => {
+      await succeeds(`mkdir new; touch new/empty; ${preparation}`);
+      const { code } = await machine.run(`${bundle} own/file`);
+      expect([code, machine.has('new/missing'), machine.read('new/empty')]).toEqual([2, false, '']);
+    });
+
+    test('write a bundle to /dev/stdout', async () => {
+      expect((await machine.run(`${bundle} /dev/stdout | cat`)).out).toContain('"created_at"');
+    });
+  });
+
   test("read a path that leaves the user's directory", async () => {
     await succeeds('cd own; chora-manifest ca --cluster-secret-file ../private/cluster-secret');
   });

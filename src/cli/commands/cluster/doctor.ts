@@ -3,6 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { z } from 'zod';
 import { version } from '../../../base/runtime/version.ts';
+import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
 import { bodyOf, ConsulApi } from '../../../sync/consul/consul-api.ts';
 import { type Check, checksOf, needsCredentials } from '../../cluster/checks.ts';
 import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
@@ -75,17 +76,27 @@ async function isAgent(api: ConsulApi): Promise<boolean> {
 async function writeBundle(file: string, findings: readonly Check[], views: readonly View[]): Promise<void> {
   const members = await Promise.all(views.map(responsesOf));
   const bundle = { created_at: new Date().toISOString(), version, findings, members };
-  try {
-    const found = statSync(file, { throwIfNoEntry: false });
-    if (found?.isFile() && found.size > 0 && !/^\{\s*"created_at"/.test(await readFile(file, 'utf8'))) {
-      throw new Error('the file exists and is not a bundle. Choose another name, or delete the file first.');
+  const text = `${toJson(bundle, 2)}\n`;
+  await creatingFile(file, async (path) => {
+    try {
+      if (lstatSync(path, { throwIfNoEntry: false })) await writingInto(file, (pinned) => replaceBundle(pinned, text));
+      else await writeFile(path, text, { flag: 'wx' });
+    } catch (error) {
+      // A partly written bundle is deleted, unless the path is a device or a symbolic link.
+      if ((error as NodeJS.ErrnoException).syscall === 'write' && lstatSync(path).isFile()) rmSync(path);
+      throw error;
     }
-    await writeFile(file, `${toJson(bundle, 2)}\n`);
-  } catch (error) {
-    // A partly written bundle is deleted, unless the path is a device or a symbolic link.
-    if ((error as NodeJS.ErrnoException).syscall === 'write' && lstatSync(file).isFile()) rmSync(file);
-    throw new CommandError(`--bundle "${file}": ${(error as Error).message}`, exitCodes.usage);
+  }).catch(({ message }: Error) => {
+    throw new CommandError(`--bundle "${file}": ${message}`, exitCodes.usage);
+  });
+}
+
+async function replaceBundle(file: string, text: string): Promise<void> {
+  const found = statSync(file, { throwIfNoEntry: false });
+  if (found?.isFile() && found.size > 0 && !/^\{\s*"created_at"/.test(await readFile(file, 'utf8'))) {
+    throw new Error('the file exists and is not a bundle. Choose another name, or delete the file first.');
   }
+  await writeFile(file, text);
 }
 
 async function responsesOf(view: View) {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
+import { creatingFile } from '../../../config/owner-writes.ts';
 import { createSecretFile } from '../../../server/secret-file.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -28,18 +29,18 @@ Examples:
   $ chora-manifest serve --cluster-secret-file cluster-secret --host 10.0.0.1 --peers …
 ${exitCodesHelp}`,
     )
-    .action(({ file }: { readonly file: string }) => {
+    .action(async ({ file }: { readonly file: string }) => {
       io.write(
-        createSecret(file)
+        (await createSecret(file))
           ? `Created ${file} with a new secret. Copy it to every member, and use it either as --cluster-secret-file or as --auth-token-file. Keep a copy in a safe place, because backups do not contain it.\n`
           : `${file} exists and was not changed. If no member or client uses it, delete it to get a new secret.\n`,
       );
     });
 }
 
-function createSecret(file: string): boolean {
+async function createSecret(file: string): Promise<boolean> {
   try {
-    return createSecretFile(file);
+    return await creatingFile(file, createSecretFile);
   } catch (error) {
     const reason = errorText(error);
     throw new CommandError(

@@ -6,7 +6,7 @@ import { errorText } from '../../../base/text/error-text.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
 import { optionTable } from '../../../config/option-table.ts';
 import { ownerGuard } from '../../../config/owner-rights.ts';
-import { writingAsOwner } from '../../../config/owner-writes.ts';
+import { creatingFile, writingAsOwner } from '../../../config/owner-writes.ts';
 import {
   type Backup,
   type BackupFile,
@@ -219,19 +219,27 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
     throw new CommandError(`"${file}" is a pipe. Write the backup to a file first.`, exitCodes.usage);
   }
   switch (action) {
-    case 'save': {
-      await requirePlaceForBackup(file);
-      const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
-      const stopping = new AbortController();
-      void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
-      return saveBackup(file, explainingBreak(parts), stopping.signal, (next) => keepOtherCluster(file, next, io));
-    }
+    case 'save':
+      return save(file, flags, io);
     case 'inspect':
       return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
     case 'restore':
       process.umask(privateUmask);
       return restore(file, dataDirFrom(flags));
   }
+}
+
+async function save(file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
+  if (!isDirectory(dirname(file))) {
+    throw new CommandError(`There is no directory "${dirname(file)}". Create it first.`, exitCodes.usage);
+  }
+  return creatingFile(file, async (path) => {
+    await requirePlaceForBackup(file, path);
+    const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
+    const stopping = new AbortController();
+    void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
+    return saveBackup(path, explainingBreak(parts), stopping.signal, (next) => keepOtherCluster(file, path, next, io));
+  });
 }
 
 /** Passes a download through, and explains a broken connection, for which `fetch` reports only "terminated". */
@@ -251,14 +259,13 @@ async function* explainingBreak(parts: AsyncIterable<Uint8Array>): AsyncIterable
  * Refuses a target that is not a new file, an empty file or a backup. The rename at the end of `save` would replace
  * anything, such as a pipe, `/dev/stdout` or the cluster secret.
  */
-async function requirePlaceForBackup(file: string): Promise<void> {
+async function requirePlaceForBackup(file: string, path: string): Promise<void> {
   const refusal = (message: string) => new CommandError(message, exitCodes.usage);
-  if (!isDirectory(dirname(file))) throw refusal(`There is no directory "${dirname(file)}". Create it first.`);
-  const found = lstatSync(file, { throwIfNoEntry: false });
+  const found = lstatSync(path, { throwIfNoEntry: false });
   if (file === '-' || found?.isFile() === false) {
     throw refusal(`"${file}" is not a regular file. Save the backup to one, and copy it from there.`);
   }
-  if (found?.size && !(await beginsLikeBackup(file))) {
+  if (found?.size && !(await beginsLikeBackup(path))) {
     throw refusal(`"${file}" exists and is not a backup. Choose another name, or delete the file first.`);
   }
 }
@@ -267,13 +274,13 @@ async function requirePlaceForBackup(file: string): Promise<void> {
  * Keeps an existing backup under another name if it belongs to another cluster. A cluster that has lost all disks
  * starts empty with a new identity, and the next scheduled backup must not overwrite the last good backup.
  */
-async function keepOtherCluster(file: string, next: Backup, io: CommandIo): Promise<void> {
-  const earlier = await readBackup(file).catch(() => null);
+async function keepOtherCluster(file: string, path: string, next: Backup, io: CommandIo): Promise<void> {
+  const earlier = await readBackup(path).catch(() => null);
   const identity = earlier?.origin?.clusterIdentity;
   if (!identity || identity === next.origin?.clusterIdentity) return;
-  const kept = `${file}.${identity.slice(0, 8)}`;
-  renameSync(file, kept);
-  io.writeError(`warning: "${file}" was a backup of another cluster. It is kept as "${kept}".\n`);
+  const suffix = identity.slice(0, 8);
+  renameSync(path, `${path}.${suffix}`);
+  io.writeError(`warning: "${file}" was a backup of another cluster. It is kept as "${file}.${suffix}".\n`);
 }
 
 function isDirectory(path: string): boolean {
