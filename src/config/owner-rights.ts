@@ -32,7 +32,7 @@ export interface FileUse {
 /** With `O_PATH`, Linux only locates a file, so opening a device has no effect. */
 export const locateOnly = process.platform === 'linux' ? 0o10000000 : constants.O_NONBLOCK;
 
-const maxLinks = 40;
+export const maxLinks = 40;
 const stickyBit = 0o1000;
 
 /**

@@ -14,6 +14,7 @@ import {
   routeOf,
   targetProblem,
 } from './owner-rights.ts';
+import { pastLinksOfRoot } from './root-links.ts';
 
 type Write<T> = (path: string) => Promise<T> | T;
 
@@ -56,7 +57,9 @@ export async function writingInto<T>(target: string, write: Write<T>): Promise<T
 export function creatingFile<T>(file: string, write: Write<T>): Promise<T> {
   const directory = `${dirname(file)}/`;
   const name = file.slice(file.lastIndexOf(basename(file)));
-  return writingInto(directory, (pinned) => write(pinned === directory ? file : `${pinned}/${name}`));
+  return writingInto(pastLinksOfRoot(directory), (pinned) =>
+    write(pinned === directory ? file : `${pinned.replace(/\/$/, '')}/${name}`),
+  );
 }
 
 /**

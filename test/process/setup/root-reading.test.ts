@@ -227,9 +227,16 @@ describe.runIf(canRunAsNobody)("root's commands (needs root, and a checkout that
         expect(err).toContain('the user 65534 can choose this place');
       });
 
+      test("refuses the user's link to a link of root", async () => {
+        await succeeds(`mkdir new; ln -s $PWD/new own/other; ${link('$PWD/own/other', 'own/to')}`);
+        expect((await machine.run(`${command} own/to/file`)).err).toContain('the user 65534 can choose this place');
+        expect(machine.has('new/file')).toBe(false);
+      });
+
       test.each([
         ["the user's directory that root has linked", 'ln -s own new'],
         ["root's directory that root has linked", 'ln -s old new'],
+        ["root's directory that root has linked from the user's", 'ln -s $PWD/old own/to; ln -s $PWD/own/to new'],
         ['a directory like /tmp', 'mkdir -m 1777 new'],
         ['the volume of a group', 'install -d -g 65534 -m 2777 new'],
       ])('writes a file of root twice into %s', async (_, preparation) => {

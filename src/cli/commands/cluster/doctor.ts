@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { z } from 'zod';
 import { version } from '../../../base/runtime/version.ts';
 import { creatingFile, writingInto } from '../../../config/owner-writes.ts';
+import { pastLinksOfRoot } from '../../../config/root-links.ts';
 import { bodyOf, ConsulApi } from '../../../sync/consul/consul-api.ts';
 import { type Check, checksOf, needsCredentials } from '../../cluster/checks.ts';
 import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
@@ -79,7 +80,8 @@ async function writeBundle(file: string, findings: readonly Check[], views: read
   const text = `${toJson(bundle, 2)}\n`;
   await creatingFile(file, async (path) => {
     try {
-      if (lstatSync(path, { throwIfNoEntry: false })) await writingInto(file, (pinned) => replaceBundle(pinned, text));
+      if (lstatSync(path, { throwIfNoEntry: false }))
+        await writingInto(pastLinksOfRoot(file), (pinned) => replaceBundle(pinned, text));
       else await writeFile(path, text, { flag: 'wx' });
     } catch (error) {
       // A partly written bundle is deleted, unless the path is a device or a symbolic link.
