@@ -23,7 +23,7 @@ import {
 import { maxSourceNameCharacters } from '../../src/model/validation/source-requests.ts';
 import { maxIndexedValues, maxRecordBytes } from '../../src/model/validation/validation.ts';
 import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
-import { defaultRegistryLimits, maxDrainedTombstones } from '../../src/registry/memories.ts';
+import { defaultRegistryLimits, maxDepartures, maxDrainedTombstones } from '../../src/registry/memories.ts';
 import { markdownTable } from './markdown.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');
@@ -67,6 +67,7 @@ export function limitsTable(): string {
     ['an idempotency key is remembered for', `${time(requestMemoryMs)}, or ${count(requestMemoryMax)} writes`],
     ['a removed instance is remembered for', `${time(tombstoneMs)}, or ${count(tombstoneMax)} removals`],
     ['removed instances that keep the drain of a restart', `the latest ${count(maxDrainedTombstones)}`],
+    ['removed instances for which the drain of their node can wait', `the latest ${count(maxDepartures)}`],
     [
       'an event of the registry itself is kept for',
       `${clusterJournalLimits.maxAgeMs / 86_400_000} days, or ${clusterJournalLimits.entriesPerType} events of its type`,

@@ -357,6 +357,10 @@ export class RandomLog {
     const step = state.appliedIndex >= 900 ? state.appliedIndex % 10 : null;
     if (step === 0) return { type: 'register', registration: hostedRegistration(), validateDependencies: false };
     if (step === 1) return { type: 'set-node-maintenance', ...this.#generators['set-node-maintenance'][1](state) };
+    if (step === 2 && state.appliedIndex > 970) {
+      const { name, id } = hostedRegistration();
+      return { type: 'deregister', name, id, leaseId: null };
+    }
     const type = this.#lots[this.random.integer(this.#lots.length)] ?? 'advance-clock';
     const isBounded = rowOf(type).check !== null && !(type in withoutBoundary) && this.random.integer(10) === 0;
     return { type, ...this.#generators[type][1](state), ...(isBounded && { within: ['staging'] }) } as Command;

@@ -63,11 +63,20 @@ const skipped = new Set([
 const unordered = new Set(['ClaimTable.#queues', 'SessionTable.#byInstance', 'SortedEntries.#keysBySession']);
 
 function stateIn(state: RegistryState) {
-  const { instances, tombstones, requests } = captureOf(state);
+  const { instances, tombstones, departures, requests } = captureOf(state);
   const fingerprint = state.fingerprintAt(state.appliedIndex);
   const locks = state.claims.page({}, 100);
   const copies = Object.fromEntries(Array.from(state.copies.all(), ([name, catalog]) => [name, [...catalog.all()]]));
-  return { fields: contentsOf(state, skipped, unordered), locks, copies, instances, tombstones, requests, fingerprint };
+  return {
+    fields: contentsOf(state, skipped, unordered),
+    locks,
+    copies,
+    instances,
+    tombstones,
+    departures,
+    requests,
+    fingerprint,
+  };
 }
 
 test.each([1, 2])(

@@ -1,18 +1,19 @@
 import { sleep } from '../../client/calls/facilities.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
-import { environmentOf, isGuarded, minimumOf } from '../../model/drains/guard.ts';
-import { shortfallIn } from '../../model/drains/refusal.ts';
+import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
+import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
+import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { guardDeparture } from './departures.ts';
 import { refusingAddressOf, untestableAddressOf } from './ports.ts';
 import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
+import { refuseSecondId } from './second-id.ts';
 import { downSince, isAtSiteOf, possibleReturnOf, recordOf, removalsOf, successorOf } from './succession.ts';
 import {
   assumingUp,
@@ -70,7 +71,6 @@ export class InstanceTarget implements RestartTarget {
   unguarded: readonly string[] = [];
   unobserved: readonly string[] = [];
   untestedAddress: string | null = null;
-  possibleSuccessor: string | undefined;
   leftovers: readonly string[] = [];
   leastReturnMs: number;
   readonly #restart: TargetContext;
@@ -117,6 +117,7 @@ export class InstanceTarget implements RestartTarget {
     const found = await this.#find();
     const { instances, own } = found;
     this.#refuseIfMoved(found);
+    if (this.#latest && !this.#hasUnclearSuccessor) refuseSecondId(this.#latest, instances, request);
     this.#idsBefore = new Set(instances.map(({ id }) => id));
     this.#recovery = new Recovery(own?.lease_id, stayUpMs);
     if (own) {
@@ -150,11 +151,11 @@ export class InstanceTarget implements RestartTarget {
     }
     this.#tookOutOfUse ||= wasInUse;
     if (this.#hasUnclearSuccessor) this.#settleSuccessor(true);
+    // For a drained id, only the write has shown that no successor has replaced it.
+    if (this.#latest) refuseSecondId(this.#latest, instances, request);
     this.#mayHavePeer = instances.some(
       (each) => each.id !== this.#key.id && this.#latest && isAtSiteOf(this.#latest, each),
     );
-    const newer = own && !needsHeartbeats(own) ? successorOf(own, instances.filter(isGuarded)) : undefined;
-    this.possibleSuccessor = newer && `${newer.name}/${newer.id}`;
     await this.#testPort(instances);
     return 'draining';
   }
@@ -222,12 +223,18 @@ export class InstanceTarget implements RestartTarget {
    * command would restart a serving instance without any guard. The history tells the two cases apart.
    */
   #guardUnregistered({ instances, removal, removals = [] }: Found): void {
-    if (this.#restart.request.force) return;
+    const { request, wallMs } = this.#restart;
+    if (request.force) return;
     if (!removal) {
       const message = `${this.label} is not registered, and the history does not know it. If the id is right, add --force.`;
       throw new RegistryError('service_not_found', message);
     }
-    guardDeparture(recordOf(removal), downSince(removal, removals, this.#sharesAddress), instances, this.#restart);
+    const removed = recordOf(removal);
+    const nowMs = wallMs();
+    const downMs = nowMs - Date.parse(downSince(removal, removals, this.#sharesAddress));
+    const count = shortfallOf([...instances, removed], [removed.id], request.min_up);
+    const refusal = count && shortFailureOf(removed.id, downMs, count, nowMs);
+    if (refusal) throw tooFewInstances(refusal);
   }
 
   async isNeeded(): Promise<boolean> {

@@ -8,7 +8,6 @@ import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
-import { guardDeparturesOfNode } from './departures.ts';
 import { downText, isUnobserved, proofMsOf, Recovery } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSelfRegistered } from './self-registered.ts';
@@ -66,10 +65,7 @@ export class NodeTarget implements RestartTarget {
   async drain(): Promise<'draining'> {
     const { client, request, stayUpMs } = this.#restart;
     if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request);
-    if (!this.#hasWritten) {
-      this.#before = await this.#read();
-      await guardDeparturesOfNode(this.#before, this.#restart);
-    }
+    if (!this.#hasWritten) this.#before = await this.#read();
     const wasInUse = !this.#before.find(isNodeInstance)?.draining;
     try {
       this.#result = await this.run.begin(

@@ -124,7 +124,7 @@ async function lossOfTurn(target: RestartTarget): Promise<string | null> {
     if (!shortfallIn(error)) throw error;
     // Two runs that kept their turns while they wait would block each other.
     await target.takeBack();
-    return 'stays drained but has lost its turn, because too few other instances are still up';
+    return 'has lost its turn, because too few other instances are still up';
   }
 }
 
@@ -134,7 +134,7 @@ function returnLimitMsOf({ patience, target }: Restart): number {
 }
 
 function warningsOf({ target, isForced }: Restart): readonly string[] {
-  const { unguarded, unobserved, untestedAddress, possibleSuccessor } = target;
+  const { unguarded, unobserved, untestedAddress } = target;
   const warnings: string[] = [];
   if (unguarded.length > 0 && !isForced) {
     const subject = `${unguarded.join(', ')} ${unguarded.length === 1 ? 'has' : 'have'}`;
@@ -149,10 +149,6 @@ function warningsOf({ target, isForced }: Restart): readonly string[] {
   if (untestedAddress)
     warnings.push(
       `${untestedAddress} already refuses connections from this machine, so the restart will not wait for that port`,
-    );
-  if (possibleSuccessor)
-    warnings.push(
-      `${possibleSuccessor} has the same address and stays in use. If it is the same process, deregister ${target.label} and restart the process with the newer id`,
     );
   return warnings;
 }

@@ -3,16 +3,13 @@
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { sharesAddress, siteOf } from '../../model/drains/addresses.ts';
 import { environmentOf, isGuarded } from '../../model/drains/guard.ts';
-import { shortFailureMs } from '../../model/drains/runs.ts';
+import { startOfCrashLoop } from '../../model/drains/short-failures.ts';
 import { endpointsOf } from '../../model/endpoints.ts';
 import type { PastChange } from '../../model/history.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { type DrainClient, isTemporary } from './target.ts';
-
-/** This many removals with only short lives between them are a crash loop. */
-const removalsOfLoop = 3;
 
 /** Returns a removed instance as it was while it served. */
 export const recordOf = ({ record }: PastChange): InstanceRecord => ({ ...record, status: 'up' });
@@ -70,11 +67,7 @@ export async function heirOf(client: DrainClient, key: InstanceKey): Promise<Ins
 export function downSince(last: PastChange, removals: readonly PastChange[], isShared: boolean): string {
   const own = recordOf(last);
   const ends = removals.filter((each) => each.record.id === own.id || (!isShared && isAtSiteOf(own, recordOf(each))));
-  const lasting = ends.findIndex(
-    ({ at, record }) => Date.parse(at) - Date.parse(record.registered_at) >= shortFailureMs,
-  );
-  const loop = lasting < 0 ? ends : ends.slice(0, lasting + 1);
-  return (loop.slice(removalsOfLoop - 1).at(-1) ?? last).at;
+  return (startOfCrashLoop(ends, ({ at, record }) => Date.parse(at) - Date.parse(record.registered_at)) ?? last).at;
 }
 
 function machineOf(record: InstanceRecord): string {

@@ -48,8 +48,6 @@ export interface RestartTarget {
   readonly unobserved: readonly string[];
   /** An address that refused connections even while it was in use, as of the last `drain`. */
   readonly untestedAddress?: string | null;
-  /** A newer id in use that may be the target's own process, as of the last `drain`. */
-  readonly possibleSuccessor?: string | undefined;
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
@@ -63,7 +61,7 @@ export interface RestartTarget {
    * since the turn. The call must follow `isOutOfUse`.
    */
   isNeeded(): Promise<boolean>;
-  /** Throws the guard's refusal if `drain` has taken over from a silent run, and the service has no room for that now. */
+  /** Throws the guard's refusal if `drain` has found the drain of another run, and the service has no room for that now. */
   confirmTakeover(): Promise<void>;
   /** Ends the drains that `drain` has begun, and no others. @returns whether the target was in use before */
   takeBack(): Promise<boolean>;

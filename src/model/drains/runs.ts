@@ -8,8 +8,8 @@ export interface RestartRun {
   readonly id: string;
   /**
    * `begin`, the default, takes the drain unless another run of the instance or node lives. `renew` keeps the run alive
-   * for 30 s. `abandon` leaves the drain of a failed restart to its repair. `cancel` goes with `draining: false`: it ends a drain that
-   * the run began, and leaves a drain that the run took over.
+   * for 30 s. `abandon` leaves the drain of a failed restart to its repair. `cancel` goes with `draining: false`: it
+   * ends a drain that the run began, and leaves a drain that the run took over.
    */
   readonly step?: (typeof runSteps)[number] | undefined;
   /** After how many seconds from now the restart is overdue. A run begins with 600 by default. */
@@ -29,6 +29,8 @@ export interface StoredRun {
   readonly holdMs: number;
   /** True if an earlier restart had left the drain behind. */
   readonly tookOver?: true;
+  /** True if the instance drained only for a run of the other kind, such as a reboot, which may still yield its turn. */
+  readonly hasJoined?: true;
   /** True if this restart or the one that it took over has failed, so that the next run needs no turn. */
   readonly needsRepair?: true;
   /** True if the node has booted since the run began, so that only the proof is missing. */

@@ -3,6 +3,7 @@ import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { isPartOfNode, keyOfNode } from '../../model/compat.ts';
 import { countOf, type Shortfall } from '../../model/drains/guard.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
+import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import type {
   CommandRefusal,
   CommandResult,
@@ -14,11 +15,15 @@ import { holdersOf } from '../../model/maintenance.ts';
 import { standsForNodes } from '../../model/nodes/nodes.ts';
 import type { DrainGuard, Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import { anyNodeNamed } from '../catalog/node-instances.ts';
 import { notListed } from '../command-results.ts';
 import { causesLevel, guardLevel } from '../levels.ts';
+import { shortfallOfDepartures } from './departures.ts';
 import type { InstanceDrains, Restarting } from './instance-drains.ts';
-import { isRival, needsNewTurn } from './runs.ts';
-import { heldBy, type Now, shortFailureOf, shortfallFor } from './turns.ts';
+import { isRival, needsNewTurn, needsNoTurn } from './runs.ts';
+import { heldBy, type Now, shortfallFor } from './turns.ts';
+
+type Stored = Pick<InstanceDrains, 'restartingOf' | 'departuresFrom'>;
 
 /** Changes one instance, and records `reason` with the event. */
 type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNode?: boolean) => CommandResult;
@@ -29,11 +34,11 @@ type Write = (command: SetMaintenanceCommand, reason: string | undefined, isOfNo
  */
 export class Drains {
   readonly #position: Now;
-  readonly #stored: Pick<InstanceDrains, 'restartingOf'>;
+  readonly #stored: Stored;
   readonly #catalog: ReadonlyCatalog;
   readonly #write: Write;
 
-  constructor(position: Now, catalog: ReadonlyCatalog, stored: Pick<InstanceDrains, 'restartingOf'>, write: Write) {
+  constructor(position: Now, catalog: ReadonlyCatalog, stored: Stored, write: Write) {
     this.#position = position;
     this.#catalog = catalog;
     this.#stored = stored;
@@ -75,10 +80,10 @@ export class Drains {
 
   #shortfallOfTakeover(guard: DrainGuard, subject: Restarting): Shortfall | null {
     const { name, id, settings, removedAtMs } = subject;
-    if (!needsNewTurn(settings, guard, this.#position)) return null;
+    if (!needsNewTurn(settings, guard)) return null;
     if (removedAtMs === undefined) return this.#shortfall(guard, name, [id]);
     const count = countOf(subject, instancesOfService(this.#catalog, name), [id], guard.min_up);
-    return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position);
+    return shortFailureOf(id, this.#position.wallMs - removedAtMs, count, this.#position.wallMs);
   }
 
   #shortfall(guard: DrainGuard, name: string, ids: readonly string[]): Shortfall | null {
@@ -116,6 +121,8 @@ export class Drains {
       if (shortfall && !command.force) return refusalFor(shortfall);
       shortfalls.set(name, shortfall);
     }
+    const departed = begins(command) ? this.#shortfallOfDeparted(command, idsByService) : null;
+    if (departed && !command.force) return refusalFor(departed);
     let revision = 0;
     for (const { name, id } of instances) {
       const update = { type: 'set-maintenance', name, id, draining, holder, reason, note, restart, run } as const;
@@ -123,6 +130,21 @@ export class Drains {
       if (result.type === 'maintenance') revision = Math.max(revision, result.revision);
     }
     return { type: 'node-maintenance', instances: instances.map(({ name, id }) => ({ name, id })), revision };
+  }
+
+  #shortfallOfDeparted(
+    command: SetNodeMaintenanceCommand,
+    idsByService: ReadonlyMap<string, readonly string[]>,
+  ): Shortfall | null {
+    if (needsNoTurn(anyNodeNamed(this.#catalog, command.node)?.maintenance, command)) return null;
+    const departures = this.#stored.departuresFrom(command.node);
+    for (const name of new Set(departures.map((each) => each.name))) {
+      const own = departures.filter((each) => each.name === name);
+      const listed = instancesOfService(this.#catalog, name);
+      const shortfall = shortfallOfDepartures(command, own, listed, idsByService.get(name) ?? [], this.#position);
+      if (shortfall) return shortfall;
+    }
+    return null;
   }
 }
 

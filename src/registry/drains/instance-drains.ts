@@ -9,10 +9,11 @@ import { notListed } from '../command-results.ts';
 import { guardLevel, runsLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
 import type { Tombstones } from '../memories.ts';
+import type { Departure } from './departures.ts';
 import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
 import { placeOf, protectedRemainsOf, withRemains } from './removed-drains.ts';
-import { cancelled, runAfter } from './runs.ts';
+import { cancelled, needsNewTurn, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
 
 /** A listed or removed instance whose drain a run holds. */
@@ -88,8 +89,9 @@ export class InstanceDrains {
     if (!change.stored?.draining) return change;
     const begins = !before?.draining && featureLevel >= guardLevel;
     const isOfRun = command.restart && command.draining && featureLevel >= runsLevel;
-    const wasHeld = holdersOf(before).includes(holderOf(command, scope));
-    const run = isOfRun ? runAfter(held, command, this.#host, wasHeld) : held;
+    const tookOver = holdersOf(before).includes(holderOf(command, scope));
+    const hasJoined = !tookOver && needsNewTurn(before, command);
+    const run = isOfRun ? runAfter(held, command, this.#host, { tookOver, hasJoined }) : held;
     return {
       stored: storedMaintenance({ ...change.stored, ...(begins && { drainedAtMs: wallMs }), [field]: run }),
       isChanged: change.isChanged || run?.id !== held?.id,
@@ -132,6 +134,15 @@ export class InstanceDrains {
     for (const { id, leaseId, drain, atWallMs } of this.#tombstones.drainedOf(name))
       if (drain?.settings.run) found.push({ name, id, leaseId, ...drain, removedAtMs: atWallMs });
     return found.sort((a, b) => b.leaseId - a.leaseId);
+  }
+
+  /** Returns the recent removals from a node, with the newest first. */
+  departuresFrom(node: string): Departure[] {
+    const name = node.toLowerCase();
+    return this.#tombstones
+      .departures()
+      .filter((each) => each.node === name)
+      .reverse();
   }
 
   /** Returns the refusal of a registration whose id is not listed, and has a drain in another environment. */

@@ -18,15 +18,33 @@ export function isRival(held: StoredRun, { draining, restart, run, force }: Requ
 
 /**
  * Returns whether a restart must pass the guard although its instance drains already. That is so if the drain comes only
- * from runs that fell silent. They may never have run their command, and the room that they had found may be gone.
+ * from other runs that have not failed. They may never run their command, and the room that they had found may be gone.
+ * An instance that registers during the reboot of its node has even got its drain without the guard.
  */
-export function needsNewTurn(drain: StoredMaintenance | undefined, { restart, run }: Request, now: Stamp): boolean {
-  const earlier = holdersOf(drain)
+export function needsNewTurn(drain: StoredMaintenance | undefined, request: Request): boolean {
+  const earlier = earlierRunsOf(drain, request);
+  const isShared = earlier.length > 0 || (drain?.run ?? drain?.nodeRun)?.hasJoined === true;
+  return request.restart === true && isShared && earlier.every((held) => held?.id && !held.needsRepair);
+}
+
+/** Whether there is a drain that lets this request pass without the guard. */
+export function needsNoTurn(drain: StoredMaintenance | undefined, request: Request): boolean {
+  return drain?.draining === true && !needsNewTurn(drain, request);
+}
+
+/** Like `needsNewTurn`, but the other runs must also have fallen silent. */
+export function hasLapsed(drain: StoredMaintenance | undefined, request: Request, now: Stamp): boolean {
+  const isSilent = (held: StoredRun | undefined): boolean =>
+    !!held && (held.id === request.run?.id || now.leaseMs >= held.aliveUntilMs);
+  const earlier = earlierRunsOf(drain, request);
+  return needsNewTurn(drain, request) && earlier.length > 0 && earlier.every(isSilent);
+}
+
+/** Returns the run of each part of a drain that the request's own run has not begun, or `undefined` if the part has none. */
+function earlierRunsOf(drain: StoredMaintenance | undefined, { run }: Request): (StoredRun | undefined)[] {
+  return holdersOf(drain)
     .map((holder) => (holder === 'restart' ? drain?.run : holder === 'node-restart' ? drain?.nodeRun : undefined))
     .filter((held) => !held || held.id !== run?.id || held.tookOver);
-  const comesFromSilence = (held: StoredRun | undefined): boolean =>
-    !!held?.id && !held.needsRepair && (held.id === run?.id || now.leaseMs >= held.aliveUntilMs);
-  return restart === true && earlier.length > 0 && earlier.every(comesFromSilence);
 }
 
 /** Returns the run that holds the drain after a request to drain that has no rival. */
@@ -34,7 +52,7 @@ export function runAfter(
   held: StoredRun | undefined,
   { run }: Request,
   now: Stamp,
-  tookOver: boolean,
+  { tookOver, hasJoined }: { readonly tookOver: boolean; readonly hasJoined: boolean },
 ): StoredRun | undefined {
   if (!run) return undefined;
   const dueAtMs = run.due_in === undefined ? undefined : now.wallMs + run.due_in * 1_000;
@@ -54,6 +72,7 @@ export function runAfter(
     aliveUntilMs,
     holdMs: (run.hold ?? 0) * 1_000,
     ...(tookOver && { tookOver }),
+    ...(hasJoined && { hasJoined }),
     // A restart without a run cannot report its failure.
     ...(tookOver && (!held?.id || held.needsRepair) && { needsRepair: true }),
     ...(held?.hasBooted && { interruptedHoldMs: held.holdMs }),

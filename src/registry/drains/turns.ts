@@ -1,12 +1,13 @@
 /** Decides whether a drain gets its turn. It adds the rules that need a clock to those of `model/drains/guard.ts`. */
 
 import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
-import { type StoredRun, shortFailureMs } from '../../model/drains/runs.ts';
+import type { StoredRun } from '../../model/drains/runs.ts';
+import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import type { Instance, Stamp } from '../../model/machine.ts';
 import type { DrainGuard } from '../../model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel } from '../levels.ts';
-import { needsNewTurn } from './runs.ts';
+import { hasLapsed, needsNewTurn, needsNoTurn } from './runs.ts';
 
 export type Now = Stamp & { readonly featureLevel: number };
 
@@ -26,15 +27,15 @@ export function shortfallFor(
     const { id } = instance.registration;
     if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
     const count = countOf(instance.registration, instances, ids, min_up);
-    const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now);
+    const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now.wallMs);
     if (refusal) return refusal;
   }
   return null;
 }
 
 /**
- * Returns the instances as if silent runs had not drained those with `ids`. If the request takes nothing more out of traffic,
- * that also holds for the others. Otherwise the runs that take over would wait for each other for ever.
+ * Returns the instances as if other runs had not drained those with `ids`. If the request takes nothing more out of
+ * traffic, it also ignores the drains of silent runs elsewhere. Otherwise the runs that take over would wait for each other.
  */
 function withoutLapsedTurns(
   listed: readonly Instance[],
@@ -43,19 +44,14 @@ function withoutLapsedTurns(
   now: Stamp,
 ): readonly Instance[] {
   const isOwn = ({ registration }: Instance): boolean => ids.includes(registration.id);
-  const areDrained = listed.filter(isOwn).every(({ maintenance }) => maintenance?.draining);
+  const stayDrained = listed
+    .filter(isOwn)
+    .every(({ maintenance }) => needsNoTurn(maintenance, guard) || hasLapsed(maintenance, guard, now));
   return listed.map((each) =>
-    (areDrained || isOwn(each)) && needsNewTurn(each.maintenance, guard, now)
+    (isOwn(each) ? needsNewTurn(each.maintenance, guard) : stayDrained && hasLapsed(each.maintenance, guard, now))
       ? { ...each, maintenance: undefined }
       : each,
   );
-}
-
-/** Returns the refusal for a failed or removed instance that may still recover, and that its service cannot spare. */
-export function shortFailureOf(id: string, failedMs: number, count: Shortfall, now: Stamp): Shortfall | null {
-  if (failedMs >= shortFailureMs || count.counting_total >= count.min_up) return null;
-  const failing = { id, since: formatTimestamp(now.wallMs - failedMs) };
-  return { ...count, impossible: false, failing, retry_in: secondsOf(shortFailureMs - failedMs) };
 }
 
 /** Returns the refusal for an instance whose drain another run holds. */

@@ -139,14 +139,6 @@ describe('before the command runs', () => {
     expect([run.end, registry.draining]).toMatchObject([{ exitCode: 126 }, []]);
   });
 
-  it('an id without heartbeats gets a warning if a newer id at its address stays in use', async () => {
-    const interfaces = { REST: 'http://10.0.0.1:8080' };
-    for (const id of ['b-1', 'b-2']) registry.register(id, { interfaces, permanent: true });
-    const run = registry.start();
-    await pass(0);
-    expect(run.lines).toContainEqual(expect.stringContaining('warning: billing/b-2 has the same address'));
-  });
-
   it('a service without a minimum, or without any evidence of life, gets a warning', async () => {
     for (const id of ['b-1', 'b-2', 'b-3']) registry.register(id, { metadata: {}, permanent: true });
     const [bare, guarded] = [registry.start(), registry.start({ id: 'b-2', request: { min_up: 1 } })];
@@ -373,16 +365,6 @@ describe('the restart of a node', () => {
     await pass(20_000);
     expect(run).toMatchObject({ commands: 0, end: null });
     expect(run.lines).toContainEqual(expect.stringContaining('has lost its drain'));
-  });
-
-  it('waits a minute for a needed instance that has just left', async () => {
-    registry.change('b-2', { draining: true });
-    registry.deregister('b-1');
-    const run = registry.start({ node: 'db-1', waitMs: 600_000 });
-    await pass(59_000);
-    expect(registry.draining).toEqual(['b-2']);
-    await pass(7_000);
-    expect(run.commands).toBe(1);
   });
 
   it('leaves the end of the drain to the next boot, and waits for all instances', async () => {

@@ -96,3 +96,72 @@ it('a run that is stopped before its command leaves neither a living run nor a f
   machine.deregister(name, 'web-2');
   expect(machine.set('web-1', ofRun('next'))).toMatch(/^web needs 2 instances/);
 });
+
+it.each([
+  ['leaves between the read and the write of a reboot', true],
+  ['first registers after the turn of a reboot', false],
+])('both needed processes keep running if one %s, and has its own restart', async (_title, wasListed) => {
+  for (const id of ['web-1', 'web-2']) machine.deregister(name, id);
+  machine.host('boot', 'node');
+  if (wasListed) {
+    const { id } = machine.host('boot').registration;
+    const { setNodeMaintenance } = registry.client;
+    vi.spyOn(registry.client, 'setNodeMaintenance').mockImplementationOnce((update) => {
+      machine.deregister(name, id);
+      return setNodeMaintenance(update);
+    });
+  }
+  const reboot = registry.start({ node: 'h1', waitMs: 600_000 });
+  await registry.time.pass(1_000);
+  const { id } = machine.host('boot').registration;
+  vi.spyOn(registry.time, 'random').mockReturnValue(1 / 7);
+  const restart = registry.start({ name, id, waitMs: 600_000 });
+  await registry.time.pass(20_000);
+  expect([reboot.commands, restart.commands, machine.drains(id)]).toEqual([0, 0, false]);
+  machine.start('web-1', 1);
+  await registry.time.pass(65_000);
+  expect([reboot.commands, restart.commands]).toEqual([1, 1]);
+});
+
+it.each([
+  ['old', []],
+  ['old', ['old']],
+  ['new', []],
+])('a process with two probed ids is not stopped while one is in use: restart %s, drained %j', async (id, drained) => {
+  const ids = ['old', 'new'];
+  const other = id === 'old' ? 'new' : 'old';
+  for (const each of ids) machine.startProbed(each, 7);
+  for (const each of drained) machine.set(each, { draining: true });
+  const refused = registry.start({ name, id });
+  await registry.time.pass(10_000);
+  expect(refused).toMatchObject({
+    commands: 0,
+    end: { exitCode: 9, hint: expect.stringContaining('deregister web/old') },
+  });
+  expect(ids.filter((each) => machine.drains(each))).toEqual(drained);
+  expect(machine.web(id).maintenance?.run).toBeUndefined();
+  machine.set(other, { draining: true });
+  const run = registry.start({ name, id });
+  await registry.time.pass(6_000);
+  expect([run.commands, ids.filter((each) => !machine.drains(each))]).toEqual([1, []]);
+});
+
+it('a restart that has joined a reboot yields with it, if only two processes remain', async () => {
+  machine.host('boot', 'node');
+  const { id } = machine.host('boot').registration;
+  const reboot = registry.start({ node: 'h1', waitMs: 600_000 });
+  await registry.time.pass(1_000);
+  vi.spyOn(registry.time, 'random').mockReturnValue(1 / 7);
+  const restart = registry.start({ name, id, waitMs: 600_000 });
+  await loseAfterTurn('web-1', 'web-2');
+  expect([reboot.commands, restart.commands, machine.drains(id)]).toEqual([0, 0, false]);
+});
+
+it('a restart that joins a living reboot does not count on an instance that a silent run has drained', () => {
+  machine.set('web-1', ofRun('silent'));
+  machine.deregister(name, 'web-2');
+  machine.pass(30_000);
+  machine.host('boot', 'node');
+  machine.setNode(ofRun('reboot'));
+  expect(machine.set(machine.host('boot').registration.id, ofRun('restart'))).toContain('only web-3 would remain');
+});

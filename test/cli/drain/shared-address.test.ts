@@ -37,8 +37,11 @@ async function start(id: string): Promise<void> {
 const stop = (id: string) => client.deregister({ name, id });
 const draining = async () => (await client.getInstances(name)).flatMap(({ id, draining }) => (draining ? id : []));
 
-async function beginRestart(id: string): Promise<InstanceTarget> {
-  const context = { client, facilities: new ManualTime(), request: {}, stayUpMs: 0, wallMs: Date.now };
+/** Nothing tells these peers from two ids of one process, so a restart beside a peer in use must be forced. */
+const forced = { force: true };
+
+async function beginRestart(id: string, request = {}): Promise<InstanceTarget> {
+  const context = { client, facilities: new ManualTime(), request, stayUpMs: 0, wallMs: Date.now };
   const target = new InstanceTarget({ name, id }, { ...context, refuses: async () => false, undoLine: () => '' });
   await target.drain();
   return target;
@@ -47,15 +50,16 @@ async function beginRestart(id: string): Promise<InstanceTarget> {
 it('the restart of a drained instance leaves a newer peer in use', async () => {
   await start('newer');
   await client.setMaintenance({ name, id: 'older', draining: true });
-  await beginRestart('older');
+  await expect(beginRestart('older')).rejects.toThrow('billing/newer has the same address');
+  await beginRestart('older', forced);
   expect(await draining()).toEqual(['older']);
 });
 
 it('the repair of an instance that has left leaves a newer peer in use', async () => {
   await start('newer');
-  await (await beginRestart('older')).run.abandon(true);
+  await (await beginRestart('older', forced)).run.abandon(true);
   await stop('older');
-  await beginRestart('older');
+  await beginRestart('older', forced);
   await start('older');
   expect(await draining()).toEqual(['older']);
 });
@@ -73,7 +77,7 @@ it('a drained peer that registers again does not end a restart', async () => {
 
 it('a peer that has returned from its own restart is no heir', async () => {
   await start('newer');
-  await beginRestart('newer');
+  await beginRestart('newer', forced);
   await client.setMaintenance({ name, id: 'older', draining: true });
   await stop('newer');
   await start('newer');

@@ -92,7 +92,7 @@ it('an old id that will never expire is named', async () => {
 
 it.each([
   ['sends a heartbeat', () => ({ last_heartbeat: registry.now }), 'b-1'],
-  ['needs no heartbeats', () => ({ permanent: true as const }), 'b-1'],
+  ['has a source', () => ({ source: 'kubernetes' }), 'b-1'],
   ['stays silent', () => ({ status: 'unhealthy' as const }), 'b-new'],
 ])('beside a newer id at its address, the right process drains if the named one %s', async (_title, change, id) => {
   start('b-new', 1);
@@ -104,16 +104,18 @@ it.each([
 });
 
 it('a probed peer that registers again at the same address does not end a restart', async () => {
-  const probed = { checks: [{ id: 'http', type: 'http', interval: 1, timeout: 1, status: 'passing' }] };
+  const probed = (host: string) => ({
+    checks: [{ id: 'http', type: 'http', target: `http://${host}/`, interval: 1, timeout: 1, status: 'passing' }],
+  });
   for (const id of ['b-2', 'b-1']) {
     registry.deregister(id);
-    start(id, 1, 80, probed);
+    start(id, 1, 80, probed(id));
     await pass(1_000);
   }
   const run = registry.start();
   await pass(6_000);
   for (const id of ['b-1', 'b-2']) registry.deregister(id);
-  start('b-2', 1, 80, probed);
+  start('b-2', 1, 80, probed('b-2'));
   await pass(10_000);
   expect(run).toMatchObject({ commands: 1, end: null });
 });

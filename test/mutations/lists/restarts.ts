@@ -41,7 +41,7 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A short failure lets a waiting restart pass the guard',
-    file: 'src/registry/drains/turns.ts',
+    file: 'src/model/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs >= 0',
     caughtBy: story('failed-probe'),
@@ -49,10 +49,26 @@ export const restartMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A service whose instances have all failed cannot be repaired',
-    file: 'src/registry/drains/turns.ts',
+    file: 'src/model/drains/short-failures.ts',
     search: 'failedMs >= shortFailureMs',
     replacement: 'failedMs < 0',
     caughtBy: story('repair'),
+  },
+  {
+    problem: null,
+    title: 'A node gets its turn while its container is replaced',
+    file: 'src/registry/drains/drains.ts',
+    search: 'departed && !command.force',
+    replacement: 'departed && command.force',
+    caughtBy: [{ test: 'test/registry/drains/departures.test.ts', named: 'after a container is replaced' }],
+  },
+  {
+    problem: null,
+    title: 'A crash loop keeps its node from ever getting a turn',
+    file: 'src/registry/drains/departures.ts',
+    search: 'now.leaseMs - since.atLeaseMs',
+    replacement: 'now.leaseMs - last.atLeaseMs',
+    caughtBy: [{ test: 'test/registry/drains/departures.test.ts', named: 'a crash loop' }],
   },
   {
     problem: null,
