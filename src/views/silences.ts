@@ -12,7 +12,7 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { nodesIn } from '../registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { isSpared, lastFailedCheckOf } from '../registry/presumptions.ts';
-import { groupingSilent, type SilentGroup, summarizing } from './silent-groups.ts';
+import { groupingSilent, isSilentSince, type SilentGroup, summarizing } from './silent-groups.ts';
 import { unhealthySince } from './verdict/endings.ts';
 import { tallying } from './verdict/tally.ts';
 import { counted } from './why/sentences.ts';
@@ -50,7 +50,8 @@ export class Silences {
   /** @param mass the beginning of the mass silence that lasts, if any */
   *describing(nowMs: number, catalog: ReadonlyCatalog, mass?: ClusterEvent): Sliced<Pick<Overview, 'silences'>> {
     const fromMs = mass ? Date.parse(mass.at) - recordingMs : Number.POSITIVE_INFINITY;
-    const isOfMass = (instance: Instance): boolean => unhealthySince(instance) >= fromMs;
+    const isOfMass = (instance: Instance): boolean =>
+      !!mass && unhealthySince(instance) >= fromMs && isSilentSince(instance, mass.at);
     const silences = mass ? [yield* describingMass(mass, this.#failed.filter(isOfMass), catalog, fromMs)] : [];
     const groups = yield* groupingSilent(mass ? this.#failed.filter((each) => !isOfMass(each)) : this.#failed);
     for (const group of groups.sort((one, other) => other.instances.length - one.instances.length)) {
@@ -81,7 +82,7 @@ function* describingMass(
   const nodes = new Set(group.nodes);
   for (const { node, instance } of nodesIn(catalog)) {
     if (slice.isOver()) yield;
-    if ((silentSince(instance) ?? 0) >= fromMs) nodes.add(node);
+    if ((silentSince(instance) ?? 0) >= fromMs && isSilentSince(instance, at)) nodes.add(node);
   }
   return silenceOf(text, at, { ...group, nodes });
 }

@@ -106,3 +106,8 @@ function* splitting<Key>(
   }
   return parts;
 }
+
+/** An instance that has reached the registry after a mass silence was recorded is no part of that silence. */
+export function isSilentSince({ lastHeartbeatMs }: Instance, recordedAt: string): boolean {
+  return lastHeartbeatMs <= Date.parse(recordedAt);
+}

@@ -4,6 +4,7 @@ import { longStep, type Sliced, slice, sorting } from '../../base/slices.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { siteOf } from '../../model/drains/addresses.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import {
   endMsOf,
@@ -44,7 +45,8 @@ interface TimedFailure {
  * region after a failure replaces one failed instance, even if it registered before the failed instance expired.
  *
  * If the latest failure came before the instance's first heartbeat, a new instance counts only after its own first
- * heartbeat. Otherwise a service that crashes at each start would look healthy after each restart.
+ * heartbeat. Otherwise a service that crashes at each start would look healthy after each restart. A new instance that
+ * has failed too always counts, because its own failure takes the place of the earlier one.
  * @param replacedBy receives the other failures, each with the registration that replaced it
  */
 export function* findingNotReplaced(
@@ -53,12 +55,12 @@ export function* findingNotReplaced(
   replacedBy?: Map<RegistryEvent, RegistryEvent>,
 ): Sliced<readonly RegistryEvent[]> {
   if (past.expired.length === 0 || !(yield* needingSearch(past))) return past.expired;
-  const added = yield* findingAdded(past);
   const unsorted = yield* findingTimesOfFailure(past, listed);
   const failures = yield* sorting(
     unsorted,
     (one, other) => other.failedMs - one.failedMs || other.event.revision - one.event.revision,
   );
+  const added = yield* findingAdded(past.startsAndStops, failures);
   const latest = failures[0]?.event;
   const failsAtStart = latest && latest.type !== 'deregistered' && !hasSentHeartbeat(latest.instance);
   const places = new Map<
@@ -75,8 +77,8 @@ export function* findingNotReplaced(
     if (slice.isOver()) yield;
     const { instance } = event;
     const current = listed?.find(instance.registration.id)?.instance;
-    const isRunning = !failsAtStart || current?.leaseId !== instance.leaseId || hasSentHeartbeat(current);
-    if (isRunning) running.add(event);
+    const isUnproven = current?.leaseId === instance.leaseId && !hasSentHeartbeat(current);
+    if (!failsAtStart || !isUnproven || standingOf(current).hasFailed) running.add(event);
   }
   const open = yield* takingSuccessors(failures, running, replacedBy);
   const mayReplace = listed && open.length > 0 && running.size > 0;
@@ -104,7 +106,7 @@ export function* findingNotReplaced(
     if (earlier && tookOverFrom(earlier, event)) {
       place.candidates++;
       replacedBy?.set(event, earlier);
-    } else if (success && isLaterRun(success, event)) replacedBy?.set(event, success);
+    } else if (success && isLaterRun(success, event)) replacedBy?.set(event, success.end);
     else lacking.push(event);
   }
   return lacking;
@@ -124,19 +126,50 @@ function tookOverFrom(start: RegistryEvent, failure: RegistryEvent): boolean {
   return isNewer || isExchange(start, { ...failure, atMs: maintenance?.drainedAtMs ?? failure.atMs });
 }
 
-/** Returns the end of the latest short job that succeeded in each environment and region. */
-function* findingSuccesses({ startsAndStops }: PastEvents): Sliced<ReadonlyMap<string, RegistryEvent>> {
-  const successes = new Map<string, RegistryEvent>();
-  for (const event of startsAndStops) {
+/** The end of a short job that succeeded. */
+interface Success {
+  readonly end: RegistryEvent;
+  /** When the oldest instance registered that ran at this end, which can be the job itself. */
+  sinceMs: number;
+  /** The id and the addresses of the job, without those of another instance that ran at this end or later. */
+  readonly names: Set<string>;
+}
+
+/** Returns the latest success in each environment and region. */
+function* findingSuccesses({ expired, startsAndStops }: PastEvents): Sliced<ReadonlyMap<string, Success>> {
+  const successes = new Map<string, Success>();
+  const others: RegistryEvent[] = [];
+  const idOf = ({ instance }: RegistryEvent) => instance.registration.id;
+  const ended = new Set(expired.filter(({ type }) => type !== 'deregistered').map(idOf));
+  for (const event of startsAndStops.toReversed()) {
     if (slice.isOver()) yield;
-    if (isShortLife(event) && hasSucceeded(event)) successes.set(placeOf(event), event);
+    const { registeredAtMs } = event.instance;
+    const success = successes.get(placeOf(event));
+    if (!success) {
+      if (event.type === 'registered') others.push(event);
+      if (!isShortLife(event) || !hasSucceeded(event)) continue;
+      successes.set(placeOf(event), { end: event, sinceMs: registeredAtMs, names: new Set(namesOf(event.instance)) });
+    } else if (event.type !== 'registered') ended.add(idOf(event));
+    else if (!ended.has(idOf(event)) && idOf(event) !== idOf(success.end)) {
+      success.sinceMs = Math.min(success.sinceMs, registeredAtMs);
+      others.push(event);
+    }
+  }
+  for (const event of successes.size > 0 ? others : []) {
+    if (slice.isOver(longStep)) yield;
+    for (const name of namesOf(event.instance)) successes.get(placeOf(event))?.names.delete(name);
   }
   return successes;
 }
 
-/** A failed instance counts as an earlier run of a job if it was short-lived too, or if it ran alone. */
-function isLaterRun(success: RegistryEvent, failure: RegistryEvent): boolean {
-  return success.instance.registeredAtMs >= endMsOf(failure) && (isShortLife(failure) || failure.serviceSize === 0);
+/**
+ * A failed instance counts as an earlier run of a job if it was short-lived too, or if it ran alone. If an instance from
+ * before the failure still runs, the service may be no job, so the later run must have the same id or address.
+ */
+function isLaterRun({ end, sinceMs, names }: Success, failure: RegistryEvent): boolean {
+  const isSame = namesOf(failure.instance).some((name) => names.has(name));
+  const startMs = isSame ? end.instance.registeredAtMs : sinceMs;
+  return startMs >= endMsOf(failure) && (isShortLife(failure) || failure.serviceSize === 0);
 }
 
 /** Returns the time after which a new instance may have replaced an unhealthy one. */
@@ -192,31 +225,50 @@ export function placeOf({ instance }: RegistryEvent): string {
   return `${environment} ${region}`;
 }
 
+/** The capacity that one instance has added. If the instance stops young, the next instance can take it over. */
+interface Addition {
+  /** The registration that can replace an earlier failure. */
+  readonly origin: RegistryEvent;
+  /** The registration of the latest instance, and the time at which the first one started. */
+  readonly start: RegistryEvent;
+  readonly firstMs: number;
+  /** True if the latest instance has the id or an address of one that had failed. */
+  readonly isRepair: boolean;
+}
+
+/** An addition that a stop has undone. Only a later start shows that the stop was part of a restart. */
+interface Vacancy extends Addition {
+  readonly stop: RegistryEvent;
+}
+
 /**
  * Returns the registrations that added capacity, with the latest first. It omits short jobs, and each registration that
  * pairs with a deregistration shortly before or after it in the same environment and region.
+ * @param failures with the latest first
  */
-function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly RegistryEvent[]> {
-  const unpaired = new Set<RegistryEvent>();
-  const startOf = new Map<string, RegistryEvent>();
-  const firstFailure = expired.reduce((first, { revision }) => Math.min(first, revision), Number.POSITIVE_INFINITY);
-  /** The addresses of short-lived instances from before the failures. One that returns was restarted, and was no job. */
-  const vacated = new Set<string>();
-  /** An instance can also return with its id at other addresses. */
-  const vacatedBy = new Map<string, string>();
-  const addressesOf = ({ instance }: RegistryEvent) => namesOf(instance).slice(1).join(' ') || instance.registration.id;
+function* findingAdded(
+  startsAndStops: readonly RegistryEvent[],
+  failures: readonly TimedFailure[],
+): Sliced<readonly RegistryEvent[]> {
+  const unpaired = new Set<Addition>();
+  const additionOf = new Map<string, Addition>();
+  const vacancies = new Vacancies();
+  /** Repairs that were paired with the stop of another instance. They count again if that instance returns. */
+  const pairedRepairs = new Vacancies();
+  const notePair = (addition: Addition, stop: RegistryEvent): void => {
+    if (!addition.isRepair) return;
+    const names = namesOf(addition.start.instance);
+    if (!namesOf(stop.instance).some((name) => names.includes(name))) pairedRepairs.add({ ...addition, stop });
+  };
   const expiredIds = new Set<string>();
   const restartingIds = new Set<string>();
-  const failedNames = new Set<string>();
-  let firstFailureMs = Number.POSITIVE_INFINITY;
-  for (const event of expired) {
-    if (slice.isOver(longStep)) yield;
-    for (const name of namesOf(event.instance)) failedNames.add(name);
-    firstFailureMs = Math.min(firstFailureMs, earliestFailureMs(event));
-  }
-  const places = new Map<string, Record<'started' | 'stopped' | 'stoppedYoung', RegistryEvent[]>>();
+  const coming = [...failures];
+  /** The revision of the latest failure so far, by id and by address. */
+  const failedNames = new Map<string, number>();
+  const latestFailures = new Map<string, TimedFailure>();
+  const places = new Map<string, { readonly started: Addition[]; readonly stopped: RegistryEvent[] }>();
   for (const event of startsAndStops) {
-    if (slice.isOver()) yield;
+    if (slice.isOver(longStep)) yield;
     const { id } = event.instance.registration;
     if (isLoss(event) || leftToRestart(event)) {
       expiredIds.add(id);
@@ -224,49 +276,116 @@ function* findingAdded({ expired, startsAndStops }: PastEvents): Sliced<readonly
       continue;
     }
     const place = placeOf(event);
-    const { started, stopped, stoppedYoung } = places.get(place) ?? { started: [], stopped: [], stoppedYoung: [] };
-    places.set(place, { started, stopped, stoppedYoung });
+    const { started, stopped } = places.get(place) ?? { started: [], stopped: [] };
+    places.set(place, { started, stopped });
     if (event.type === 'registered') {
+      for (let next = coming.at(-1); next && follows(event, next.event, next.failedMs); next = coming.at(-1)) {
+        for (const name of namesOf(next.event.instance)) failedNames.set(name, next.event.revision);
+        latestFailures.set(placeOf(next.event), next);
+        coming.pop();
+        if (slice.isOver(longStep)) yield;
+      }
+      const isRepair = namesOf(event.instance).some((name) => failedNames.has(name));
+      let addition: Addition = { origin: event, start: event, firstMs: event.atMs, isRepair };
       // An instance that returns after its expiry replaces itself, so it is not paired with a deregistration.
       if (!expiredIds.delete(id)) {
-        if (vacated.delete(vacatedBy.get(id) ?? addressesOf(event))) continue;
-        const stop = stopped.pop();
-        if (stop && isExchange(event, stop)) continue;
-        const isSuccessor = namesOf(event.instance).some((name) => failedNames.has(name));
-        let young = isSuccessor ? undefined : stoppedYoung.pop();
-        while (young && !vacated.has(addressesOf(young))) young = stoppedYoung.pop();
-        if (young && isExchange(event, young) && vacated.delete(addressesOf(young))) continue;
-        started.push(event);
+        const repair = pairedRepairs.takeOwn(event);
+        const isRollback =
+          repair && (failedNames.get(repair.start.instance.registration.id) ?? 0) > repair.start.revision;
+        if (repair && !isRollback && isExchange(event, repair.stop)) {
+          started.push(repair);
+          unpaired.add(repair);
+          continue;
+        }
+        let vacancy = vacancies.takeOwn(event);
+        const stop = vacancy ? undefined : stopped.pop();
+        if (stop && isExchange(event, stop)) {
+          notePair(addition, stop);
+          continue;
+        }
+        if (!isRepair) vacancy ??= vacancies.takeRecent(event);
+        if (vacancy) addition = { ...addition, ...resumed(vacancy, event, latestFailures.get(place)) };
+        started.push(addition);
       }
       // An instance that returns from its restart adds no capacity.
       if (restartingIds.delete(id)) continue;
-      startOf.set(id, event);
-      unpaired.add(event);
+      additionOf.set(id, addition);
+      unpaired.add(addition);
       continue;
     }
     let latest = started.at(-1);
     for (; latest && !unpaired.has(latest); latest = started.at(-1)) started.pop();
-    const own = isShortLife(event) ? startOf.get(id) : undefined;
-    const start = latest && isExchange(latest, event) ? latest : own;
-    if (!start || !unpaired.delete(start)) stopped.push(event);
-    else if (start === own && own.revision < firstFailure) {
-      vacated.add(addressesOf(event));
-      vacatedBy.set(id, addressesOf(event));
-      // It served when the failures began, so a start with another id and address only makes up for this stop.
-      if (event.atMs >= firstFailureMs && !hasSucceeded(event)) stoppedYoung.push(event);
-    }
-    startOf.delete(id);
+    const own = additionOf.get(id);
+    const undone = latest && isExchange(latest.start, event, latest.firstMs) ? latest : isShortLife(event) && own;
+    if (!undone || !unpaired.delete(undone)) stopped.push(event);
+    else if (undone === own) vacancies.add({ ...own, stop: event });
+    else notePair(undone, event);
+    additionOf.delete(id);
   }
-  return [...unpaired].reverse();
+  const origins = Array.from(unpaired, ({ origin }) => origin);
+  return yield* sorting(origins.reverse(), (one, other) => other.revision - one.revision);
+}
+
+/** Capacity that existed before a failure keeps its origin through a restart, so that it cannot replace that failure. */
+function resumed(
+  { origin, firstMs, stop }: Vacancy,
+  start: RegistryEvent,
+  failure: TimedFailure | undefined,
+): Pick<Addition, 'origin' | 'firstMs'> {
+  const isOlder = failure && !follows(origin, failure.event, failure.failedMs);
+  return { origin: isOlder ? origin : start, firstMs: isExchange(start, stop) ? firstMs : start.atMs };
+}
+
+/** Gives each vacancy to at most one new instance of its environment and region. */
+class Vacancies {
+  readonly #byKey = new Map<string, Vacancy[]>();
+  readonly #taken = new Set<Vacancy>();
+
+  add(vacancy: Vacancy): void {
+    for (const key of [placeOf(vacancy.stop), ...this.#ownKeysOf(vacancy.stop)]) {
+      const list = this.#byKey.get(key) ?? [];
+      this.#byKey.set(key, list);
+      list.push(vacancy);
+    }
+  }
+
+  /** Takes the latest vacancy with the id of the new instance, or else with its addresses. */
+  takeOwn(start: RegistryEvent): Vacancy | undefined {
+    if (this.#byKey.size === 0) return undefined;
+    const [byId, byAddresses] = this.#ownKeysOf(start);
+    return this.#take(this.#latest(byId) ?? this.#latest(byAddresses));
+  }
+
+  takeRecent(start: RegistryEvent): Vacancy | undefined {
+    const latest = this.#latest(placeOf(start));
+    return latest && isExchange(start, latest.stop) ? this.#take(latest) : undefined;
+  }
+
+  #ownKeysOf(event: RegistryEvent): readonly [string, string] {
+    const [id, ...addresses] = namesOf(event.instance);
+    return [`${placeOf(event)} ${id}`, `${placeOf(event)} ${addresses.join(' ') || id}`];
+  }
+
+  #latest(key: string): Vacancy | undefined {
+    const list = this.#byKey.get(key) ?? [];
+    while (this.#taken.has(list.at(-1) as Vacancy)) list.pop();
+    return list.at(-1);
+  }
+
+  #take(vacancy: Vacancy | undefined): Vacancy | undefined {
+    if (vacancy) this.#taken.add(vacancy);
+    return vacancy;
+  }
 }
 
 /**
  * Returns whether the started instance replaced the stopped instance. Instances that started together did not replace
  * each other.
+ * @param firstMs the time of the first start, if the started instance was restarted
  */
-function isExchange(start: RegistryEvent, stop: RegistryEvent): boolean {
+function isExchange(start: RegistryEvent, stop: RegistryEvent, firstMs = start.atMs): boolean {
   const apartMs = Math.abs(stop.atMs - start.atMs);
-  return apartMs < exchangeMs && apartMs < start.atMs - stop.instance.registeredAtMs;
+  return apartMs < exchangeMs && apartMs < firstMs - stop.instance.registeredAtMs;
 }
 
 /**

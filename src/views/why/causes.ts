@@ -8,7 +8,7 @@ import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import { clauseOf, labelOf, refusalClauseOf, releaseClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
-import { fellInMassSilence } from './shared-silence.ts';
+import { massSilenceAround } from './shared-silence.ts';
 import { shortlyMs } from './timeline.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
@@ -133,5 +133,5 @@ function endedHeartbeats(event: ClusterEvent, { instance, event: noticed }: Loss
 /** An instance that stayed silent through the grace of a mass silence had enough time to return after the gap. */
 function outlastedGrace(loss: Loss, gap: ClusterEvent, events: readonly ClusterEvent[]): boolean {
   const waitedMs = (loss.event?.atMs ?? 0) - Date.parse(gap.at);
-  return waitedMs > 2 * loss.instance.registration.ttl.unhealthy_after * 1_000 && fellInMassSilence(loss, events);
+  return waitedMs > 2 * loss.instance.registration.ttl.unhealthy_after * 1_000 && !!massSilenceAround(loss, events);
 }

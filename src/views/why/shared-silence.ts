@@ -2,7 +2,7 @@
 
 import type { Sliced } from '../../base/slices.ts';
 import { type ClusterEvent, latestSilenceIn } from '../../model/causes/cluster-events.ts';
-import { groupingSilent } from '../silent-groups.ts';
+import { groupingSilent, isSilentSince } from '../silent-groups.ts';
 import type { Loss } from './losses.ts';
 import { listOf } from './sentences.ts';
 
@@ -32,9 +32,17 @@ export function silenceSentenceOf({ others, host }: SharedSilence): string {
   return `${subject} fell silent at the same time, so the likely cause is ${suspect}.`;
 }
 
-/** Returns whether a mass silence lasted at some time between the last heartbeat of an instance and its loss. */
-export function fellInMassSilence({ kind, instance, event }: Loss, events: readonly ClusterEvent[]): boolean {
-  if (kind !== 'heartbeats' || !event) return false;
-  const silence = latestSilenceIn(events.filter(({ at }) => Date.parse(at) <= event.atMs));
-  return silence !== undefined && (!silence.end || instance.lastHeartbeatMs < Date.parse(silence.end.at));
+/** Returns the beginning of the mass silence that lasted at some time between the last heartbeat of an instance and its loss. */
+export function massSilenceAround(
+  { kind, instance, event }: Loss,
+  events: readonly ClusterEvent[],
+): ClusterEvent | undefined {
+  if (kind !== 'heartbeats' || !event) return undefined;
+  const { begin, end } = latestSilenceIn(events.filter(({ at }) => Date.parse(at) <= event.atMs)) ?? {};
+  return !end || instance.lastHeartbeatMs < Date.parse(end.at) ? begin : undefined;
+}
+
+export function fellInMassSilence(loss: Loss, events: readonly ClusterEvent[]): boolean {
+  const begin = massSilenceAround(loss, events);
+  return begin !== undefined && isSilentSince(loss.instance, begin.at);
 }

@@ -58,4 +58,28 @@ export const verdictMutations: readonly Mutation[] = [
     replacement: 'needed < 0',
     caughtBy: [{ test: 'test/cli/drain/restart.test.ts' }],
   },
+  {
+    problem: null,
+    title: 'A replaced instance counts again when its successor fails before its first heartbeat',
+    file: 'src/views/verdict/replacements.ts',
+    search: ' || standingOf(current).hasFailed',
+    replacement: '',
+    caughtBy: [{ test: 'test/simulation/fleet/crash-loop-in-cut.test.ts' }],
+  },
+  {
+    problem: null,
+    title: 'The restart of a young instance hides the failure of another instance',
+    file: 'src/views/verdict/replacements.ts',
+    search: 'isOlder ? origin : start',
+    replacement: 'start',
+    caughtBy: [{ test: 'test/views/verdict/replacements.test.ts' }],
+  },
+  {
+    problem: null,
+    title: 'A mass silence explains a later, separate silence',
+    file: 'src/views/silent-groups.ts',
+    search: 'lastHeartbeatMs <= Date.parse(recordedAt)',
+    replacement: 'true',
+    caughtBy: [{ test: 'test/simulation/fleet/crash-loop-in-cut.test.ts' }],
+  },
 ];

@@ -126,6 +126,20 @@ test('a mass silence is the only cause that status names, until it ends', () => 
   expect(causes()).toEqual([expect.stringContaining('5 instances of 5 services')]);
 });
 
+test('a mass silence does not include an instance that outlived its beginning, and died later', async () => {
+  const cutOff = ['cart', 'db', 'mail', 'search', 'web'];
+  for (const name of [...cutOff, 'shop']) world.start(name, { host: `host-${name}` });
+  world.wait(30, ...cutOff);
+  world.apply({ type: 'note-cluster', silence: { lasts: true, hosts: 6, silentHosts: 5, graceMs: 0 } }, '');
+  for (const name of cutOff) world.lapse(name);
+  world.wait(120);
+  world.wait(30, 'shop');
+  world.lapse('shop');
+  expect(readsOf(world).overview.silences).toMatchObject([{ services: cutOff }]);
+  expect((await world.why('mail')).summary).toContain('had recorded a mass silence');
+  expect((await world.why('shop')).summary).not.toContain('had recorded a mass silence');
+});
+
 test('candidates without a leader need attention after the normal time of a handover', () => {
   const ttl = { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 };
   const role = { candidate: true, confirms_handover: true, ttl } as const;

@@ -16,3 +16,15 @@ test.each([
   }
   expect(inOneGo(findingVerdict(world.records, 'job')).state).toBe(state);
 });
+
+test('a later success ends the failure of a job whose runs overlap', () => {
+  const world = new World();
+  world.start('job/run-0');
+  for (const [run, code] of [0, 1, 0, 0].entries()) {
+    world.start(`job/run-${run + 1}`);
+    world.wait(5);
+    world.stop(`job/run-${run}`, `exit code ${code}`);
+    world.wait(1);
+  }
+  expect(inOneGo(findingVerdict(world.records, 'job'))).toMatchObject({ state: 'up', failed: 0 });
+});
