@@ -1,6 +1,7 @@
 /** The other half of promise 3: the guard lets a good release finish, and lets it repair a failed service. */
 
 import { reconnectMs, tracesAt } from '../bounds.ts';
+import type { DayEvent } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import type { Rollout } from '../operators.ts';
 import { isBad, type SpellKind, silences } from '../truth.ts';
@@ -10,6 +11,12 @@ const hindrances: readonly SpellKind[] = [...silences, 'engine', 'power', 'moved
 
 /** A rollout must finish in spite of these events. */
 const harmless: readonly string[] = ['fail-probe', 'lose-events', 'break-events'];
+
+/** A `deploy` goes from host to host, so it can overwrite the release of a rollout that began after it. */
+function lastStepMs({ atMs, verb, words, options }: DayEvent): number {
+  const pauses = verb === 'deploy' ? (words.at(-1) ?? '').split(',').length - 1 : 0;
+  return atMs + pauses * Number(options.every ?? 0) * 1_000;
+}
 
 /** Judges a rollout when its commands have ended, or when the time that the operator allows for it is over. */
 export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlone, ended }: Rollout): Promise<void> {
@@ -22,7 +29,7 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
   const check = places.some(({ answers }) => answers) ? '3-good-release-stalls' : '3-repair-needs-force';
   const haveSucceeded = await Promise.race([ended, fleet.sleep(habits.waitMs).then(() => false)]);
   const isDisturbed =
-    day.events.some(({ atMs, verb }) => atMs > startMs && atMs < truth.nowMs && !harmless.includes(verb)) ||
+    day.events.some((each) => lastStepMs(each) > startMs && each.atMs < truth.nowMs && !harmless.includes(each.verb)) ||
     truth.outages.some(({ untilMs }) => untilMs + reconnectMs > startMs) ||
     places.some((place) => tracesAt(truth, place, startMs).some((kind) => hindrances.includes(kind)));
   if (isDisturbed) return;
