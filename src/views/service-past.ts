@@ -11,8 +11,9 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { servingChangeOf, weighingFailedStarts } from './verdict/change.ts';
 import { endMsOf, hasSucceeded, isLoss, isShortLife, leftToRestart, shortLifeMs } from './verdict/endings.ts';
+import { placeOf } from './verdict/exchanges.ts';
 import { findingLives } from './verdict/lives.ts';
-import { earliestFailureMs, findingNotReplaced, placeOf } from './verdict/replacements.ts';
+import { earliestFailureMs, findingNotReplaced } from './verdict/replacements.ts';
 import { isTerminating, startingMs } from './verdict/rollouts.ts';
 
 export { unhealthySince } from './verdict/endings.ts';

@@ -5,7 +5,7 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import type { RecentFailures } from '../service-past.ts';
 import { Change, servingChangeOf } from './change.ts';
-import { namesOf } from './replacements.ts';
+import { namesOf } from './exchanges.ts';
 import { startingMs } from './rollouts.ts';
 import type { Tally } from './tally.ts';
 import { findingUnreadyVersions } from './version-changes.ts';

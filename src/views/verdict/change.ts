@@ -3,7 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { isServing, isTakenAsUp } from '../../model/traffic.ts';
-import { exchangeMs, placeOf } from './replacements.ts';
+import { exchangeMs, placeOf } from './exchanges.ts';
 
 type Covers = (instance: Instance) => boolean;
 

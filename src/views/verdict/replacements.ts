@@ -6,6 +6,7 @@ import { siteOf } from '../../model/drains/addresses.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import { findingAdded } from './additions.ts';
 import {
   endMsOf,
   hasSentHeartbeat,
@@ -16,16 +17,8 @@ import {
   ranUntilMs,
   wasRetired,
 } from './endings.ts';
+import { follows, isExchange, namesOf, placeOf, type TimedFailure } from './exchanges.ts';
 import { findingRestartsInPlace } from './restarts-in-place.ts';
-
-/** A registration and a deregistration within this time count as one step of a rolling deployment. */
-export const exchangeMs = 300_000;
-
-/**
- * At most this many addresses of an instance are compared to recognise it after a restart. Most instances have one to
- * three.
- */
-const mostAddresses = 8;
 
 /** Events of those instances of a service that have been ready. */
 interface PastEvents {
@@ -33,11 +26,6 @@ interface PastEvents {
   readonly expired: readonly RegistryEvent[];
   /** Registrations, deregistrations and expiries, oldest first. A registration has the time at which it became ready. */
   readonly startsAndStops: readonly RegistryEvent[];
-}
-
-interface TimedFailure {
-  readonly event: RegistryEvent;
-  readonly failedMs: number;
 }
 
 /**
@@ -52,7 +40,7 @@ interface TimedFailure {
 export function* findingNotReplaced(
   past: PastEvents,
   listed: ListedService | undefined,
-  replacedBy?: Map<RegistryEvent, RegistryEvent>,
+  replacedBy: Map<RegistryEvent, RegistryEvent> = new Map(),
 ): Sliced<readonly RegistryEvent[]> {
   if (past.expired.length === 0 || !(yield* needingSearch(past))) return past.expired;
   const unsorted = yield* findingTimesOfFailure(past, listed);
@@ -94,7 +82,7 @@ export function* findingNotReplaced(
     while (follows(place.replacing[place.candidates], event, failedMs))
       place.free.push(place.replacing[place.candidates++] as RegistryEvent);
     const earliest = place.free.pop();
-    if (earliest) replacedBy?.set(event, earliest);
+    if (earliest) replacedBy.set(event, earliest);
     else notReplaced.push(event);
   }
   const successes = yield* findingSuccesses(past);
@@ -105,17 +93,61 @@ export function* findingNotReplaced(
     const [earlier, success] = [place.replacing[place.candidates], successes.get(placeOf(event))];
     if (earlier && tookOverFrom(earlier, event)) {
       place.candidates++;
-      replacedBy?.set(event, earlier);
-    } else if (success && isLaterRun(success, event)) replacedBy?.set(event, success.end);
+      replacedBy.set(event, earlier);
+    } else if (success && isLaterRun(success, event)) replacedBy.set(event, success.end);
     else lacking.push(event);
   }
-  return lacking;
+  return yield* blamingAbsent(lacking, past, replacedBy);
 }
 
-/** Writes that have waited together, as during an election, get the same time. Their revisions then give the order. */
-function follows(start: RegistryEvent | undefined, failure: RegistryEvent, failedMs: number): boolean {
-  if (!start) return false;
-  return start.atMs === failedMs ? start.revision > failure.revision : start.atMs > failedMs;
+/**
+ * An added instance can replace any earlier failure. This function moves such a replacement from an instance that has
+ * never returned to one that runs again, so that the reports name the absent one. The number of failures stays the same.
+ */
+function* blamingAbsent(
+  lacking: readonly RegistryEvent[],
+  { startsAndStops }: PastEvents,
+  replacedBy: Map<RegistryEvent, RegistryEvent>,
+): Sliced<readonly RegistryEvent[]> {
+  if (lacking.length === 0 || replacedBy.size === 0) return lacking;
+  const latest = new Map<string, RegistryEvent>();
+  for (const event of startsAndStops) {
+    if (slice.isOver(longStep)) yield;
+    for (const key of keysOf(event)) latest.set(key, event);
+  }
+  const newsOf = (failure: RegistryEvent): RegistryEvent[] =>
+    keysOf(failure)
+      .flatMap((key) => latest.get(key) ?? [])
+      .filter(({ revision }) => revision > failure.revision);
+  /** The replaced failures of each place whose instances have not returned, with the latest last. */
+  const absent = new Map<string, (readonly [failure: RegistryEvent, start: RegistryEvent])[]>();
+  for (const [failure, start] of [...replacedBy].reverse()) {
+    if (slice.isOver(longStep)) yield;
+    const isOwnStart = keysOf(start).some((key) => keysOf(failure).includes(key));
+    if (start.type !== 'registered' || isOwnStart || wasRetired(failure) || leftToRestart(failure)) continue;
+    if (newsOf(failure).length > 0) continue;
+    const ofPlace = absent.get(placeOf(failure)) ?? [];
+    absent.set(placeOf(failure), ofPlace);
+    ofPlace.push([failure, start]);
+  }
+  const blamed: RegistryEvent[] = [];
+  for (const event of lacking) {
+    if (slice.isOver(longStep)) yield;
+    const ofPlace = absent.get(placeOf(event)) ?? [];
+    const [other, start] = ofPlace.at(-1) ?? [];
+    const isBack = newsOf(event).some(({ type }) => type === 'registered');
+    if (isBack && other && start && start.revision > event.revision && !leftToRestart(event)) {
+      ofPlace.pop();
+      replacedBy.delete(other);
+      replacedBy.set(event, start);
+      blamed.push(other);
+    } else blamed.push(event);
+  }
+  return blamed;
+}
+
+function keysOf(event: RegistryEvent): string[] {
+  return namesOf(event.instance).map((name) => `${placeOf(event)} ${name}`);
 }
 
 /** In a blue-green deployment, the successor serves first. The old instance is then drained, and may stop in any way. */
@@ -195,10 +227,9 @@ function* needingSearch({ expired, startsAndStops }: PastEvents): Sliced<boolean
 function* takingSuccessors(
   failures: readonly TimedFailure[],
   starts: Set<RegistryEvent>,
-  replacedBy: Map<RegistryEvent, RegistryEvent> | undefined,
+  replacedBy: Map<RegistryEvent, RegistryEvent>,
 ): Sliced<readonly TimedFailure[]> {
   if (starts.size === 0) return failures;
-  const keysOf = (event: RegistryEvent) => namesOf(event.instance).map((name) => `${placeOf(event)} ${name}`);
   const later = new Map<string, RegistryEvent>();
   const waiting = [...starts].reverse();
   const open: TimedFailure[] = [];
@@ -211,181 +242,10 @@ function* takingSuccessors(
     }
     const successors = keysOf(failure.event).flatMap((key) => later.get(key) ?? []);
     const successor = successors.find((start) => starts.delete(start));
-    if (successor) replacedBy?.set(failure.event, successor);
+    if (successor) replacedBy.set(failure.event, successor);
     else open.push(failure);
   }
   return open;
-}
-
-/**
- * Returns a key for the environment and region of an instance. Only instances with the same key can replace each other.
- */
-export function placeOf({ instance }: RegistryEvent): string {
-  const { environment = '', region = '' } = instance.registration.metadata;
-  return `${environment} ${region}`;
-}
-
-/** The capacity that one instance has added. If the instance stops young, the next instance can take it over. */
-interface Addition {
-  /** The registration that can replace an earlier failure. */
-  readonly origin: RegistryEvent;
-  /** The registration of the latest instance, and the time at which the first one started. */
-  readonly start: RegistryEvent;
-  readonly firstMs: number;
-  /** True if the latest instance has the id or an address of one that had failed. */
-  readonly isRepair: boolean;
-}
-
-/** An addition that a stop has undone. Only a later start shows that the stop was part of a restart. */
-interface Vacancy extends Addition {
-  readonly stop: RegistryEvent;
-}
-
-/**
- * Returns the registrations that added capacity, with the latest first. It omits short jobs, and each registration that
- * pairs with a deregistration shortly before or after it in the same environment and region.
- * @param failures with the latest first
- */
-function* findingAdded(
-  startsAndStops: readonly RegistryEvent[],
-  failures: readonly TimedFailure[],
-): Sliced<readonly RegistryEvent[]> {
-  const unpaired = new Set<Addition>();
-  const additionOf = new Map<string, Addition>();
-  const vacancies = new Vacancies();
-  /** Repairs that were paired with the stop of another instance. They count again if that instance returns. */
-  const pairedRepairs = new Vacancies();
-  const notePair = (addition: Addition, stop: RegistryEvent): void => {
-    if (!addition.isRepair) return;
-    const names = namesOf(addition.start.instance);
-    if (!namesOf(stop.instance).some((name) => names.includes(name))) pairedRepairs.add({ ...addition, stop });
-  };
-  const expiredIds = new Set<string>();
-  const restartingIds = new Set<string>();
-  const coming = [...failures];
-  /** The revision of the latest failure so far, by id and by address. */
-  const failedNames = new Map<string, number>();
-  const latestFailures = new Map<string, TimedFailure>();
-  const places = new Map<string, { readonly started: Addition[]; readonly stopped: RegistryEvent[] }>();
-  for (const event of startsAndStops) {
-    if (slice.isOver(longStep)) yield;
-    const { id } = event.instance.registration;
-    if (isLoss(event) || leftToRestart(event)) {
-      expiredIds.add(id);
-      if (!isLoss(event)) restartingIds.add(id);
-      continue;
-    }
-    const place = placeOf(event);
-    const { started, stopped } = places.get(place) ?? { started: [], stopped: [] };
-    places.set(place, { started, stopped });
-    if (event.type === 'registered') {
-      for (let next = coming.at(-1); next && follows(event, next.event, next.failedMs); next = coming.at(-1)) {
-        for (const name of namesOf(next.event.instance)) failedNames.set(name, next.event.revision);
-        latestFailures.set(placeOf(next.event), next);
-        coming.pop();
-        if (slice.isOver(longStep)) yield;
-      }
-      const isRepair = namesOf(event.instance).some((name) => failedNames.has(name));
-      let addition: Addition = { origin: event, start: event, firstMs: event.atMs, isRepair };
-      // An instance that returns after its expiry replaces itself, so it is not paired with a deregistration.
-      if (!expiredIds.delete(id)) {
-        const repair = pairedRepairs.takeOwn(event);
-        const isRollback =
-          repair && (failedNames.get(repair.start.instance.registration.id) ?? 0) > repair.start.revision;
-        if (repair && !isRollback && isExchange(event, repair.stop)) {
-          started.push(repair);
-          unpaired.add(repair);
-          continue;
-        }
-        let vacancy = vacancies.takeOwn(event);
-        const stop = vacancy ? undefined : stopped.pop();
-        if (stop && isExchange(event, stop)) {
-          notePair(addition, stop);
-          continue;
-        }
-        if (!isRepair) vacancy ??= vacancies.takeRecent(event);
-        if (vacancy) addition = { ...addition, ...resumed(vacancy, event, latestFailures.get(place)) };
-        started.push(addition);
-      }
-      // An instance that returns from its restart adds no capacity.
-      if (restartingIds.delete(id)) continue;
-      additionOf.set(id, addition);
-      unpaired.add(addition);
-      continue;
-    }
-    let latest = started.at(-1);
-    for (; latest && !unpaired.has(latest); latest = started.at(-1)) started.pop();
-    const own = additionOf.get(id);
-    const undone = latest && isExchange(latest.start, event, latest.firstMs) ? latest : isShortLife(event) && own;
-    if (!undone || !unpaired.delete(undone)) stopped.push(event);
-    else if (undone === own) vacancies.add({ ...own, stop: event });
-    else notePair(undone, event);
-    additionOf.delete(id);
-  }
-  const origins = Array.from(unpaired, ({ origin }) => origin);
-  return yield* sorting(origins.reverse(), (one, other) => other.revision - one.revision);
-}
-
-/** Capacity that existed before a failure keeps its origin through a restart, so that it cannot replace that failure. */
-function resumed(
-  { origin, firstMs, stop }: Vacancy,
-  start: RegistryEvent,
-  failure: TimedFailure | undefined,
-): Pick<Addition, 'origin' | 'firstMs'> {
-  const isOlder = failure && !follows(origin, failure.event, failure.failedMs);
-  return { origin: isOlder ? origin : start, firstMs: isExchange(start, stop) ? firstMs : start.atMs };
-}
-
-/** Gives each vacancy to at most one new instance of its environment and region. */
-class Vacancies {
-  readonly #byKey = new Map<string, Vacancy[]>();
-  readonly #taken = new Set<Vacancy>();
-
-  add(vacancy: Vacancy): void {
-    for (const key of [placeOf(vacancy.stop), ...this.#ownKeysOf(vacancy.stop)]) {
-      const list = this.#byKey.get(key) ?? [];
-      this.#byKey.set(key, list);
-      list.push(vacancy);
-    }
-  }
-
-  /** Takes the latest vacancy with the id of the new instance, or else with its addresses. */
-  takeOwn(start: RegistryEvent): Vacancy | undefined {
-    if (this.#byKey.size === 0) return undefined;
-    const [byId, byAddresses] = this.#ownKeysOf(start);
-    return this.#take(this.#latest(byId) ?? this.#latest(byAddresses));
-  }
-
-  takeRecent(start: RegistryEvent): Vacancy | undefined {
-    const latest = this.#latest(placeOf(start));
-    return latest && isExchange(start, latest.stop) ? this.#take(latest) : undefined;
-  }
-
-  #ownKeysOf(event: RegistryEvent): readonly [string, string] {
-    const [id, ...addresses] = namesOf(event.instance);
-    return [`${placeOf(event)} ${id}`, `${placeOf(event)} ${addresses.join(' ') || id}`];
-  }
-
-  #latest(key: string): Vacancy | undefined {
-    const list = this.#byKey.get(key) ?? [];
-    while (this.#taken.has(list.at(-1) as Vacancy)) list.pop();
-    return list.at(-1);
-  }
-
-  #take(vacancy: Vacancy | undefined): Vacancy | undefined {
-    if (vacancy) this.#taken.add(vacancy);
-    return vacancy;
-  }
-}
-
-/**
- * Returns whether the started instance replaced the stopped instance. Instances that started together did not replace
- * each other.
- * @param firstMs the time of the first start, if the started instance was restarted
- */
-function isExchange(start: RegistryEvent, stop: RegistryEvent, firstMs = start.atMs): boolean {
-  const apartMs = Math.abs(stop.atMs - start.atMs);
-  return apartMs < exchangeMs && apartMs < firstMs - stop.instance.registeredAtMs;
 }
 
 /**
@@ -461,13 +321,4 @@ function* findingLateCrashes(startsAndStops: readonly RegistryEvent[]): Sliced<R
 
 function* instancesOf(...lists: readonly Iterable<{ readonly instance: Instance }>[]): Iterable<Instance> {
   for (const list of lists) for (const { instance } of list) yield instance;
-}
-
-/**
- * Returns the id and the network addresses by which a restarted process is recognised. Commands are omitted, because
- * all instances of a service can have the same command.
- */
-export function namesOf({ registration: { id, interfaces } }: Instance): readonly string[] {
-  const addresses = Object.values(interfaces).slice(0, mostAddresses);
-  return [id, ...addresses.filter((each) => each.includes(':'))];
 }

@@ -3,7 +3,7 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import { expiredMs } from '../service-past.ts';
-import { namesOf } from '../verdict/replacements.ts';
+import { namesOf } from '../verdict/exchanges.ts';
 import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
 import { findingStalled } from './stalled.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';

@@ -69,7 +69,7 @@ export const verdictMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The restart of a young instance hides the failure of another instance',
-    file: 'src/views/verdict/replacements.ts',
+    file: 'src/views/verdict/additions.ts',
     search: 'isOlder ? origin : start',
     replacement: 'start',
     caughtBy: [{ test: 'test/views/verdict/replacements.test.ts' }],

@@ -157,6 +157,19 @@ test('a restart beside a repair leaves the blame with the worker that is still d
   }
 });
 
+test.each(['id', 'address'] as const)(
+  'a repair that crashes again during a restart is not blamed once it is back (a process keeps: %s)',
+  async (keeps) => {
+    const steps = ['crash a', 'start a', 'crash a', 'crash b', 'start a'] as const;
+    for (const order of ordersOf(['stop steady', 'start steady'], steps)) {
+      const workers = new Workers(keeps);
+      workers.take(...order);
+      await workers.expectTruth(order.join(', '));
+      expect(inOneGo(findingVerdict(workers.world.records, 'mail')).failure?.instance, order.join(', ')).toMatch(/^b/);
+    }
+  },
+);
+
 // A release that reuses a failed id looks like a worker that crashes again, so its failure stays.
 test.each(['nothing', 'address'] as const)(
   'each rollback of a blue-green release ends its failure (a process keeps: %s)',
