@@ -31,7 +31,8 @@ export function isSilentAfter({ type, record }: Pick<ChangeEvent, 'type' | 'reco
   return (record.checks ?? []).filter(hasFailed).every(showsSilence);
 }
 
-function showsSilence({ type, output }: CheckRecord): boolean {
+/** Returns whether a failed check shows only that its host and the registry did not reach each other. */
+export function showsSilence({ type, output }: Pick<CheckRecord, 'type' | 'output'>): boolean {
   return isProbed({ type }) ? unreached.test(output) : type === 'ttl' && output === heartbeatsMissing.output;
 }
 

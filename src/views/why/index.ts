@@ -30,10 +30,11 @@ import { type Inquiry, type Investigation, investigate } from './investigation.t
 import { findLeaders } from './leaders.ts';
 import { isCrash, type Loss } from './losses.ts';
 import { explainingNoOutage } from './no-outage.ts';
-import { findNodeCause, summaryOfNodes } from './node-cause.ts';
+import { findNodeCause, nodeClauseOf, summaryOfNodes } from './node-cause.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { describingPresent, isStateOf } from './present.ts';
 import { timeOf } from './sentences.ts';
+import { sharesMassSilence } from './shared-silence.ts';
 import { summaryOf } from './summary.ts';
 import { findSurroundings } from './surroundings.ts';
 
@@ -189,10 +190,13 @@ async function explainOutage(
       : recorded;
   // Evidence about the instance and its host comes first. A dependency that failed at the same time shared their fate.
   const failedFirst =
-    refusal || node || silence?.host
+    refusal || nodeClauseOf(outage.loss) || silence?.host
       ? []
       : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
-  const chain = silence?.others.includes(failedFirst.at(-1)?.service ?? '') ? [] : failedFirst;
+  const root = failedFirst.at(-1);
+  const sharesFate =
+    root && (silence?.others.includes(root.service) || sharesMassSilence(outage.loss, root.outage.loss, clusterEvents));
+  const chain = sharesFate ? [] : failedFirst;
   const { begin, end } = outage;
   const words = lasts ? wordsFor(outage, verdict, inquiry) : undefined;
   const shared = { node, region: node ? undefined : region, silence: chain.length > 0 ? undefined : silence };

@@ -2,8 +2,9 @@
 
 import type { Sliced } from '../../base/slices.ts';
 import { type ClusterEvent, latestSilenceIn } from '../../model/causes/cluster-events.ts';
+import { showsSilence } from '../../model/own-cut.ts';
 import { groupingSilent, isSilentSince } from '../silent-groups.ts';
-import type { Loss } from './losses.ts';
+import { failingCheckOf, type Loss } from './losses.ts';
 import { listOf } from './sentences.ts';
 
 export interface SharedSilence {
@@ -45,4 +46,10 @@ export function massSilenceAround(
 export function fellInMassSilence(loss: Loss, events: readonly ClusterEvent[]): boolean {
   const begin = massSilenceAround(loss, events);
   return begin !== undefined && isSilentSince(loss.instance, begin.at);
+}
+
+/** Returns whether the registry only lost contact with an instance, in the mass silence that also took its dependency. */
+export function sharesMassSilence(loss: Loss, ofDependency: Loss, events: readonly ClusterEvent[]): boolean {
+  const check = loss.kind === 'check' ? failingCheckOf(loss.instance) : undefined;
+  return fellInMassSilence(ofDependency, events) && (check ? showsSilence(check) : fellInMassSilence(loss, events));
 }

@@ -9,9 +9,10 @@ const { services, events } = parseDay(day);
 
 /** Each entry has the truth about `db` in its first line, and the reports below it. */
 let entries: readonly string[];
+let text: string;
 
 beforeAll(async () => {
-  const { text } = await live(day, [], false);
+  ({ text } = await live(day, [], false));
   entries = text.split(/^\d+s +/m).filter((entry) => entry.startsWith('db: '));
 }, 60_000);
 
@@ -32,4 +33,9 @@ test('why names the mass silence only for the heartbeats that the cut has stoppe
     expect(entry.includes('had recorded a mass silence'), entry).toBe(isOfCut);
   }
   expect(truths).toEqual(new Set([true, false]));
+});
+
+test('why does not blame the dependency for the probes that the same cut has stopped', () => {
+  const lines = text.matchAll(/\[(\w+)\] web .*?because the http check [^"]*"No connection/g);
+  expect(new Set(Array.from(lines, ([, cause]) => cause))).toEqual(new Set(['check']));
 });

@@ -10,7 +10,7 @@ const world = 'fleet';
 const limitMs = 120_000;
 
 /** Each of these seeds has found a fault of the reports. Seeds 122 and 324 have containers. */
-const seeds = [10, 27, 28, 29, 31, 33, 54, 122, 124, 126, 324];
+const seeds = [10, 27, 28, 29, 31, 33, 54, 122, 124, 126, 324, 22_032];
 
 test.each(seeds)(
   'a fleet keeps its promises under seed %i',
