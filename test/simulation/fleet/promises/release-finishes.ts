@@ -12,9 +12,9 @@ const hindrances: readonly SpellKind[] = [...silences, 'engine', 'power', 'moved
 /** A rollout must finish in spite of these events. */
 const harmless: readonly string[] = ['fail-probe', 'lose-events', 'break-events'];
 
-/** A `deploy` goes from host to host, so it can overwrite the release of a rollout that began after it. */
-function lastStepMs({ atMs, verb, words, options }: DayEvent): number {
-  const pauses = verb === 'deploy' ? (words.at(-1) ?? '').split(',').length - 1 : 0;
+/** A `deploy` goes from host to host, so it can overwrite the release of a later rollout of the same service. */
+function lastStepMs({ atMs, verb, words, options }: DayEvent, label: string): number {
+  const pauses = verb === 'deploy' && words[0] === label ? (words.at(-1) ?? '').split(',').length - 1 : 0;
   return atMs + pauses * Number(options.every ?? 0) * 1_000;
 }
 
@@ -29,7 +29,9 @@ export async function judgeRollout(fleet: Fleet, { units, program, habits, isAlo
   const check = places.some(({ answers }) => answers) ? '3-good-release-stalls' : '3-repair-needs-force';
   const haveSucceeded = await Promise.race([ended, fleet.sleep(habits.waitMs).then(() => false)]);
   const isDisturbed =
-    day.events.some((each) => lastStepMs(each) > startMs && each.atMs < truth.nowMs && !harmless.includes(each.verb)) ||
+    day.events.some(
+      (each) => lastStepMs(each, service.label) > startMs && each.atMs < truth.nowMs && !harmless.includes(each.verb),
+    ) ||
     truth.outages.some(({ untilMs }) => untilMs + reconnectMs > startMs) ||
     places.some((place) => tracesAt(truth, place, startMs).some((kind) => hindrances.includes(kind)));
   if (isDisturbed) return;
