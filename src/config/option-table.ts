@@ -73,7 +73,7 @@ export const optionTable = [
     fallback: '300',
     placeholder: 'SECONDS',
     description:
-      "a standby takes the place of a voter that has not responded for this long; the leader's value applies",
+      "a standby takes the place of a voter that is silent or stores nothing for this long; the leader's value applies",
   },
   {
     name: 'rejoin',

@@ -27,7 +27,7 @@
  *   requests again within a bounded time, as soon as any majority of its members can reach each other.
  *
  * Some scenarios of the simulator check further properties of one feature: health checks, locks, sources (instances
- * copied from another system), regions, host agents, or drains (taking an instance out of traffic). Each of these
+ * copied from another system), regions, host agents, readiness, or drains (taking an instance out of traffic). Each of these
  * scenarios has a file, such as `test/simulation/locks-run.ts`, whose opening comment lists the properties.
  */
 import type { RegistryInput, RegistryOutput } from '../linearizability/models/registry-operations.ts';
@@ -53,6 +53,7 @@ import { MembershipRun } from './membership-run.ts';
 import { OldCopyRun } from './old-copy-run.ts';
 import { OverloadRun } from './overload-run.ts';
 import { SimulatedRandom } from './random.ts';
+import { ReadinessRun } from './readiness-run.ts';
 import { RegionsRun } from './regions-run.ts';
 import { RestoringRun } from './restoring-run.ts';
 import { type FaultKind, hasSteadyLeaders, type Overrides, type Scenario, scenarioOf } from './scenario.ts';
@@ -89,6 +90,7 @@ const operatorRuns = {
   'old-copy': OldCopyRun,
   'hanging-disk': HangingDiskRun,
   'slow-disk': SlowDiskRun,
+  readiness: ReadinessRun,
   'slow-link': SlowLinkRun,
   healing: HealingRun,
   overload: OverloadRun,

@@ -139,6 +139,7 @@ export const worldKinds = [
   'fleet',
   'drains',
   'slow-disk',
+  'readiness',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
@@ -147,7 +148,7 @@ export type WorldKind = (typeof worldKinds)[number];
 const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
   levels: ['tokens', 'checks', 'regions'],
   'old-copy': ['agents'],
-  'hanging-disk': ['locks'],
+  'hanging-disk': ['locks', 'readiness'],
   'slow-link': ['sources'],
   healing: ['drains'],
   founding: ['slow-disk'],

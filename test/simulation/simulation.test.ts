@@ -76,6 +76,14 @@ describe('a simulated cluster keeps its promises while everything fails', () => 
     expect(counts.newClusters).toBeGreaterThan(0);
   });
 
+  test.each([1, 2, 3, 4, 5, 6])(
+    'while an operator trusts the readiness of the voters, under seed %i',
+    async (seed) => {
+      expect((await simulate(seed, { world: 'readiness' })).violation).toBeNull();
+    },
+    limitMs,
+  );
+
   test.each(freshSeeds)('under the fresh seed %i', expectToHold, limitMs);
 });
 

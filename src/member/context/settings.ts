@@ -45,7 +45,7 @@ export interface MemberSettings {
    * it.
    */
   readonly rejoins?: boolean | undefined;
-  /** While this member leads, a standby replaces a voter that has not responded for this long; never if absent. */
+  /** While this member leads, a standby replaces a voter that is silent or stores nothing for this long; never if absent. */
   readonly replaceAfterMs?: number | undefined;
   /** The member that leaves the cluster when this member becomes a voter. */
   readonly replaces?: string | undefined;

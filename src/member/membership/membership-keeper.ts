@@ -12,6 +12,7 @@ import type { MemberContext, Reports } from '../context/member-context.ts';
 import type { FoundingDriver } from './founding-driver.ts';
 import { directoriesOf } from './known-members.ts';
 import type { LevelKeeper } from './level-keeper.ts';
+import { keyOf, PeerAbsences } from './peer-absences.ts';
 
 /** A learner that lacks fewer entries than this can become a voter without delaying writes. */
 const maxMissingEntries = 1_000;
@@ -20,8 +21,6 @@ const maxMissingEntries = 1_000;
  * A data directory that responded within this time is not lost, so the rejoining process is a duplicate of its name.
  */
 const lostAfterMs = 3_000;
-
-const tickMs = 1_000;
 
 interface MembershipParts {
   readonly reports: Reports;
@@ -41,12 +40,7 @@ export class MembershipKeeper {
   readonly #refusals = new RepeatedReasons();
   /** Commit indexes at the last two ticks, which are a second apart. */
   #committed = { earlier: 0, last: 0 };
-
-  /**
-   * How long each peer has been silent. It counts only ticks of the current term, so that a pause of this member or a
-   * time without a leader does not count against the peers.
-   */
-  #silentMs = new Map<string, number>();
+  readonly #absences = new PeerAbsences();
 
   /**
    * The index of the first entry after an operator asked to remove a voter, by voter. A record expires within 3
@@ -117,7 +111,7 @@ export class MembershipKeeper {
    */
   #rejoin({ id, incarnation, address }: JoinedMember, status: RaftStatus): void {
     const { membership } = status;
-    if (!this.#isSilent(id, lostAfterMs, status) || !this.#isSafeWithout(id, status)) return;
+    if (!this.#absences.isSilent(id, lostAfterMs, status) || !this.#isSafeWithout(id, status)) return;
     if (membership.voters.includes(id)) {
       const joined = this.#joinedWith(membership, id, { role: 'returning' });
       const next = { voters: without(membership.voters, id), learners: [...membership.learners, id], joined };
@@ -155,11 +149,6 @@ export class MembershipKeeper {
     return [...others, { ...before, ...change }].sort((one, other) => (one.id < other.id ? -1 : 1));
   }
 
-  #isSilent(id: NodeId, forMs: number, status: RaftStatus): boolean {
-    const responds = status.progress.some((peer) => peer.id === id && peer.recentlyActive);
-    return !responds && (this.#silentMs.get(keyOf(id, status)) ?? -1) >= forMs;
-  }
-
   /**
    * Promotes learners that have almost the whole log, and lets standbys replace lost voters. It is called once a
    * second.
@@ -169,8 +158,7 @@ export class MembershipKeeper {
     const { membership, progress, commitIndex } = status;
     this.#committed = { earlier: this.#committed.last, last: commitIndex };
     for (const [key, probe] of this.#probes) if (++probe.ticks >= 3) this.#probes.delete(key);
-    const silent = progress.flatMap(({ id, recentlyActive }) => (recentlyActive ? [] : keyOf(id, status)));
-    this.#silentMs = new Map(silent.map((key) => [key, (this.#silentMs.get(key) ?? -tickMs) + tickMs]));
+    this.#absences.tick(status);
     if (status.role !== 'leader' || membership.learners.length === 0 || isJoint(membership)) return;
     // A small lag is not enough: in a quiet cluster, a learner with a hanging disk lags by few entries for a long time.
     const working = this.#working(membership.learners, status);
@@ -212,12 +200,14 @@ export class MembershipKeeper {
     this.#change(membership, { learners, voters, joined }, `${ready.join(' and ')} ${verb} from now on`);
   }
 
-  /** Swaps the roles of a standby and a silent voter in one change, so that the number of voters stays the same. */
+  /** Swaps the roles of a standby and a lost voter in one change, so that the number of voters stays the same. */
   #replaceLostVoter(standby: NodeId, status: RaftStatus): void {
     const { membership } = status;
     const { replaceAfterMs = Number.POSITIVE_INFINITY } = this.#context.settings;
     const returning = membership.learners.filter((id) => learnerRoleOf(membership, id) === 'returning');
-    const lost = [...returning, ...membership.voters].find((id) => this.#isSilent(id, replaceAfterMs, status));
+    const isLost = (id: NodeId): boolean =>
+      this.#absences.isSilent(id, replaceAfterMs, status) || this.#absences.storesNothing(id, replaceAfterMs, status);
+    const lost = [...returning, ...membership.voters].find(isLost);
     if (lost === undefined) return;
     const voters = [...without(membership.voters, lost), standby];
     // The other working voters must be a majority without the standby, because the standby could fail right away.
@@ -225,11 +215,8 @@ export class MembershipKeeper {
     const learners = [...without(without(membership.learners, standby), lost), lost];
     const demoted = { joined: this.#joinedWith(membership, lost, { role: 'standby' }) };
     const joined = this.#joinedWith(demoted, standby, { role: undefined });
-    this.#change(
-      membership,
-      { voters, learners, joined },
-      `the standby ${standby} replaces ${lost}, which does not respond`,
-    );
+    const fault = this.#absences.isSilent(lost, 0, status) ? 'does not respond' : 'stores no entries';
+    this.#change(membership, { voters, learners, joined }, `the standby ${standby} replaces ${lost}, which ${fault}`);
   }
 
   /**
@@ -341,8 +328,6 @@ export class MembershipKeeper {
 }
 
 const without = (ids: readonly NodeId[], id: NodeId) => ids.filter((each) => each !== id);
-
-const keyOf = (id: NodeId, { term, membership }: RaftStatus) => `${term} ${id} ${generationOf(membership, id)}`;
 
 /** Returns the role that operators see. A learner that becomes a voter once it has caught up counts as a voter. */
 export function memberRoleOf(membership: Membership, id: NodeId): MemberRole {

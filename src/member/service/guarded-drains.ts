@@ -11,7 +11,12 @@ import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
 import { tooFewInstances } from '../../model/drains/refusal.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { DrainAttempt, SetMaintenanceCommand, SetNodeMaintenanceCommand } from '../../model/machine.ts';
+import type {
+  CommandResult,
+  DrainAttempt,
+  SetMaintenanceCommand,
+  SetNodeMaintenanceCommand,
+} from '../../model/machine.ts';
 import { inService } from '../../model/maintenance.ts';
 import type { DrainGuard, MaintenanceResult } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
@@ -20,6 +25,7 @@ import { asLogged } from '../../registry/drains/drain-rows.ts';
 import { instancesOfNode, instancesOfService } from '../../registry/drains/drains.ts';
 import { attemptsLevel, guardLevel, runsLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { outcomeUnknown } from '../log/call-errors.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import type { Writes } from './writes/writes.ts';
 
@@ -74,6 +80,20 @@ export class GuardedDrains {
       : {};
   }
 
+  /** Sends an attempt, and returns a refusal only if it also holds for all earlier attempts with the same idempotency key. */
+  async decided<Result extends CommandResult>(
+    { arrivedAtIndex }: DrainAttempt,
+    options: ServedOptions,
+    send: () => Promise<Result>,
+  ): Promise<Result> {
+    if (arrivedAtIndex === undefined) return await send();
+    await this.#writes.readiness.catchUp(options);
+    const caughtUpIndex = this.#context.state.appliedIndex;
+    const result = await send();
+    rejectOutdatedRefusal(result, caughtUpIndex);
+    return result;
+  }
+
   /** Below `runsLevel`, a restart drains without its run. Its later steps then write nothing, and get this result. */
   async resultWithoutRun(
     { name, id, run }: SetMaintenanceCommand,
@@ -121,6 +141,7 @@ export class GuardedDrains {
     };
     let arrival = this.#arrival(options);
     await this.#writes.readiness.catchUp(options);
+    const caughtUpIndex = this.#context.state.appliedIndex;
     await this.#writes.prepare({ ...write, services: [] }, options, 'The cluster cannot drain a node yet.');
     if (isLaterStep(run) && !this.#hasRuns)
       return { node, draining, instances: [], revision: this.#context.state.position.revision };
@@ -141,6 +162,7 @@ export class GuardedDrains {
       arrival = { arrivedAtIndex: decisionIndexOf(result) };
       result = await this.#nodeDrains.run(options.client, attempt);
     }
+    rejectOutdatedRefusal(result, caughtUpIndex);
     if (result.type !== 'refused') return { node, draining, instances: result.instances, revision: result.revision };
     if (result.code === 'too_few_instances') throw tooFewInstances(result.details);
     if (result.code !== 'forbidden') throw unknownNode(node);
@@ -164,6 +186,16 @@ export class GuardedDrains {
     }
     return [...services].map(([name, environments]) => ({ name, environments }));
   }
+}
+
+/**
+ * A member that was behind can get a refusal that was decided before its own attempt arrived. Another attempt may have
+ * begun after that refusal, and can still succeed, so the caller must not be told that nothing has changed.
+ * @param caughtUpIndex an index that includes every entry which was committed when this attempt arrived
+ * @throws RegistryError `outcome_unknown` for such a refusal. The member has caught up, so a retry gets a new decision
+ */
+function rejectOutdatedRefusal(result: CommandResult, caughtUpIndex: number): void {
+  if ((decisionIndexOf(result) ?? Number.POSITIVE_INFINITY) <= caughtUpIndex) throw outcomeUnknown();
 }
 
 function waitedTooLong(): RegistryError {

@@ -309,7 +309,10 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     if (skipped) return skipped;
     // The idempotency key covers neither the note nor the guard, because the feature level can rise between two attempts.
     const { note: _note, min_up: _minUp, force: _force, ...write } = asLogged(command);
-    const result = await this.#submit(await this.#drains.fitted(command, options), ['maintenance'], options, write);
+    const fitted = await this.#drains.fitted(command, options);
+    const result = await this.#drains.decided(fitted, options, () =>
+      this.#submit(fitted, ['maintenance'], options, write),
+    );
     if (result.type === 'refused') throw refusal(result, command, options);
     const { draining, weight, revision } = result;
     return { name: command.name, id: command.id, draining, weight, revision };

@@ -19,6 +19,9 @@ import type { RecentClients } from './recent-clients.ts';
 /** A disk that needs this long for a write is overloaded or defective, and delays all writes while its member leads. */
 export const slowDiskMs = 500;
 
+/** A disk counts as hanging when a single write has taken this long, and has not ended. */
+const hangingWriteMs = 15_000;
+
 /** A process that waits this long for the CPU delays all its clients. */
 export const slowProcessMs = 500;
 
@@ -41,6 +44,8 @@ export interface Situation {
   readonly caughtUpAtMs: number | null;
   readonly isFarBehind: boolean;
   readonly storageFailure: string | null;
+  /** How long this member's current write to its log has taken so far, or 0 if no write is in progress. */
+  readonly writeAgeMs: number;
   readonly raft: RaftStatus;
   readonly state: { readonly appliedIndex: number; readonly memoryBytes: number };
   readonly founding: {
@@ -117,6 +122,7 @@ export function alertsIn(situation: Situation): readonly Finding[] {
     return reported(id, dataFindings, dataAdvice).filter(({ code }) => !credentialCodes.includes(code));
   });
   return found(
+    hangingDisk(situation),
     ...(outage ? [...main, ...ofData] : [...ofData, ...main]),
     situation.isFarBehind && ofFounding.length === 0 ? finding('far-behind', [situation.self]) : null,
     frequentRestarts(situation) ?? frequentFailovers(situation),
@@ -141,6 +147,14 @@ export function outageIn(situation: Situation): Found {
   // The advice names the network between this member and that leader, which a leader does not have to itself.
   const otherLeader = leaderOfOthers(situation);
   return finding('reads-unconfirmed', [self], raft.leaderId, otherLeader === self ? null : otherLeader);
+}
+
+/**
+ * Finds that this member's own disk hangs. The member runs ahead of its disk and keeps serving its clients, so this is
+ * no outage. But it cannot be part of a majority, so it must not look ready to someone who wants to stop another member.
+ */
+export function hangingDisk({ self, writeAgeMs }: Situation): Found {
+  return writeAgeMs < hangingWriteMs ? null : finding('disk-hangs', [self], hangingWriteMs / 1_000);
 }
 
 function whyNoLeader(situation: Situation): Finding {
@@ -194,7 +208,10 @@ function ofMembers(situation: Situation): readonly Finding[] {
   return found(slowMember(situation) ?? copied ?? waitingLearners(situation) ?? membersApart(situation));
 }
 
-function slowMember({ raft: { leaderId }, slowProcesses, slowDisks }: Situation): Found {
+function slowMember(situation: Situation): Found {
+  const { self, slowProcesses } = situation;
+  const { leaderId } = situation.raft;
+  const slowDisks = situation.slowDisks.filter((id) => id !== self || hangingDisk(situation) === null);
   const slow = [...slowProcesses, ...slowDisks].sort();
   const id = slow.find((member) => member === leaderId) ?? slow[0];
   if (id === undefined) return null;

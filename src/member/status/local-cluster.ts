@@ -39,6 +39,7 @@ import {
   alertsIn,
   diagnose,
   diagnoseClients,
+  hangingDisk,
   outageIn,
   type Situation,
   slowDiskMs,
@@ -380,7 +381,8 @@ export class LocalCluster implements ClusterService, Reports {
     const alerts = this.drained ? [finding('drained', [self])] : alertsIn(situation);
     const findings = rejoins && alerts.length === 0 ? [finding('rejoining-without-vote', [self])] : alerts;
     const reason = adviceOf(findings);
-    const isHealthy = this.#parts.founding.isServing && !this.drained && !rejoins && outageIn(situation) === null;
+    const fault = outageIn(situation) ?? hangingDisk(situation);
+    const isHealthy = this.#parts.founding.isServing && !this.drained && !rejoins && fault === null;
     return {
       status: isHealthy ? 'healthy' : 'unhealthy',
       ...(reason === null ? {} : { reason, findings }),
@@ -391,7 +393,7 @@ export class LocalCluster implements ClusterService, Reports {
       services_unhealthy: counts.unhealthy,
       services_unknown: counts.unknown,
       storage_backend: this.#context.facilities.storage.backend,
-      storage_healthy: storageFailure === null,
+      storage_healthy: storageFailure === null && hangingDisk(situation) === null,
       node: self,
       leader: raft.leaderId,
       term: raft.term,
@@ -421,6 +423,7 @@ export class LocalCluster implements ClusterService, Reports {
       caughtUpAtMs: replica.caughtUpAtMs,
       isFarBehind: replica.isFarBehind,
       storageFailure: failure?.message ?? null,
+      writeAgeMs: replica.writeAgeMs,
       raft,
       state: { appliedIndex: state.appliedIndex, memoryBytes: state.storedBytes },
       founding: { findings: founding.findings, founders: founding.founders, isRestored: founding.isRestored },

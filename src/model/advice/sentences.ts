@@ -253,6 +253,8 @@ const describe = {
     `Almost no disk space is left on ${names(ids)}. A member stops when its disk is full or has no free inodes. Free some space there, but do not delete files in a data directory.`,
   'disk-slow': ([id], ms: number, leads: boolean) =>
     `The disk of ${id} is slow or does not respond: a write takes more than ${ms} ms. Check this disk.${leads ? whileItLeads(id) : ''}`,
+  'disk-hangs': ([id], seconds: number) =>
+    `The disk of ${id} does not respond: a write has taken more than ${seconds} s, so ${id} cannot help to commit writes. Check this disk, and do not stop another member now.`,
   'process-slow': ([id], ms: number, leads: boolean) =>
     `The process of ${id} is slow: it is delayed by more than ${ms} ms. Check the load of its machine and its CPU limit.${leads ? whileItLeads(id) : ''}`,
   'lease-clock-slow': ([id], since: string, client = '') =>

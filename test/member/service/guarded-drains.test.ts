@@ -353,3 +353,43 @@ test("the end of Consul's maintenance does not end the drain of a run", async ()
   await drain('one', { ...ofRun, draining: false });
   expect(await drained()).toEqual([]);
 });
+
+test.each(['an instance', 'a node'])(
+  'the last response to the drain of %s is true at a member that was behind',
+  async (target) => {
+    const { clock, cluster, done, at, host, drained } = await started();
+    const leader = cluster.leading ?? '';
+    const [slow, behind] = ids.filter((id) => id !== leader);
+    const key = await host('db-1', service('billing', { min_up: '1' }));
+    await clock.pass(500);
+    const options = { idempotencyKey: 'the-key' };
+    const attempt = (member = '') => {
+      const call =
+        target === 'a node'
+          ? at(member).setNodeMaintenance({ node: 'db-1', draining: true }, options)
+          : at(member).setMaintenance({ ...key, draining: true }, options);
+      return done(
+        call.then(
+          () => 'drained',
+          ({ code }) => code,
+        ),
+      );
+    };
+    let isCut = true;
+    cluster.network.fate = (from, to, { type }) => {
+      if (isCut && to === behind && type === 'append-request') return [];
+      return [from === slow && type === 'forward-commands' ? 8_000 : 0];
+    };
+    expect(await attempt(leader)).toBe(tooFew.code);
+    await done(at(leader).register({ name: 'billing', id: 'second', version: '1.0.0', interfaces: { CLI: 'x' } }));
+    await drained(slow);
+    expect(await attempt(slow)).toBe('outcome_unknown');
+    clock.after(100, () => {
+      isCut = false;
+    });
+    expect(await attempt(behind)).toBe('outcome_unknown');
+    await clock.pass(8_000);
+    expect(await drained(leader)).toMatchObject([key]);
+    expect(await attempt(behind)).toBe('drained');
+  },
+);
