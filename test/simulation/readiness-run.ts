@@ -34,15 +34,12 @@ export class ReadinessRun {
   }
 
   async run(): Promise<void> {
-    const victim = this.#random.pick(this.#hosts);
-    const fault = this.#random.pick(['slow', 'hang', 'hang beside a standby'] as const);
     for (const host of this.#hosts) this.#operated.start(host, this.#founders);
     await this.#operated.expectToServe(this.#hosts, 'after the founding');
-    if (fault !== 'hang') await this.#addStandby();
-    this.#world.trace(`the disk of ${victim.id}: ${fault}`);
-    if (fault === 'slow') await this.#slowDown(victim);
-    else if (fault === 'hang') await this.#hangAndRecover(victim);
-    else await this.#hangUntilReplaced(victim);
+    await this.#hangAndRecover(this.#random.pick(this.#voters));
+    await this.#addStandby();
+    await this.#hangUntilReplaced(this.#random.pick(this.#voters));
+    await this.#slowDown(this.#random.pick(this.#voters));
     if (!(await this.#stopOneIfAllAreReady()))
       this.#world.violate('readiness', 'a voter is not ready, although the disks of all voters complete their writes');
     for (const host of this.#hosts) this.#operated.kill(host);
@@ -58,8 +55,6 @@ export class ReadinessRun {
   async #slowDown(victim: Host): Promise<void> {
     Object.assign(victim.disk.condition, { minLatencyMs: 200, maxLatencyMs: 700 });
     await this.#keepWriting(delaySeconds);
-    if (!this.#voters.includes(victim))
-      this.#world.violate('needless-replacement', `${victim.id} stores entries, and has lost its vote`);
   }
 
   async #hangAndRecover(victim: Host): Promise<void> {

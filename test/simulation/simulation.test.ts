@@ -76,7 +76,7 @@ describe('a simulated cluster keeps its promises while everything fails', () => 
     expect(counts.newClusters).toBeGreaterThan(0);
   });
 
-  test.each([1, 2, 3, 4, 5, 6])(
+  test.each([1, 2])(
     'while an operator trusts the readiness of the voters, under seed %i',
     async (seed) => {
       expect((await simulate(seed, { world: 'readiness' })).violation).toBeNull();

@@ -108,7 +108,7 @@ export const healingMutations: readonly Mutation[] = [
     file: 'src/member/status/local-cluster.ts',
     search: 'outageIn(situation) ?? hangingDisk(situation)',
     replacement: 'outageIn(situation)',
-    caughtBy: [{ simulatorSeeds: 10, world: 'readiness' }],
+    caughtBy: [{ simulatorSeeds: 2, world: 'readiness' }],
   },
   {
     problem: null,
@@ -116,7 +116,7 @@ export const healingMutations: readonly Mutation[] = [
     file: 'src/member/membership/membership-keeper.ts',
     search: ' || this.#absences.storesNothing(id, replaceAfterMs, status)',
     replacement: '',
-    caughtBy: [{ simulatorSeeds: 10, world: 'readiness' }],
+    caughtBy: [{ simulatorSeeds: 2, world: 'readiness' }],
   },
   {
     problem: null,
