@@ -31,6 +31,7 @@ export const searches: readonly string[] = [
   'history/archive/random-archives',
   'migration/migrate',
   'raft/fuzz',
+  'raft/search/search',
   'registry/determinism',
   'server/security/matrix',
   'simulation/client-hours',

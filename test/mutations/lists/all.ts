@@ -14,6 +14,7 @@ import { ownCutMutations } from './own-cuts.ts';
 import { presumptionMutations } from './presumptions.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
+import { raftSearchMutations } from './raft-search.ts';
 import { regionMutations } from './regions.ts';
 import { registryMutations } from './registry.ts';
 import { restartMutations } from './restarts.ts';
@@ -24,6 +25,7 @@ import { verdictMutations } from './verdicts.ts';
 
 const layers = [
   raftMutations,
+  raftSearchMutations,
   memberMutations,
   operationMutations,
   healingMutations,
