@@ -20,6 +20,9 @@ export const commitOfLevelNine = 'd89fd7f691e7b146f1ede8868b467dce2774d773';
 /** This is the release 0.3.0, whose feature level is 10. */
 export const commitOfLevelTen = 'c83a7da6d484c72c79139407ea8620a654b591aa';
 
+/** This is the release 0.4.0, whose feature level is 11. */
+export const commitOfLevelEleven = '5fa78befd5fb6e4c980584f42b3120637f412b57';
+
 /** Builds a commit once, with the packages that are installed now. @returns the path of its program */
 export async function buildRelease(commit: string): Promise<string> {
   const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);

@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { projectDirectory } from '../../harness/python.ts';
 import {
   checkOut,
+  commitOfLevelEleven,
   commitOfLevelNine,
   commitOfLevelTen,
   firstCommitWithChecks,
@@ -22,10 +23,11 @@ export const builds = {
   'level 8': firstCommitWithChecks,
   'level 9': commitOfLevelNine,
   'level 10': commitOfLevelTen,
+  'level 11': commitOfLevelEleven,
 } as const;
 
 /** The build of format 5 is missing, because its protobuf files differ. `first-release.test.ts` runs its programs. */
-export const buildsWithLevels = ['level 6', 'level 8', 'level 9', 'level 10'] as const;
+export const buildsWithLevels = ['level 6', 'level 8', 'level 9', 'level 10', 'level 11'] as const;
 
 /**
  * Compiles a commit once, with its clients and their types. `buildRelease` bundles only the program.

@@ -61,16 +61,17 @@ async function resolve(name: string, [port, ...others]: readonly number[]): Prom
 }
 
 test('a secure cluster of the latest release is upgraded under load, and no running instance changes', () =>
-  upgradeMemberByMember('secure', 10));
+  upgradeMemberByMember('secure', 11));
 
 test.each([
   ['plain', 8],
   ['secure', 8],
   ['plain', 9],
-  ['plain', 10],
+  ['secure', 10],
+  ['plain', 11],
 ] as const)('the same holds for a %s cluster of a release with the feature level %i', upgradeMemberByMember);
 
-async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10): Promise<void> {
+async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10 | 11): Promise<void> {
   const old = await buildPackage(builds[`level ${level}`]);
   const env = {
     ...patientRequests,
