@@ -48,10 +48,11 @@ export class Cluster {
     this.state.set(ids.map((id) => this.#automaton.start(id, disks[id] ?? 'fast')));
     this.state[historyAt] = this.#histories.numberOf(noHistory);
     this.state.set(Object.values(events), budgetAt);
-    const unlimited = members.flatMap((member) => [
-      ...peersOf(member).map((peer) => this.#arrival(peer, member, 'receive')),
-      this.#action(member, 'store'),
-    ]);
+    // Writes come first, so that no disk lags in the first election. A failure in that election would have no trace.
+    const unlimited = [
+      ...members.map((member) => this.#action(member, 'store')),
+      ...members.flatMap((member) => peersOf(member).map((peer) => this.#arrival(peer, member, 'receive'))),
+    ];
     const limited = kinds.flatMap((kind, row) =>
       (onlyAt[kind] ?? ids)
         .flatMap((id) => this.#eventsOf(ids.indexOf(id), kind))
