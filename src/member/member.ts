@@ -188,6 +188,11 @@ export class Member {
     return this.#parts.founding.clusterIdentity;
   }
 
+  /** The free space that backups and the history must leave on the data disk. */
+  get diskReserveBytes(): number {
+    return this.#parts.snapshots.reserveBytes;
+  }
+
   /** Returns the bytes of a backup file, which includes all writes that were acknowledged before the call. */
   async backUp(): Promise<AsyncIterable<Uint8Array>> {
     await this.#parts.local.catchUp();

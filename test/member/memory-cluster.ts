@@ -60,6 +60,8 @@ export class MemoryCluster {
   readonly archives = new Map<string, EventArchive>();
   /** By how much the wall clock of a member is ahead, in milliseconds, from its next start on. */
   readonly clockAheadMs = new Map<string, number>();
+  /** The free space that the disk of a member reports. */
+  readonly freeDiskBytes = new Map<string, number>();
   /** Warnings and errors that members logged, as JSON. */
   readonly logged: string[] = [];
   /** Removed instances that the metrics of each member counted since its start. */
@@ -100,6 +102,7 @@ export class MemoryCluster {
           clock: this.#clockOf(id),
           random: this.#random,
           storage: memoryStorage(this.disks.get(id)),
+          freeDiskBytes: () => this.freeDiskBytes.get(id) ?? null,
           probes: this.probes,
           archive: this.archives.get(id),
           transport: this.network.transport(id, { peers: initialVoters }),

@@ -1,12 +1,11 @@
 import type { Logger } from 'pino';
 import { Queue } from '../../base/queue.ts';
-import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { freeBytesIn } from '../../storage/free-space.ts';
 import { type HistoryStart, memoryReplacedBy } from '../event-history.ts';
 import type { IndexRow } from '../event-index.ts';
 import { decodeEvents } from '../event-page.ts';
+import { type ArchiveLimits, allowedSize, defaultLimits, leastFreeBytes } from './archive-limits.ts';
 import {
   clusterKey,
   clusterPuts,
@@ -27,8 +26,6 @@ import {
 import { ArchiveReader } from './archive-reader.ts';
 
 const storeEveryMs = 1_000;
-/** With less free space than this, nothing is written: after a failed write, LevelDB can refuse all later ones. */
-export const reservedDiskBytes = 32 * 1024 ** 2;
 /** The limit for the estimated heap of the events that wait for free disk space. */
 const maxWaitingBytes = 16 * 1024 ** 2;
 /** The estimated heap of a waiting change of status, with the version of the instance that only the event keeps alive. */
@@ -44,34 +41,6 @@ const deleteOldEvery = 60;
 const copiedShare = 0.8;
 /** Matches LevelDB's errors for a damaged table. It reports "Invalid argument" for a truncated table. */
 const damagedTable = /^Corruption|\.ldb: Invalid argument/;
-
-export interface ArchiveLimits {
-  readonly maxAgeMs: number;
-  /** The size limit on disk. The archive also never takes more than is free, because a full disk stops the member. */
-  readonly maxBytes: number;
-  /**
-   * The estimated heap for the cache of recently read pages. After a restart, thousands of watches resume from the same
-   * pages.
-   */
-  readonly recentBytes: number;
-  /** The limit for the estimated heap of replaced and removed registrations that wait to be stored. */
-  readonly replacedBytes: number;
-  /** The most changes of status that are stored in a second, unless too many of them wait. */
-  readonly statusEventsPerRound: number;
-  /** How long the member may wait for the archive. A disk that hangs must not stop it. */
-  readonly mostFullMs: number;
-  readonly freeBytes: (folder: string) => Promise<number>;
-}
-
-const defaultLimits: ArchiveLimits = {
-  maxAgeMs: 30 * 24 * 3_600_000,
-  maxBytes: 1024 ** 3,
-  recentBytes: processBudget.archive,
-  replacedBytes: processBudget.history,
-  statusEventsPerRound: 2_000,
-  mostFullMs: 5_000,
-  freeBytes: freeBytesIn,
-};
 
 /**
  * Stores the events of the last weeks in LevelDB. They are all derived from the log, so losing the archive loses only
@@ -357,14 +326,14 @@ export class EventArchive {
 
   /** Deletes outdated events, unless the disk is full. @returns the size that the archive may have */
   async #prepare(database: Database): Promise<number> {
-    const freeBytes = (await this.#limits.freeBytes(sized(database).location)) - reservedDiskBytes;
-    if (freeBytes > 0 && this.#isOutdated) {
+    const freeBytes = await this.#limits.freeBytes(sized(database).location);
+    if (freeBytes > leastFreeBytes && this.#isOutdated) {
       this.#isOutdated = false;
       await database.clear();
       // Otherwise, deleted events count in the size, and leave no room for a copy.
       await sized(database).compactRange('', keyOf(Number.MAX_SAFE_INTEGER));
     }
-    return Math.min(this.#limits.maxBytes, freeBytes);
+    return allowedSize(this.#limits, await this.#sizeOf(database), freeBytes);
   }
 
   #sizeOf(database: Database): Promise<number> {

@@ -5,6 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { makeDirectory } from '../../storage/make-directory.ts';
 import { saveBackup } from './backup-files.ts';
+import { BackupRoom, type DataDisk, NoRoomError } from './backup-room.ts';
 
 /** How often the schedule checks whether a backup is due, and so how soon it retries a failed backup. */
 const checkEveryMs = 10_000;
@@ -35,14 +36,20 @@ export class BackupSchedule {
   readonly #settings: BackupSettings;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #disk: DataDisk | undefined;
   readonly #stopping = new AbortController();
   #cancel = () => {};
   #checking: Promise<void> = Promise.resolve();
   #newestMs = Number.NEGATIVE_INFINITY;
   #isFailing = false;
   #cannotSave = false;
+  #keepsFewer = false;
+  /** What is known about the size of a backup that did not fit. It spares the retries from writing that much again. */
+  #skipped = { leastBytes: 0, untilMs: Number.NEGATIVE_INFINITY };
 
-  constructor(source: BackupSource, settings: BackupSettings, clock: Clock, logger: Logger) {
+  /** @param disk is absent if the member keeps its data in memory */
+  constructor(source: BackupSource, settings: BackupSettings, clock: Clock, logger: Logger, disk?: DataDisk) {
+    this.#disk = disk;
     this.#source = source;
     this.#settings = settings;
     this.#clock = clock;
@@ -57,6 +64,11 @@ export class BackupSchedule {
   /** Whether the backup that is due could not be saved. A missing leader does not count: it has its own advice. */
   get cannotSave(): boolean {
     return this.#cannotSave;
+  }
+
+  /** Whether old backups were deleted for lack of space, during or after the latest backup. */
+  get keepsFewer(): boolean {
+    return this.#keepsFewer;
   }
 
   start(): void {
@@ -104,25 +116,57 @@ export class BackupSchedule {
     await makeDirectory(backupDir);
     const files = await readdir(backupDir);
     const nowMs = this.#clock.wallMs();
-    // Backups dated in the future are ignored. After a wrong clock, they would postpone all further backups.
-    const own = files.filter((name) => name.includes(ending) && timeIn(name) <= nowMs).sort();
-    const saved = own.filter((name) => name.endsWith(ending));
-    this.#newestMs = Math.max(...saved.slice(-1).map(timeIn));
-    if (this.ageSeconds < backupEverySeconds) return;
-
-    // Files are deleted one at a time, so that a hanging disk occupies only one thread.
-    const remove = async (names: readonly string[]) => {
-      for (const name of names) await rm(join(backupDir, name));
-    };
+    const own = files.filter((name) => name.includes(ending) && !Number.isNaN(timeIn(name))).sort();
+    const complete = own.filter((name) => name.endsWith(ending));
+    // Backups dated in the future count as the oldest. After a wrong clock, they would postpone all further backups.
+    const past = complete.filter((name) => timeIn(name) <= nowMs);
+    const pathOf = (name: string) => join(backupDir, name);
+    const saved = new Set([...complete.slice(past.length), ...past].map(pathOf));
+    this.#newestMs = Math.max(...past.slice(-1).map(timeIn));
+    const isDue = this.ageSeconds >= backupEverySeconds;
     // A process that was killed can have left incomplete files.
-    await remove(own.filter((name) => /\.snapshot\.[0-9a-f]{12}$/.test(name)));
+    await remove(own.filter((name) => /\.snapshot\.[0-9a-f]{12}$/.test(name)).map(pathOf));
+    const room = await this.#roomAmong(saved);
+    // The data also grows between two backups.
+    await room?.make(0);
+    if (!isDue) return;
+
     const name = `${new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '')}${ending}`;
-    const file = join(backupDir, name);
-    const { sizeBytes } = await saveBackup(file, await this.#source.backUp(), this.#stopping.signal);
+    await this.#save(pathOf(name), room);
     this.#newestMs = timeIn(name);
-    this.#logger.info({ file, sizeBytes }, 'saved a backup');
-    await remove([...saved, name].slice(0, -backupKeep));
+    this.#keepsFewer = saved.size < Math.min(complete.length, backupKeep - 1);
+    await remove([...saved, pathOf(name)].slice(0, -backupKeep));
   }
+
+  /** Returns `null` if the backups are not on the data disk. Backups that the room deletes leave `saved`. */
+  async #roomAmong(saved: Set<string>): Promise<BackupRoom | null> {
+    if (!this.#disk || !(await this.#disk.holds(this.#settings.backupDir))) return null;
+    return new BackupRoom(this.#disk, [...saved], (file) => {
+      saved.delete(file);
+      this.#keepsFewer = true;
+      this.#logger.warn({ file }, 'deleted an old backup: the disk of the data directory has too little free space');
+    });
+  }
+
+  async #save(file: string, room: BackupRoom | null): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    await room?.demand(nowMs < this.#skipped.untilMs ? this.#skipped.leastBytes : 0);
+    const parts = await this.#source.backUp();
+    try {
+      const { sizeBytes } = await saveBackup(file, room?.fitting(parts) ?? parts, this.#stopping.signal);
+      this.#logger.info({ file, sizeBytes }, 'saved a backup');
+    } catch (error) {
+      // The size is forgotten after one interval, because the state can shrink.
+      const untilMs = nowMs + this.#settings.backupEverySeconds * 1_000;
+      if (error instanceof NoRoomError) this.#skipped = { leastBytes: error.leastBytes, untilMs };
+      throw error;
+    }
+  }
+}
+
+/** Deletes one file at a time, so that a hanging disk occupies only one thread. */
+async function remove(files: readonly string[]): Promise<void> {
+  for (const file of files) await rm(file);
 }
 
 /** `NaN` unless the name begins like `20270131T030000Z_`. */

@@ -38,6 +38,8 @@ export interface MemberFacilities {
   readonly freeDiskBytes?: (() => number | null) | undefined;
   /** Returns the files that were deleted from the data directory although the next start needs them. */
   readonly missingFiles?: (() => readonly string[]) | undefined;
+  /** Whether scheduled backups are deleted early for lack of space. */
+  readonly keepsFewerBackups?: (() => boolean) | undefined;
   /** Whether scheduled backups fail. */
   readonly areBackupsFailing?: (() => boolean) | undefined;
 }

@@ -9,6 +9,7 @@ import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
 import type { SnapshotAck, SnapshotChunk } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { SnapshotRoom } from './snapshot-room.ts';
 import { SnapshotTrigger } from './snapshot-trigger.ts';
 
 /** How many chunks, of about 256 KiB each, can be on their way to one follower. */
@@ -48,7 +49,12 @@ export class SnapshotKeeper {
   readonly #waiting = new Set<NodeId>();
   readonly #receiver = new SnapshotReceiver(checksum);
   #reception: Reception | null = null;
+  /** The writer of the latest reception. If the transfer was interrupted, its file still takes space. */
+  #received: SnapshotWriter | null = null;
   readonly #trigger: SnapshotTrigger;
+  readonly #room: SnapshotRoom;
+  /** Whether this member's own snapshot is due, and did not fit on the disk. */
+  #isPostponed = false;
   /** The last index of the log that this member started with. */
   readonly #replayedIndex: number;
   /** Time of the last entry in the current snapshot. */
@@ -63,6 +69,7 @@ export class SnapshotKeeper {
   constructor(context: MemberContext) {
     this.#context = context;
     this.#storage = context.facilities.storage;
+    this.#room = new SnapshotRoom(context.facilities);
     this.#currentWallMs = context.state.position.wallMs;
     this.#replayedIndex = context.raft.status().lastIndex;
     this.#trigger = new SnapshotTrigger(context.settings, context.state.storedInstances, context.facilities.random);
@@ -72,6 +79,11 @@ export class SnapshotKeeper {
   get current(): { readonly index: number; readonly sizeBytes: number; readonly wallMs: number } | null {
     const stored = this.#storage.currentSnapshot();
     return stored && { index: stored.meta.index, sizeBytes: stored.sizeBytes, wallMs: this.#currentWallMs };
+  }
+
+  /** The free space that the data disk needs. */
+  get reserveBytes(): number {
+    return this.#room.reserveBytes;
   }
 
   /** Counts an applied entry towards the next snapshot. */
@@ -98,6 +110,7 @@ export class SnapshotKeeper {
       );
     }
     this.#taking = true;
+    this.#isPostponed = false;
     this.#trigger.begin(this.#context.state.storedInstances);
     this.#inTurn(async () => {
       try {
@@ -120,6 +133,7 @@ export class SnapshotKeeper {
     const { facilities, raft } = this.#context;
     const index = this.#unreadableIndex;
     if (index !== null && index === this.current?.index) return this.#context.state.appliedIndex > index;
+    if (this.#isPostponed) return this.#room.mayRetry;
     const now = () => ({
       members: memberIds(raft.status().membership).length,
       instances: this.#context.state.storedInstances,
@@ -175,6 +189,12 @@ export class SnapshotKeeper {
     const term = raft.termAt(index);
     if (term === null || index <= raft.status().snapshotIndex) return;
     const meta: SnapshotMeta = { index, term, membership: raft.membershipAt(index) };
+    // A snapshot that a follower needs is never postponed. If it stops this member, the next leader serves the follower.
+    const isAwaited = this.#waiting.size > 0 || this.#unreadableIndex === this.current?.index;
+    if (this.#room.isScarce && !isAwaited) {
+      this.#isPostponed = !(await this.#room.admitsChunks(encodeCapture(capture, settings.snapshotChunkBytes)));
+      if (this.#isPostponed) return this.#discardReception();
+    }
     const writer = await this.#storage.stageSnapshot(meta);
     for (const chunk of encodeCapture(capture, settings.snapshotChunkBytes)) {
       await writer.append(chunk);
@@ -321,6 +341,8 @@ export class SnapshotKeeper {
 
   async #receive(from: NodeId, chunk: SnapshotChunk, isOfLeader: boolean): Promise<void> {
     const { raft } = this.#context;
+    // Without a response, the transfer stalls and is repeated. After a rejection, the leader would repeat it at once.
+    if (isOfLeader && this.#lacksRoomFor(chunk)) return this.#discardReception();
     const verdict: ChunkVerdict = isOfLeader
       ? this.#receiver.receive(chunk, raft.status().commitIndex)
       : { action: 'refuse', reason: 'old' };
@@ -348,6 +370,7 @@ export class SnapshotKeeper {
       const writer = await this.#storage.stageSnapshot(chunk.snapshot);
       const decoder = new CaptureDecoder(this.#context.settings.featureLevel);
       this.#reception = { from, index: chunk.snapshot.index, writer, decoder };
+      this.#received = writer;
     }
     const reception = this.#reception;
     if (!reception) {
@@ -370,6 +393,17 @@ export class SnapshotKeeper {
     // The staged chunks become the current snapshot with the Raft core's next write. No other snapshot may be staged
     // before that.
     await this.#installed(chunk.snapshot.index);
+  }
+
+  #lacksRoomFor({ snapshot: { index }, sizeBytes }: SnapshotChunk): boolean {
+    const isNew = index !== this.#reception?.index && index > this.#context.raft.status().commitIndex;
+    return isNew && !this.#room.admits(sizeBytes);
+  }
+
+  async #discardReception(): Promise<void> {
+    this.#receiver.reset();
+    this.#reception = null;
+    await this.#received?.abort();
   }
 
   /** A snapshot replaces the data of this member. With one that it cannot read, it could never start again. */

@@ -56,11 +56,6 @@ import type { ReplacementDetector } from './replacement-detector.ts';
 import { sourceFindings } from './source-findings.ts';
 
 /**
- * A disk with less free space counts as almost full. Even the log and the snapshot of a small registry need this much.
- */
-const minFreeDiskBytes = 256 * 1024 ** 2;
-
-/**
  * A disk or process is reported when it has been slow for this long. A single slow write, such as the first after a
  * start, affects the figures for only 5 seconds.
  */
@@ -76,7 +71,7 @@ export interface ObservedParts extends Stores {
     'isServing' | 'findings' | 'clusterIdentity' | 'founders' | 'isRestored' | 'isWaiting'
   >;
   readonly replica: Pick<Replica, 'caughtUpAtMs' | 'isFarBehind' | 'isDiskStalled' | 'writeAgeMs' | 'stored'>;
-  readonly snapshots: Pick<SnapshotKeeper, 'current'>;
+  readonly snapshots: Pick<SnapshotKeeper, 'current' | 'reserveBytes'>;
   readonly leases: Pick<LeaseKeeper, 'report'>;
   readonly watches: {
     readonly watchers: number;
@@ -205,8 +200,6 @@ export class LocalCluster implements ClusterService, Reports {
     const { replica, snapshots, leases, quotas } = this.#parts;
     const raft = this.#context.raft.status();
     const snapshot = snapshots.current;
-    // The disk needs room for two snapshots, because the next snapshot is written while the last one still exists.
-    const neededBytes = Math.max(minFreeDiskBytes, 2 * (snapshot?.sizeBytes ?? 0));
     const dataFindings = [...this.#diagnoseData(), ...this.credentialFindings()];
     const clientFindings = diagnoseClients(settings.nodeId, this.#parts, quotas.rejection);
     return {
@@ -234,7 +227,7 @@ export class LocalCluster implements ClusterService, Reports {
       diskStalled: replica.isDiskStalled,
       cutOff: !isUpToDate(replica.caughtUpAtMs ?? this.#startedMs, this.#context.nowMs()),
       unconnected: memberIds(raft.membership).filter((id) => facilities.transport.problemWith(id) !== null),
-      diskAlmostFull: (facilities.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < neededBytes,
+      diskAlmostFull: (facilities.freeDiskBytes?.() ?? Number.POSITIVE_INFINITY) < snapshots.reserveBytes,
       featureLevel: settings.featureLevel ?? latestLevel,
       optionDigests: settings.optionDigests ?? [],
       failovers: this.#recent(this.#failoversAtMs).length,
@@ -271,6 +264,7 @@ export class LocalCluster implements ClusterService, Reports {
     // A failed history is reported only if no files are missing, because its advice is to restart the member.
     else if (historyFailure !== null) findings.push(finding('history-failed', self, historyFailure));
     if (facilities.areBackupsFailing?.()) findings.push(finding('backups-failing', self));
+    else if (facilities.keepsFewerBackups?.()) findings.push(finding('backups-deleted', self));
     const { probeProblem } = this.#parts.checks;
     if (probeProblem !== null) findings.push(finding('probes-failing', self, probeProblem));
     return findings;

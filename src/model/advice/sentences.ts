@@ -233,6 +233,8 @@ const describe = {
     `The history of ${id} cannot be stored (${failure}). Solve the problem and restart ${id} soon, or it loses its stored history.`,
   'backups-failing': ([id]) =>
     `${id} cannot save backups. Check the space and the permissions of its --backup-dir, and read its log.`,
+  'backups-deleted': ([id]) =>
+    `${id} keeps fewer backups than --backup-keep, because its data needs the disk space. Free some space, move its --backup-dir to another disk, or lower --backup-keep.`,
   'probes-failing': ([id], reason: string) =>
     `${id} cannot probe some of its health checks (${reason}). It asks the other members to probe them. Read the log of ${id}, and check its memory, its name server, its --check-allow and its --check-only.`,
   'certificate-expiring': ([id], at: string, position: number) =>

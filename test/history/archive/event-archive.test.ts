@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { type ArchiveLimits, leastFreeBytes } from '../../../src/history/archive/archive-limits.ts';
 import { keyOf, maxPageBytes, memoryOfEvents, putsOf, sized } from '../../../src/history/archive/archive-pages.ts';
-import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../../src/history/archive/event-archive.ts';
+import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { registration } from '../../harness/machine-driver.ts';
@@ -220,7 +221,7 @@ test.each([
 
 test.each<[string, Partial<ArchiveLimits>]>([
   ['they take too much space', { maxBytes: 100_000 }],
-  ['less space than that is free', { freeBytes: async () => reservedDiskBytes + 100_000 }],
+  ['less space than that is free', { freeBytes: async () => leastFreeBytes + 100_000 }],
 ])('the oldest events are deleted when %s', async (_when, limits) => {
   add(1, 20_000);
   await archive.store();
@@ -258,7 +259,7 @@ test('events that were deleted for their age take no space from the others', asy
 test('events that are deleted for lack of disk space are reported, and copied when there is space again', async () => {
   add(1, 1_000);
   await archive.close();
-  let freeBytes = reservedDiskBytes + 100;
+  let freeBytes = leastFreeBytes + 100;
   await restart({ freeBytes: async () => freeBytes });
   await archive.store();
   await archive.prepend(events(1, 100));
@@ -267,6 +268,18 @@ test('events that are deleted for lack of disk space are reported, and copied wh
   freeBytes = 1024 ** 3;
   await archive.prepend(events(1, 100));
   expect(await readAll(1)).toEqual(events(1, 1_000));
+});
+
+test.each([
+  ['deletes its oldest events while the reserve is not free', 200, 100, true],
+  ['keeps its events while the reserve is free', 257, 100, false],
+  ['keeps its newest events within the reserve', 200, 2 ** 20, false],
+])('the archive %s', async (_, freeMiB, newestBytes, deletes) => {
+  add(1, 1_000);
+  await archive.close();
+  await restart({ freeBytes: async () => freeMiB * 2 ** 20, reserveBytes: () => 256 * 2 ** 20, newestBytes });
+  await archive.store();
+  expect(archive.startRevision > 0).toBe(deletes);
 });
 
 test('events wait while the disk is full, and are stored when there is space again', async () => {

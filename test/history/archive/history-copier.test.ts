@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { type ArchiveLimits, leastFreeBytes } from '../../../src/history/archive/archive-limits.ts';
 import { sized } from '../../../src/history/archive/archive-pages.ts';
-import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../../src/history/archive/event-archive.ts';
+import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { askNextMemberMs, HistoryCopier } from '../../../src/history/archive/history-copier.ts';
 import { encodeEvents } from '../../../src/history/event-page.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
@@ -129,7 +130,7 @@ test('deleted events take no space, so a member with a full history copies it af
 });
 
 test('no events are copied to a full disk', async () => {
-  const { archive } = await member(900, { freeBytes: async () => reservedDiskBytes });
+  const { archive } = await member(900, { freeBytes: async () => leastFreeBytes });
   await archive.prepend(events(801, 900));
   expect([archive.startRevision, archive.missingRevision]).toEqual([900, 900]);
 });

@@ -1,10 +1,11 @@
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { processScheduler } from '../../../src/base/runtime/scheduler.ts';
 import { encodeBackup } from '../../../src/member/backup/backup.ts';
+import { type DataDisk, dataDiskOf } from '../../../src/member/backup/backup-room.ts';
 import { BackupSchedule } from '../../../src/member/backup/backup-schedule.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
@@ -28,13 +29,14 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(backupDir, { recursive: true }));
 
-function newSchedule(): BackupSchedule {
+function newSchedule(disk?: DataDisk, backupKeep = 2): BackupSchedule {
   const logger = pino({ level: 'warn' }, { write: (line) => warnings.push(JSON.parse(line).reason) });
   return new BackupSchedule(
     source,
-    { nodeId: 'a', backupDir, backupEverySeconds: 3_600, backupKeep: 2 },
+    { nodeId: 'a', backupDir, backupEverySeconds: 3_600, backupKeep },
     clock,
     logger,
+    disk,
   );
 }
 
@@ -58,12 +60,11 @@ test('keeps the newest backups, and a restart neither postpones nor repeats one'
   expect(restarted.ageSeconds).toBe(3_599);
 });
 
-test('deletes its incomplete files, but nothing of other members, other clusters, the future or the operator', async () => {
+test('deletes its incomplete files, but nothing of other members, other clusters or the operator', async () => {
   const kept = [
     '20200101T000000Z_a_aaaaaaaa.snapshot.gz',
     '20200101T000000Z_a_bbbbbbbb.snapshot',
     '20200101T000000Z_b_aaaaaaaa.snapshot',
-    '20990101T000000Z_a_aaaaaaaa.snapshot',
     'before-upgrade_a_aaaaaaaa.snapshot',
   ];
   const incomplete = '20200101T000000Z_a_aaaaaaaa.snapshot.0123456789ab';
@@ -127,4 +128,72 @@ test('says that backups fail if one hangs in the middle', async () => {
   await clock.pass(61_000, 1_000);
   expect(schedule.cannotSave).toBe(true);
   await schedule.stop();
+});
+
+test('backups that are dated in the future postpone nothing, and count as the oldest', async () => {
+  const future = ['20980101T000000Z_a_aaaaaaaa.snapshot', '20990101T000000Z_a_aaaaaaaa.snapshot'];
+  for (const name of [...future, `${future[0]}.0123456789ab`]) writeFileSync(join(backupDir, name), '');
+  await checkHourly(newSchedule(), 1);
+  expect(files().map((name) => name.slice(0, 4))).toEqual(['2023', '2099']);
+  await checkHourly(newSchedule(), 1);
+  expect(files().map((name) => name.slice(0, 4))).toEqual(['2023', '2023']);
+});
+
+/** A data disk with three backups. Its `capacity` counts in backups, and its reserve is as large as 10 backups. */
+async function sharedDisk(capacity: number) {
+  await checkHourly(newSchedule(undefined, 24), 3);
+  const usedBytes = () => files().reduce((sum, name) => sum + statSync(join(backupDir, name)).size, 0);
+  const backupBytes = usedBytes() / 3;
+  const disk = {
+    ...dataDiskOf(tmpdir(), () => 10 * backupBytes),
+    capacity,
+    freeBytes: async (): Promise<number> => disk.capacity * backupBytes - usedBytes(),
+  };
+  return { disk, schedule: newSchedule(disk, 24), before: files() };
+}
+
+test('deletes the oldest backup to make room, and says so until there is space again', async () => {
+  const { disk, schedule, before } = await sharedDisk(23.5);
+  await checkHourly(schedule, 1);
+  expect(files()).toEqual([...before.slice(1), expect.any(String)]);
+  expect([schedule.keepsFewer, schedule.cannotSave]).toEqual([true, false]);
+  disk.capacity = 100;
+  await schedule.check();
+  expect([files().length, schedule.keepsFewer]).toEqual([4, false]);
+});
+
+test('gives space to the growing data although no backup is due', async () => {
+  const { disk, schedule } = await sharedDisk(100);
+  await schedule.check();
+  const newest = files().slice(-1);
+  disk.capacity = 5;
+  await schedule.check();
+  expect([files(), schedule.keepsFewer]).toEqual([newest, true]);
+});
+
+test('skips a backup that would use the reserve, and encodes it again only when there is more space', async () => {
+  const { disk, schedule, before } = await sharedDisk(11.9);
+  source.backUp = vi.fn(backUp);
+  await schedule.check();
+  await schedule.check();
+  expect([files(), schedule.cannotSave]).toEqual([before.slice(-1), true]);
+  expect(warnings.at(-1)).toContain('less than the reserve');
+  expect(source.backUp).toHaveBeenCalledOnce();
+  disk.capacity = 12.1;
+  await schedule.check();
+  expect([files().length, schedule.cannotSave]).toEqual([2, false]);
+});
+
+test('keeps the last good backup on a full disk, although a damaged one is newer', async () => {
+  const { schedule, before } = await sharedDisk(3);
+  writeFileSync(join(backupDir, String(before[2])), 'damaged');
+  await schedule.check();
+  expect(files()).toEqual([before[1]]);
+});
+
+test('a full data disk does not affect the backups on another disk', async () => {
+  const { disk, schedule } = await sharedDisk(3);
+  disk.holds = async () => false;
+  await schedule.check();
+  expect(files()).toHaveLength(4);
 });

@@ -25,7 +25,7 @@ function chunkOf(index: number, term: number, chunkIndex = 0, chunkCount = 1): S
 }
 
 /** The snapshot keeper of a member with an empty log. */
-async function emptyMember() {
+async function emptyMember(freeDiskBytes?: () => number) {
   const storage = memoryStorage();
   await storage.open();
   const identity = { clusterId: 'test', nodeId: 'a', incarnation: '1' };
@@ -36,7 +36,7 @@ async function emptyMember() {
   const keeper = new SnapshotKeeper(
     testContext({
       settings: { tickMs: 1 },
-      facilities: { storage },
+      facilities: { storage, freeDiskBytes },
       raft,
       send: (_, message) => sent.push(message),
       fail: (error) => failures.push(error),
@@ -101,5 +101,17 @@ test.each([
   expect(failures).toEqual([]);
   expect([...acks(20), ...acks(21)]).toMatchObject([{ rejected: true }, { rejected: true }]);
   expect(raft.status().commitIndex).toBe(30);
+  await keeper.close();
+});
+
+test('a follower waits with a snapshot that does not fit, and takes one that fits only into the reserve', async () => {
+  const { keeper, raft, acks, failures } = await emptyMember(() => 2 ** 20);
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  keeper.receiveChunk('c', { ...chunkOf(20, 5, 0, 2), sizeBytes: 2 ** 30 });
+  // The larger reserve makes backups and the history give way.
+  await expect.poll(() => keeper.reserveBytes).toBe(2 ** 31);
+  keeper.receiveChunk('c', chunkOf(30, 5));
+  await expect.poll(() => raft.status().commitIndex).toBe(30);
+  expect([acks(20), failures]).toEqual([[], []]);
   await keeper.close();
 });

@@ -307,3 +307,27 @@ describe('with old entries on disk only', () => {
     expect(logLength(follower)).toBeGreaterThan(200);
   });
 });
+
+describe('on a disk that is almost full', () => {
+  const snapshotIndexOf = (id: string) => cluster.member(id).status().snapshotIndex;
+
+  test('a snapshot that does not fit is taken as soon as it fits, without further writes', async () => {
+    cluster.freeDiskBytes.set(follower, 100);
+    await write(200);
+    expect(snapshotIndexOf(follower)).toBe(0);
+    expect(cluster.logged.filter((line) => line.includes('is postponed'))).toHaveLength(1);
+    cluster.freeDiskBytes.set(follower, 2 ** 20);
+    await clock.pass(11_000);
+    expect(snapshotIndexOf(follower)).toBeGreaterThan(200);
+  });
+
+  test('a follower catches up when it has room, although its leader has postponed snapshots', async () => {
+    for (const id of ids) cluster.freeDiskBytes.set(id, 100);
+    await fallBehind();
+    cluster.network.heal();
+    await clock.pass(7_000);
+    expect(snapshotIndexOf(behind)).toBe(0);
+    cluster.freeDiskBytes.set(behind, 2 ** 20);
+    await clock.until(() => snapshotIndexOf(behind) > 200, 'the snapshot');
+  });
+});

@@ -14,6 +14,7 @@ import { sourcePutOf } from '../../../src/model/sources/source-puts.ts';
 import { defaultSourceTimes } from '../../../src/model/sources/sources.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
+import { diskReserveBytes } from '../../../src/storage/disk-reserve.ts';
 import type { MemberReport } from '../../../src/transport/transport.ts';
 import { entry, hashOf, MachineDriver, registration } from '../../harness/machine-driver.ts';
 import { codesOf } from '../../model/advice/codes.ts';
@@ -147,7 +148,7 @@ beforeEach(() => {
   const changing = {
     founding: () => founding,
     replica: () => ({ caughtUpAtMs, writeAgeMs: 0 }),
-    snapshots: () => ({ current: snapshot }),
+    snapshots: () => ({ current: snapshot, reserveBytes: diskReserveBytes(snapshot?.sizeBytes ?? 0) }),
     watches: () => ({ watchers, watchersOf }),
   };
   const parts = {
@@ -807,6 +808,11 @@ test('problems with certificates and issuers are known at the other members whil
   expect(await codes()).not.toMatch(/certificate|issuer/);
   cluster.credentialFindings = () => ofMember('b');
   expect(cluster.ownReport().dataFindings).toEqual(ofMember('b'));
+});
+
+test('a member says that it deletes backups for lack of space', () => {
+  change({ keepsFewerBackups: () => true });
+  expect(alerts()).toBe('backups-deleted b');
 });
 
 test('a member tells the others that it cannot probe', () => {

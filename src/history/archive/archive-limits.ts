@@ -1,0 +1,45 @@
+import { processBudget } from '../../base/runtime/memory-budget.ts';
+import { freeBytesIn } from '../../storage/free-space.ts';
+
+/** With less free space than this, nothing is written: after a failed write, LevelDB can refuse all later ones. */
+export const leastFreeBytes = 32 * 1024 ** 2;
+
+export interface ArchiveLimits {
+  readonly maxAgeMs: number;
+  /** The size limit on disk. The archive also never takes more than is free, because a full disk stops the member. */
+  readonly maxBytes: number;
+  /**
+   * The estimated heap for the cache of recently read pages. After a restart, thousands of watches resume from the same
+   * pages.
+   */
+  readonly recentBytes: number;
+  /** The limit for the estimated heap of replaced and removed registrations that wait to be stored. */
+  readonly replacedBytes: number;
+  /** The most changes of status that are stored in a second, unless too many of them wait. */
+  readonly statusEventsPerRound: number;
+  /** How long the member may wait for the archive. A disk that hangs must not stop it. */
+  readonly mostFullMs: number;
+  readonly freeBytes: (folder: string) => Promise<number>;
+  /** Returns the reserve of the disk, which the archive leaves free by deleting its oldest events. */
+  readonly reserveBytes: () => number;
+  /** The archive may keep this much within the reserve, so that watches can resume on a small disk too. */
+  readonly newestBytes: number;
+}
+
+export const defaultLimits: ArchiveLimits = {
+  maxAgeMs: 30 * 24 * 3_600_000,
+  maxBytes: 1024 ** 3,
+  recentBytes: processBudget.archive,
+  replacedBytes: processBudget.history,
+  statusEventsPerRound: 2_000,
+  mostFullMs: 5_000,
+  freeBytes: freeBytesIn,
+  reserveBytes: () => 0,
+  newestBytes: 8 * 1024 ** 2,
+};
+
+/** Returns the size that an archive of `sizeBytes` may have. Nothing may be written unless the result is positive. */
+export function allowedSize(limits: ArchiveLimits, sizeBytes: number, freeBytes: number): number {
+  const besideReserve = Math.max(limits.newestBytes, sizeBytes + freeBytes - limits.reserveBytes());
+  return Math.min(limits.maxBytes, freeBytes - leastFreeBytes, besideReserve);
+}
