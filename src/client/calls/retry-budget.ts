@@ -5,7 +5,7 @@ const maxRetries = 10;
 const retriesPerSuccess = 0.1;
 
 /**
- * Limits how much load retries add to an overloaded registry: a tenth of the client's requests, and ten at once. gRPC's
+ * Limits how much load retries add to an overloaded registry or service: a tenth of the client's requests, and ten at once. gRPC's
  * clients do the same (proposal A6, "retry throttling").
  */
 export class RetryBudget {
@@ -15,9 +15,13 @@ export class RetryBudget {
     this.#retries = Math.min(maxRetries, this.#retries + retriesPerSuccess);
   }
 
+  get isEmpty(): boolean {
+    return this.#retries < 1;
+  }
+
   /** @returns whether the client may retry a request that an overloaded member rejected */
   take(): boolean {
-    if (this.#retries < 1) return false;
+    if (this.isEmpty) return false;
     this.#retries--;
     return true;
   }
