@@ -217,6 +217,7 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['cli/drain/restart', 'cli/drain/command-line', 'process/dns-clients'],
     knownBug: 'A restart takes a dead instance for up while its old lease is alive',
   },
+  { file: 'process/by-name/failures', coveredBy: ['client-cases/calls', 'process/by-name/adapters'], knownBug: null },
   { file: 'process/dev-regions', coveredBy: ['cli/dev/dev-regions', 'process/start-stop'], knownBug: null },
   {
     file: 'process/docker',

@@ -63,6 +63,12 @@ export const tools: readonly Tool[] = [
     file: 'scripts/bench/consul/main.ts',
     before: build,
   },
+  {
+    name: 'bench:calls',
+    summary: 'Compares calls by name with direct calls.',
+    file: 'scripts/bench/calls/main.ts',
+    before: build,
+  },
   { name: 'bench:history', summary: 'Measures searches in the history, and "why".', file: 'scripts/bench/history.ts' },
   {
     name: 'bench:metrics',

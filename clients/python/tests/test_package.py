@@ -23,6 +23,14 @@ from chora_manifest_client import (
 PACKAGE = support.PROJECT / "src" / "chora_manifest_client"
 OLDEST = (3, 9)
 
+#: Only a program that uses one of these libraries imports its adapter.
+LIBRARIES_OF_ADAPTERS = {
+    "for_aiohttp.py": ("aiohttp", "yarl"),
+    "for_httpx.py": ("httpx",),
+    "for_httpx2.py": ("httpx2",),
+    "for_requests.py": ("requests", "urllib3"),
+}
+
 
 def has_other_typed_dict() -> bool:
     if importlib.util.find_spec("typing_extensions") is None:
@@ -67,6 +75,7 @@ class Package(unittest.TestCase):
     def test_imports_the_standard_library_only(self) -> None:
         for source in PACKAGE.rglob("*.py"):
             tree = ast.parse(source.read_text(encoding="utf-8"))
+            allowed = {*getattr(sys, "stdlib_module_names"), *LIBRARIES_OF_ADAPTERS.get(source.name, ())}
             for branch in [node for node in tree.body if isinstance(node, ast.If)]:
                 tree.body.remove(branch)  # imports for type checkers
             for node in ast.walk(tree):
@@ -75,9 +84,11 @@ class Package(unittest.TestCase):
                     modules = [alias.name for alias in node.names]
                 elif isinstance(node, ast.ImportFrom) and node.level == 0:
                     modules = [str(node.module)]
+                elif isinstance(node, ast.ImportFrom):
+                    self.assertNotIn(f"{node.module}.py", LIBRARIES_OF_ADAPTERS)
                 for module in modules:
                     with self.subTest(f"{source.name}: {module}"):
-                        self.assertIn(module.partition(".")[0], getattr(sys, "stdlib_module_names"))
+                        self.assertIn(module.partition(".")[0], allowed)
 
     def test_is_written_in_what_the_oldest_python_reads(self) -> None:
         for source in sorted(support.PROJECT.rglob("*.py")):

@@ -76,8 +76,9 @@ export class Balancer {
     const nowMs = this.settings.facilities.monotonicMs();
     // Usually the next instance in turn meets all preferences, so the cost does not grow with the number of instances.
     const next = tried.length === 0 ? this.#targetOf(this.#rotation.choose(this.#usual)) : undefined;
-    if (next?.experience.isAvailable(nowMs) && next.experience.openCalls < mostLead) return next;
-    const best = this.#best(tried, nowMs);
+    const isAvailable = next?.experience.isAvailable(nowMs);
+    if (next && isAvailable && next.experience.openCalls < mostLead) return next;
+    const best = this.#best(isAvailable ? this.#usual : this.#candidates, tried, nowMs);
     return next && best.includes(next.record) ? next : this.#targetOf(this.#substitutes.choose(best));
   }
 
@@ -91,9 +92,9 @@ export class Balancer {
   }
 
   /** Each preference applies only if it leaves an instance. So pauses never take a whole service away. */
-  #best(tried: readonly string[], nowMs: number): readonly InstanceRecord[] {
+  #best(records: readonly InstanceRecord[], tried: readonly string[], nowMs: number): readonly InstanceRecord[] {
     const of = (record: InstanceRecord): Experience => (this.#targetOf(record) as Target).experience;
-    let left: readonly InstanceRecord[] = this.#candidates.filter(({ id }) => !tried.includes(id));
+    let left: readonly InstanceRecord[] = records.filter(({ id }) => !tried.includes(id));
     // A call that has failed once has few attempts left, so it does not spend them on testing a doubted instance.
     if (tried.length > 0) left = preferred(left, (record) => !of(record).isDoubted);
     left = this.#inOwnZone(preferred(left, (record) => of(record).isAvailable(nowMs)));

@@ -13,10 +13,11 @@ from . import arguments, fork_safety
 from .address import DEFAULT_URL
 from .client import ManifestClient
 from .errors import ManifestError, RateLimitError, ServiceNotFoundError, UnavailableError, ValidationError, is_foreign
-from .filters import Filters, InstanceFilters, datacenter_query, filter_query, matches_nothing
+from .filters import ChoiceFilters, Filters, InstanceFilters, choice_query, conditions_of, filter_query, matches_nothing
 from .keep_times import KeepTimes
 from .member import Query
 from .own_environment import own_query, where_of, without_fallback
+from .recent_map import RecentMap
 from .records import ServiceRecord
 from .rotation import Rotation
 from .service_view import ServiceView
@@ -41,6 +42,9 @@ _WARNING_SECONDS = 60.0
 
 #: Watches of one cache: one for all services that are read by name, and one for each other filter.
 MAX_WATCHES = 32
+
+#: For at most this many filtered reads, a cache remembers whether they need a second read.
+_MAX_SECOND_READS = 256
 
 #: The kind of a read, its filters and its environment.
 _ViewKey = Tuple[str, Query, Optional[str]]
@@ -91,6 +95,7 @@ class CachedRegistry:
         self._keep = KeepTimes() if keep is None else KeepTimes.all_of(arguments.positive_seconds(keep, "keep"))
         self._monotonic = client._calls.environment.monotonic
         self._rotation = Rotation()
+        self._second_reads: RecentMap[Tuple[Records, Optional[_SecondRead]]] = RecentMap(_MAX_SECOND_READS)
         self._views: Dict[_ViewKey, ServiceView] = {}
         self._is_requesting = threading.Lock()
         self._pause_until = float("-inf")
@@ -100,9 +105,16 @@ class CachedRegistry:
         self._is_closed = False
         fork_safety.watch(self)
 
-    def get_service(self, name: str, *, datacenter: Optional[str] = None, environment: Optional[str] = None) -> ServiceRecord:
+    def get_service(
+        self,
+        name: str,
+        *,
+        datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
+        **filters: Unpack[ChoiceFilters],
+    ) -> ServiceRecord:
         """See ``ManifestClient.get_service``. Chooses the instances in turn."""
-        question = self._service_of(name, datacenter, environment)
+        question = self._service_of(name, datacenter, environment, filters)
         return self._chosen(question, self._read(question))
 
     def get_instances(self, name: str, **filters: Unpack[InstanceFilters]) -> Records:
@@ -114,10 +126,15 @@ class CachedRegistry:
         return self._read(self._list_of(filters))
 
     async def get_service_async(
-        self, name: str, *, datacenter: Optional[str] = None, environment: Optional[str] = None
+        self,
+        name: str,
+        *,
+        datacenter: Optional[str] = None,
+        environment: Optional[str] = None,
+        **filters: Unpack[ChoiceFilters],
     ) -> ServiceRecord:
         """See ``get_service``."""
-        question = self._service_of(name, datacenter, environment)
+        question = self._service_of(name, datacenter, environment, filters)
         return self._chosen(question, await self._read_async(question))
 
     async def get_instances_async(self, name: str, **filters: Unpack[InstanceFilters]) -> Records:
@@ -140,8 +157,9 @@ class CachedRegistry:
         """
         age = self._age(self._instances_of(name, filters))
         # ``get_service`` keeps its result in another view, because its environment is no exact filter.
-        if age is None and filters.get("environment") and set(filters) <= {"datacenter", "environment"}:
-            return self._age(self._service_of(name, filters.get("datacenter"), filters.get("environment")))
+        if age is None and filters.get("environment"):
+            others: Dict[str, Any] = {**filters, "environment": None}
+            return self._age(self._service_of(name, filters.get("datacenter"), filters.get("environment"), others))
         return age
 
     def list_age(self, **filters: Unpack[Filters]) -> Optional[float]:
@@ -189,8 +207,9 @@ class CachedRegistry:
         view = self._views.get(question.view)
         return None if view is None else view.age(question.name)
 
-    def _service_of(self, name: str, datacenter: Optional[str], environment: Optional[str]) -> "_Question":
-        return _Question(arguments.service_name(name), datacenter_query(datacenter), self._client._environment_or(environment))
+    def _service_of(self, name: str, datacenter: Optional[str], environment: Optional[str], filters: Any) -> "_Question":
+        name, query = arguments.service_name(name), choice_query(datacenter, filters)
+        return _Question(name, query, self._client._environment_or(environment))
 
     def _instances_of(self, name: str, filters: Any) -> "_Question":
         name, query = arguments.service_name(name), filter_query(filters, InstanceFilters)
@@ -202,23 +221,34 @@ class CachedRegistry:
 
     def _chosen(self, question: "_Question", records: Records) -> ServiceRecord:
         if records:
-            return self._rotation.choose(records)
+            return self._rotation.choose(records, question.filters)
         where = where_of(question.environment, dict(question.filters).get("datacenter"))
-        message = f"No instance of {question.name} is registered{where}."
+        message = f"No instance of {question.name}{conditions_of(question.filters)} is registered{where}."
         raise ServiceNotFoundError("service_not_found", message, value=question.name)
 
     def _read(self, question: "_Question") -> Records:
         known = self._known(question)
         records = self._requested(question) if known is None else known
-        own = question.about_own(records)
-        return records if own is None else without_fallback(records, self._read(own))
+        own = self._about_own(question, records)
+        return records if own is None else own.applied(self._read(own.question))
 
     async def _read_async(self, question: "_Question") -> Records:
         known = self._known(question)
         if known is None:
             return await self._client._in_thread(functools.partial(self._read, question))
-        own = question.about_own(known)
-        return known if own is None else without_fallback(known, await self._read_async(own))
+        own = self._about_own(question, known)
+        return known if own is None else own.applied(await self._read_async(own.question))
+
+    def _about_own(self, question: "_Question", records: Records) -> Optional["_SecondRead"]:
+        """Looks through the instances only once after each change."""
+        if question.environment is None or not question.filters:
+            return None
+        latest = self._second_reads.get(question)
+        if latest is None or latest[0] is not records:
+            own = question.about_own(records)
+            latest = (records, None if own is None else _SecondRead(own, records))
+            self._second_reads.set(question, latest)
+        return latest[1]
 
     def _known(self, question: "_Question") -> Optional[Records]:
         """The instances, if no request is needed."""
@@ -341,6 +371,22 @@ class _Question(NamedTuple):
         """Returns the second read that decides whether these instances may be used, if one is needed."""
         query = None if self.environment is None else own_query(self.filters, self.environment, records)
         return None if query is None else _Question(self.name, query)
+
+
+class _SecondRead:
+    """The read that decides whether instances without an environment may be used."""
+
+    def __init__(self, question: _Question, records: Records) -> None:
+        self.question = question
+        self._records = records
+        self._latest: Tuple[Records, Records] = ((), records)
+
+    def applied(self, own: Records) -> Records:
+        """Returns the usable instances. They are the same tuple for as long as the result of the read is."""
+        latest = self._latest
+        if latest[0] is not own:
+            latest = self._latest = (own, without_fallback(self._records, own))
+        return latest[1]
 
 
 def _is_outage(error: ManifestError) -> bool:

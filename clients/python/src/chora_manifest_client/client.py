@@ -26,7 +26,7 @@ from .call_threads import CallThreads
 from .causes import Explanation
 from .drain_records import NodeMaintenance, RestartRun
 from .environment import Environment
-from .filters import Filters, InstanceFilters
+from .filters import ChoiceFilters, Filters, InstanceFilters
 from .heartbeat_schedule import HookResult
 from .heartbeats_async import AsyncHeartbeatManager
 from .locks.lock import AsyncLock, OnLost
@@ -273,10 +273,11 @@ class ManifestClient(SyncManifestClient):
         consistency: Optional[str] = None,
         datacenter: Optional[str] = None,
         environment: Optional[str] = None,
+        **filters: Unpack[ChoiceFilters],
     ) -> ServiceRecord:
         """See ``get_service``."""
         return await self._in_thread(
-            functools.partial(self.get_service, name, consistency=consistency, datacenter=datacenter, environment=environment)
+            lambda: self.get_service(name, consistency=consistency, datacenter=datacenter, environment=environment, **filters)
         )
 
     async def get_instances_async(

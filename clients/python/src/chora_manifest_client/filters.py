@@ -13,7 +13,23 @@ from .member import Query
 MetadataValue = Union[str, int, float, bool, None]
 
 
-class InstanceFilters(TypedDict, total=False):
+class ChoiceFilters(TypedDict, total=False):
+    """The filters that ``get_service`` takes beside its own arguments. See ``InstanceFilters``."""
+
+    status: Optional[str]
+    tag: Union[str, Iterable[str], None]
+    dependency: Optional[str]
+    interface: Optional[str]
+    version: Optional[str]
+    instance_id: Optional[str]
+    leader: Optional[bool]
+    source: Optional[str]
+    metadata: Optional[Mapping[str, MetadataValue]]
+    region: Optional[str]
+    owner: Optional[str]
+
+
+class InstanceFilters(ChoiceFilters, total=False):
     """Conditions that an instance must meet, all of them.
 
     Attributes:
@@ -33,19 +49,8 @@ class InstanceFilters(TypedDict, total=False):
         region, owner: short for these keys of the metadata.
     """
 
-    status: Optional[str]
-    tag: Union[str, Iterable[str], None]
-    dependency: Optional[str]
     environment: Optional[str]
-    interface: Optional[str]
-    version: Optional[str]
-    instance_id: Optional[str]
-    leader: Optional[bool]
-    source: Optional[str]
     datacenter: Optional[str]
-    metadata: Optional[Mapping[str, MetadataValue]]
-    region: Optional[str]
-    owner: Optional[str]
 
 
 class Filters(InstanceFilters, total=False):
@@ -115,6 +120,17 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
 def datacenter_query(datacenter: Optional[str]) -> Query:
     """Returns the query parameters of a call whose only filter is ``datacenter``."""
     return () if datacenter is None else filter_query({"datacenter": datacenter})
+
+
+def choice_query(datacenter: Optional[str], filters: Mapping[str, Any]) -> Query:
+    """Returns the query parameters of ``get_service``."""
+    return filter_query({**filters, "datacenter": datacenter}, InstanceFilters) if filters else datacenter_query(datacenter)
+
+
+def conditions_of(query: Query) -> str:
+    """Names the filters other than the region for a message, with a space before them."""
+    conditions = " and ".join(f"{name}={value}" for name, value in query if name != "datacenter")
+    return f" with {conditions}" if conditions else ""
 
 
 def query_of(**parameters: Optional[str]) -> Query:

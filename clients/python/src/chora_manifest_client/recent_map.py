@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Dict, Generic, Optional, TypeVar
+from typing import Dict, Generic, Hashable, Optional, TypeVar
 
 Value = TypeVar("Value")
 
@@ -16,10 +16,10 @@ class RecentMap(Generic[Value]):
 
     def __init__(self, max_entries: int) -> None:
         self._half = max_entries // 2
-        self._newer: Dict[str, Value] = {}
-        self._older: Dict[str, Value] = {}
+        self._newer: Dict[Hashable, Value] = {}
+        self._older: Dict[Hashable, Value] = {}
 
-    def get(self, key: str) -> Optional[Value]:
+    def get(self, key: Hashable) -> Optional[Value]:
         """Returns the value, or ``None`` if the cache does not have it."""
         value = self._newer.get(key)
         if value is None:
@@ -28,8 +28,17 @@ class RecentMap(Generic[Value]):
                 self.set(key, value)
         return value
 
-    def set(self, key: str, value: Value) -> None:
+    def set(self, key: Hashable, value: Value) -> None:
         """Stores a value, which must not be ``None``."""
+        self._make_room(key)
+        self._newer[key] = value
+
+    def setdefault(self, key: Hashable, value: Value) -> Value:
+        """Stores a value unless the key has one, and returns the stored value. Threads that race get the same value."""
+        known = self.get(key)
+        self._make_room(key)
+        return self._newer.setdefault(key, value if known is None else known)
+
+    def _make_room(self, key: Hashable) -> None:
         if len(self._newer) >= self._half and key not in self._newer:
             self._older, self._newer = self._newer, {}
-        self._newer[key] = value

@@ -61,9 +61,13 @@ class RetryBudget:
     def succeeded(self) -> None:
         self._retries = min(self._MOST, self._retries + self._PER_SUCCESS)
 
+    @property
+    def is_empty(self) -> bool:
+        return self._retries < 1
+
     def take(self) -> bool:
         """Whether the client may retry a request that an overloaded member rejected."""
-        if self._retries < 1:
+        if self.is_empty:
             return False
         self._retries -= 1
         return True

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Callable, Sequence, Tuple
+import bisect
+import itertools
+from typing import Callable, Hashable, Sequence, Tuple
 
 from .environment import system_random
 from .recent_map import RecentMap
@@ -15,7 +17,7 @@ _DEFAULT_WEIGHT = 100
 #: A rotation remembers at most this many services. A service that it has forgotten begins again at a random instance.
 _MAX_SERVICES = 10_000
 
-#: The instances with the best health, and their weights if these differ.
+#: The instances with the best health, and the running sums of their weights if these differ.
 _Usable = Tuple[Sequence[ServiceRecord], Sequence[int]]
 
 
@@ -31,40 +33,39 @@ class Rotation:
         #: The latest records of each service, with those that are usable. A cache passes the same tuple until they change.
         self._usable: RecentMap[Tuple[Sequence[ServiceRecord], _Usable]] = RecentMap(_MAX_SERVICES)
 
-    def choose(self, records: Sequence[ServiceRecord]) -> ServiceRecord:
+    def choose(self, records: Sequence[ServiceRecord], filters: Hashable = ()) -> ServiceRecord:
         """One of the instances with the best health, one after another. Draining ones are the last of each kind.
 
-        ``records`` of one service must not be empty.
+        ``records`` of one service must not be empty. Each value of ``filters`` has its own turns, because two lookups that
+        alternate would otherwise always skip the same instances.
         """
-        name = records[0]["name"]
-        latest, found = self._usable.get(name) or (None, None)
+        key = (records[0]["name"], filters) if filters else records[0]["name"]
+        latest, found = self._usable.get(key) or (None, None)
         if found is None or latest is not records:
             found = _usable_of(records)
             if isinstance(records, tuple):
-                self._usable.set(name, (records, found))
-        usable, weights = found
-        if weights:
-            return self._by_weight(usable, weights)
-        turn = self._turns.get(name)
+                self._usable.set(key, (records, found))
+        usable, sums = found
+        if sums:
+            return usable[bisect.bisect_right(sums, self._chance() * sums[-1]) % len(usable)]
+        turn = self._turns.get(key)
         if turn is None:
             turn = int(self._chance() * len(usable))
-        self._turns.set(name, turn + 1)
+        self._turns.set(key, turn + 1)
         return usable[turn % len(usable)]
 
-    def _by_weight(self, records: Sequence[ServiceRecord], weights: Sequence[int]) -> ServiceRecord:
-        left = self._chance() * sum(weights)
-        for record, weight in zip(records, weights):
-            left -= weight
-            if left < 0:
-                return record
-        return records[0]
+
+def best_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
+    """Returns the instances of one service that the traffic table allows."""
+    ranks = list(map(_rank, records))
+    best = min(ranks, default=None)
+    return tuple([record for record, rank in zip(records, ranks) if rank == best])
 
 
 def _usable_of(records: Sequence[ServiceRecord]) -> _Usable:
-    best = min(map(_rank, records))
-    usable = [record for record in records if _rank(record) == best]
+    usable = best_records(records)
     weights = [record.get("weight", _DEFAULT_WEIGHT) for record in usable]
-    return usable, weights if len(set(weights)) > 1 else []
+    return usable, list(itertools.accumulate(weights)) if len(set(weights)) > 1 else []
 
 
 def _rank(record: ServiceRecord) -> Tuple[int, bool]:

@@ -14,7 +14,17 @@ from .ca_file import FilePath, trust_of
 from .drain_calls import DrainCalls
 from .environment import Environment
 from .errors import ServiceNotFoundError, ValidationError
-from .filters import Filters, InstanceFilters, datacenter_query, filter_query, matches_nothing, query_of
+from .filters import (
+    ChoiceFilters,
+    Filters,
+    InstanceFilters,
+    choice_query,
+    conditions_of,
+    datacenter_query,
+    filter_query,
+    matches_nothing,
+    query_of,
+)
 from .heartbeat_schedule import HookResult
 from .heartbeats import HeartbeatManager
 from .history_calls import HistoryCalls
@@ -317,6 +327,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
         consistency: Optional[str] = None,
         datacenter: Optional[str] = None,
         environment: Optional[str] = None,
+        **filters: Unpack[ChoiceFilters],
     ) -> ServiceRecord:
         """Returns one instance of a service. It chooses the instances that are ``up`` in turn, or the best of the others.
 
@@ -327,24 +338,26 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             datacenter: the region to choose from. ``"nearest"`` uses another region if no local instance is usable.
             environment: the environment to choose from, instead of the client's. Instances without an environment are
                 chosen only if the service has no instance in this environment.
+            filters: see ``InstanceFilters``, such as ``version="^2"``.
 
         Raises:
-            ServiceNotFoundError: no instance is registered.
+            ServiceNotFoundError: no such instance is registered.
             UnavailableError: no member could be reached.
         """
         path = f"/v1/services/{arguments.service_name(name)}"
         environment = self._environment_or(environment)
-        if environment is None:
-            found = self._get(path, datacenter_query(datacenter) + query_of(consistency=consistency))
+        query = choice_query(datacenter, filters)
+        if environment is None and not filters:
+            found = self._get(path, query + query_of(consistency=consistency))
         else:
-            found = self._find(name, datacenter_query(datacenter), environment, consistency).instances
+            found = self._find(name, query, environment, consistency).instances
         records = cast(List[ServiceRecord], found if isinstance(found, list) else [found])
         if not all(isinstance(record, dict) and "status" in record for record in records):
             raise not_a_registry("The server")
         if not records:
-            message = f"No instance of {name} is registered{where_of(environment, datacenter)}."
+            message = f"No instance of {name}{conditions_of(query)} is registered{where_of(environment, datacenter)}."
             raise ServiceNotFoundError("service_not_found", message, value=name)
-        return self._rotation.choose(records)
+        return self._rotation.choose(records, query)
 
     def get_instances(
         self, name: str, *, consistency: Optional[str] = None, **filters: Unpack[InstanceFilters]

@@ -1,0 +1,118 @@
+"""The transports for httpx and httpx2. These libraries have the same API, but accept only their own classes."""
+
+from __future__ import annotations
+
+from typing import Any, Optional, Tuple
+
+from ..errors import ValidationError
+from .balancer import Balancer
+from .call import Call
+from .called_services import CalledServices, Registry, ServiceFilters, begin_call
+from .experience import Outcome, outcome_of_status
+from .target import has_location
+
+
+class _Transport:
+    #: The module ``httpx`` or ``httpx2``.
+    _library: Any
+
+    def __init__(
+        self,
+        registry: Registry,
+        *,
+        interface: str = "REST",
+        zone: Optional[str] = None,
+        filters: ServiceFilters = None,
+        transport: Any = None,
+    ) -> None:
+        """Sends nothing before the first call.
+
+        Args:
+            registry: a ``ManifestClient`` or a ``CachedRegistry``. The caller closes it.
+            interface: the interface whose address is called.
+            zone: instances with this ``metadata.zone`` are preferred. The default is the variable ``MANIFEST_ZONE``.
+            filters: the filters of single services, as in ``{"billing": {"version": "^2"}}``.
+            transport: sends the attempts. It has the settings for TLS and for the pool, as in ``HTTPTransport(verify=...)``.
+        """
+        self._services = CalledServices(registry, interface, zone, filters)
+        default = self._library.HTTPTransport if isinstance(self, SyncTransport) else self._library.AsyncHTTPTransport
+        self._transport = transport or default()
+
+    def _origin_of(self, request: Any) -> Tuple[str, str]:
+        if not isinstance(request, self._library.Request):
+            other = type(request).__module__.partition(".")[0]
+            message = f"This transport is for {self._library.__name__}. Import it from chora_manifest_client.for_{other}."
+            raise ValidationError("validation_error", message, field="transport")
+        return request.url.scheme, request.url.netloc.decode("ascii")
+
+    def _begin(self, balancer: Balancer, request: Any) -> Call:
+        is_streamed = not isinstance(request.stream, self._library.ByteStream)
+        return begin_call(balancer, request.method, request.headers, is_streamed)
+
+    def _attempt(self, call: Call, request: Any) -> Any:
+        """Returns a copy. The client keeps the request with the name, so cookies belong to the service."""
+        path, _, query = request.url.raw_path.decode("ascii").partition("?")
+        url = call.target.url(path, query)
+        attempt = self._library.Request(
+            request.method, url, headers=request.headers, stream=request.stream, extensions=request.extensions
+        )
+        if request.headers.get("host") == call.target.record["name"]:
+            attempt.headers["Host"] = attempt.url.netloc.decode("ascii")
+        return attempt
+
+    def _outcome_of(self, error: Exception) -> Outcome:
+        library = self._library
+        if isinstance(error, (library.ConnectError, library.ConnectTimeout, library.InvalidURL)):
+            return "unreached"
+        is_own_fault = isinstance(error, (library.PoolTimeout, library.LocalProtocolError))
+        return "failed" if isinstance(error, library.TransportError) and not is_own_fault else "cancelled"
+
+
+class SyncTransport(_Transport):
+    def handle_request(self, request: Any) -> Any:
+        call = self._begin(self._services.balancer(*self._origin_of(request)), request)
+        try:
+            while True:
+                try:
+                    attempt = self._attempt(call, request)
+                    response = self._transport.handle_request(attempt)
+                except Exception as error:
+                    if call.repeats_after(self._outcome_of(error)):
+                        continue
+                    raise
+                if not call.repeats_after(outcome_of_status(response.status_code), response.headers.get("mcp-session-id")):
+                    return _named(response, call, attempt)
+                response.close()
+        finally:
+            call.end()
+
+    def close(self) -> None:
+        self._transport.close()
+
+
+class AsyncTransport(_Transport):
+    async def handle_async_request(self, request: Any) -> Any:
+        call = self._begin(await self._services.balancer_async(*self._origin_of(request)), request)
+        try:
+            while True:
+                try:
+                    attempt = self._attempt(call, request)
+                    response = await self._transport.handle_async_request(attempt)
+                except Exception as error:
+                    if call.repeats_after(self._outcome_of(error)):
+                        continue
+                    raise
+                if not call.repeats_after(outcome_of_status(response.status_code), response.headers.get("mcp-session-id")):
+                    return _named(response, call, attempt)
+                await response.aclose()
+        finally:
+            call.end()
+
+    async def aclose(self) -> None:
+        await self._transport.aclose()
+
+
+def _named(response: Any, call: Call, attempt: Any) -> Any:
+    if has_location(response.status_code) and "location" in response.headers:
+        response.headers["location"] = call.target.named_location(str(attempt.url), response.headers["location"])
+    return response

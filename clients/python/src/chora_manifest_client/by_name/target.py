@@ -1,0 +1,51 @@
+"""Translates between the URLs of a service and those of one instance."""
+
+from __future__ import annotations
+
+from urllib.parse import urljoin, urlsplit, urlunsplit
+
+from ..records import ServiceRecord
+from .experience import Experience
+
+
+class Target:
+    """An instance that has an HTTP address."""
+
+    def __init__(self, record: ServiceRecord, address: str, experience: Experience) -> None:
+        self.record = record
+        self.address = address
+        self.experience = experience
+        self._base, _, self._query = address.partition("?")
+        self._prefix = self._base.removesuffix("/")
+
+    def url(self, path: str, query: str) -> str:
+        """Returns the URL at this instance. The path ``/`` means the registered address itself."""
+        start = self._base if path == "/" else self._prefix + path
+        if self._query:
+            query = f"{self._query}&{query}" if query else self._query
+        return f"{start}?{query}" if query else start
+
+    def named_location(self, requested: str, location: str) -> str:
+        """Returns a ``Location`` header as a URL of the service, or as an absolute URL if it leads out of the service.
+
+        A library follows a redirect through the same adapter, and keeps its credentials only while the host stays the same.
+        """
+        try:
+            found, own = urlsplit(urljoin(requested, location)), urlsplit(self._base)
+            default_port = 443 if own.scheme == "https" else 80
+            origins = {(each.scheme, each.hostname, each.port or default_port) for each in (found, own)}
+        except ValueError:
+            return location  # the library reports an invalid URL
+        prefix = own.path.removesuffix("/")
+        is_itself = (found.path or "/") == (own.path or "/")
+        is_below = found.path.startswith(f"{prefix}/") and found.path != f"{prefix}/"
+        if len(origins) > 1 or not (is_itself or is_below):
+            return found.geturl()
+        path = "/" if is_itself else found.path.removeprefix(prefix)
+        query = "" if found.query == self._query else found.query.removeprefix(f"{self._query}&")
+        return urlunsplit(("http", self.record["name"], path, query, found.fragment))
+
+
+def has_location(status: int) -> bool:
+    """Returns whether a ``Location`` header has a meaning with this status."""
+    return status == 201 or 300 <= status < 400

@@ -1,0 +1,23 @@
+"""Calls services by their names with httpx2.
+
+>>> http = httpx2.Client(transport=ServiceTransport(client), timeout=2)
+>>> http.get("http://billing/invoices/7")
+"""
+
+import httpx2
+
+from .by_name.httpx_transports import AsyncTransport, SyncTransport
+
+__all__ = ["AsyncServiceTransport", "ServiceTransport"]
+
+
+class ServiceTransport(SyncTransport, httpx2.BaseTransport):
+    """Takes the host of each URL as a service. If an instance fails, a call that is safe to repeat continues at another."""
+
+    _library = httpx2
+
+
+class AsyncServiceTransport(AsyncTransport, httpx2.AsyncBaseTransport):
+    """Works like ``ServiceTransport``, for an ``AsyncClient`` under asyncio."""
+
+    _library = httpx2

@@ -1,0 +1,133 @@
+"""``test/client-cases/calls.test.ts`` runs the same cases, so that both clients call by the same rules."""
+
+import json
+import random
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Dict, List, Optional
+
+import support
+from support.forking import in_forked_child
+
+from chora_manifest_client import CachedRegistry, ServiceNotFoundError, ValidationError
+from chora_manifest_client.by_name.balancer import Balancer, Settings
+from chora_manifest_client.by_name.call import Call
+from chora_manifest_client.by_name.called_services import CalledServices, begin_call
+from chora_manifest_client.by_name.experience import Outcome, outcome_of_status
+from chora_manifest_client.by_name.target import Target
+from chora_manifest_client.testing import TestRegistry
+
+CASES = json.loads((support.PROJECT / "../../test/client-cases/call-cases.json").read_text(encoding="utf-8"))
+OUTCOMES: Dict[str, Outcome] = {"refuses": "unreached", "breaks": "failed"}
+
+
+class Scene:
+    def __init__(self, instances: Any, zone: Optional[str] = None, seed: int = 0) -> None:
+        self.now_ms = 0
+        self.balancer = Balancer("billing", Settings("REST", zone, lambda: self.now_ms / 1_000, random.Random(seed).random))
+        usual = {"name": "billing", "status": "up", "lease_id": 1, "metadata": {}}
+        self.records: Any = tuple({**usual, "interfaces": {"REST": f"http://{each['id']}"}, **each} for each in instances)
+        self.behaviours: Dict[str, Any] = {}
+        self.hanging: List[Call] = []
+
+    def begin(self, step: Any) -> Call:
+        self.balancer.update(self.records)
+        return Call(self.balancer, step.get("method", "GET"), step.get("key"), step.get("stream"), step.get("session"))
+
+    def play(self, step: Any) -> None:
+        self.attempts: List[str] = []
+        self.failed = 0
+        self.behaviours.update(step.get("behave", {}))
+        changes = [(each, step.get("change", {}).get(each["id"], {})) for each in self.records]
+        self.records = tuple({**each, **change} for each, change in changes if change is not None)
+        self.now_ms += step.get("wait_ms", 0)
+        if step.get("time_out"):
+            repeated = [call for call in self.hanging if call.repeats_after("failed")]
+            self.failed, self.hanging = len(self.hanging) - len(repeated), []
+            for call in repeated:
+                self.attempt(call, None)
+        for _ in range(step.get("calls", 0)):
+            try:
+                self.attempt(self.begin(step), step.get("issue"))
+            except ServiceNotFoundError:
+                self.failed += 1
+
+    def attempt(self, call: Call, session: Optional[str]) -> None:
+        self.attempts.append(call.target.url("/", "").split("/")[2])
+        behaviour = self.behaviours.get(self.attempts[-1], 200)
+        if behaviour == "hangs":
+            self.hanging.append(call)
+        elif call.repeats_after(OUTCOMES.get(behaviour) or outcome_of_status(behaviour), session):
+            self.attempt(call, session)
+        elif behaviour != 200:
+            self.failed += 1
+
+
+def target_at(address: str) -> Target:
+    return Scene([{"id": "a", "interfaces": {"REST": address}}]).begin({}).target
+
+
+class Rules(unittest.TestCase):
+    def test_shared_cases(self) -> None:
+        for case in CASES["cases"]:
+            with self.subTest(case["title"]):
+                for seed in range(10):
+                    scene = Scene(case["instances"], case.get("zone"), seed)
+                    for step in case["steps"]:
+                        scene.play(step)
+                        self.check(scene, step)
+
+    def check(self, scene: Scene, step: Any) -> None:
+        counts = [(scene.attempts.count(key), count) for key, count in step.get("attempts", {}).items()]
+        for actual, count in [(scene.failed, step.get("failed", 0)), (len(scene.attempts), step.get("total")), *counts]:
+            if count is not None:
+                self.assertIn(actual, [count] if isinstance(count, int) else range(count[0], count[1] + 1), step)
+
+    def test_shared_urls(self) -> None:
+        for case in CASES["urls"]:
+            self.assertEqual(target_at(case["address"]).url(case["path"], case["query"]), case["url"])
+
+    def test_only_a_location_below_the_address_gets_the_name(self) -> None:
+        for location, named in {
+            "y?t=1&a=2#f": "http://billing/y?a=2#f",
+            "https://h:443/api": "http://billing/",
+            "/api/": "https://h/api/",
+            "/apiary": "https://h/apiary",
+            "//other/api/y": "https://other/api/y",
+            "http://[": "http://[",
+        }.items():
+            self.assertEqual(target_at("https://h/api?t=1").named_location("https://h/api/x?t=1", location), named)
+
+
+class Lookups(unittest.TestCase):
+    def setUp(self) -> None:
+        self.registry = TestRegistry()
+        self.addCleanup(self.registry.stop)
+        self.client = self.registry.client()
+        for key in ("a1", "b1", "a2", "b2"):
+            self.client.register("billing", f"{key[1]}.0.0", {"REST": f"http://{key}"}, instance_id=key)
+        self.services = CalledServices(self.client, "REST", None, {"billing": {"version": "^2"}})
+
+    def begin(self, _: object = None) -> Call:
+        return begin_call(self.services.balancer("http", "billing"), "GET", {}, False)
+
+    def test_get_service_rotates_within_each_version(self) -> None:
+        sources: Any = (self.client, CachedRegistry(self.client))
+        for source in sources:
+            chosen = [source.get_service("billing", version=version)["id"] for version in ("^1", "^2", "^1", "^2")]
+            self.assertEqual((set(chosen[::2]), set(chosen[1::2])), ({"a1", "b1"}, {"a2", "b2"}))
+            self.assertRaisesRegex(ServiceNotFoundError, "with version=3", source.get_service, "billing", version="3")
+            self.assertRaisesRegex(ValidationError, "not a known filter", source.get_service, "billing", verison="3")
+
+    def test_a_filtered_read_in_an_environment_does_not_build_its_result_again(self) -> None:
+        cache = CachedRegistry(self.registry.client(environment="staging"), watch=False)
+        self.assertIs(cache.get_instances("billing", version="^2"), cache.get_instances("billing", version="^2"))
+
+    def test_threads_share_the_turns_and_a_child_forgets_their_open_calls(self) -> None:
+        with ThreadPoolExecutor(8) as threads:
+            chosen = [call.target.address for call in threads.map(self.begin, range(400))]
+        self.assertCountEqual(chosen, ["http://a2", "http://b2"] * 200)
+        self.assertEqual(in_forked_child(lambda: self.assertEqual(self.begin().target.experience.open_calls, 1)), 0)
+
+    def test_filters_without_a_service_are_refused(self) -> None:
+        self.assertRaisesRegex(ValidationError, "must map", CalledServices, self.client, "REST", None, {"version": "^2"})
