@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from typing import Any, Optional, Tuple
 
 from ..errors import ValidationError
@@ -10,6 +11,31 @@ from .call import Call
 from .called_services import CalledServices, Registry, ServiceFilters, begin_call
 from .experience import Outcome, outcome_of_status
 from .target import has_location
+
+
+class _Address:
+    """A registered address, which is parsed once. Parsing each URL again would be the largest cost of a call by name."""
+
+    def __init__(self, library: Any, address: str) -> None:
+        self._url = library.URL(address)
+        self.host: str = self._url.netloc.decode("ascii")
+        self._origin = f"{self._url.scheme}://{self.host}"
+        parts: Any = getattr(self._url, "_uri_reference", None)
+        # The parts are private to the library, so they are used only if they have the known form.
+        is_known = getattr(parts, "_fields", ()) == ("scheme", "userinfo", "host", "port", "path", "query", "fragment")
+        self._parts = parts if is_known and address in (self._origin, self._origin + parts.path) else None
+
+    def parse(self, text: str) -> Any:
+        """``text`` must consist of the address, and of a path and a query that the library has already encoded."""
+        if self._parts is None:
+            return type(self._url)(text)
+        path, _, query = text.removeprefix(self._origin).partition("?")
+        url = type(self._url)(self._url)
+        url._uri_reference = self._parts._replace(path=path, query=query or None)
+        return url
+
+
+_address_of = functools.lru_cache(maxsize=10_000)(_Address)
 
 
 class _Transport:
@@ -52,12 +78,13 @@ class _Transport:
     def _attempt(self, call: Call, request: Any) -> Any:
         """Returns a copy. The client keeps the request with the name, so cookies belong to the service."""
         path, _, query = request.url.raw_path.decode("ascii").partition("?")
-        url = call.target.url(path, query)
+        address = _address_of(self._library, call.target.address)
+        url = address.parse(call.target.url(path, query))
         attempt = self._library.Request(
             request.method, url, headers=request.headers, stream=request.stream, extensions=request.extensions
         )
         if request.headers.get("host") == call.target.record["name"]:
-            attempt.headers["Host"] = attempt.url.netloc.decode("ascii")
+            attempt.headers["Host"] = address.host
         return attempt
 
     def _outcome_of(self, error: Exception) -> Outcome:
