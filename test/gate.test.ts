@@ -39,7 +39,7 @@ function runGate(parameters: readonly string[], { node = 20, failing = 'no call'
   const write = (name: string, body: string) =>
     writeFileSync(join(directory, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
   try {
-    for (const name of ['npm', 'npx', 'apt-get', 'micromamba'])
+    for (const name of ['npm', 'npx', 'apt-get', 'micromamba', 'python3'])
       write(name, `echo "${name} $*" >> "$CALLS"; case "${name} $*" in *"$FAILING"*) exit 1 ;; esac`);
     write('id', 'echo 0');
     write('node', `echo ${node}`);
@@ -92,6 +92,7 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     'apt-get install',
     'npm ci',
     'micromamba',
+    'pip install',
     'tsc',
     'typecheck',
     'npm test',
