@@ -52,10 +52,13 @@ class ServiceMiddleware:
         call = begin_call(balancer, request.method, headers, not isinstance(body, (bytes, aiohttp.BytesPayload)))
         try:
             while True:
+                target = call.target
+                path, query = target.path_and_query(named.raw_path, named.raw_query_string)
+                url = URL.build(scheme=target.scheme, authority=target.authority, path=path, query_string=query, encoded=True)
                 # The response gets the request's ``original_url``, so cookies belong to the service.
-                request.url = url = URL(call.target.url(named.raw_path, named.raw_query_string), encoded=True)
+                request.url = url
                 if host == balancer.name:
-                    headers["Host"] = url.host_port_subcomponent or host
+                    headers["Host"] = target.host
                 try:
                     response = await handler(request)
                 except Exception as error:

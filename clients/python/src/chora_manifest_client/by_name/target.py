@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from typing import Tuple
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from ..records import ServiceRecord
@@ -16,14 +17,23 @@ class Target:
         self.address = address
         self.experience = experience
         self._base, _, self._query = address.partition("?")
-        self._prefix = self._base.removesuffix("/")
+        scheme, _, rest = self._base.partition("://")
+        self.scheme = scheme.lower()
+        self.authority, slash, path = rest.partition("/")
+        #: The value of the header ``Host``.
+        self.host = self.authority.rpartition("@")[2]
+        self._path = slash + path
+        self._prefix = self._path.removesuffix("/")
 
-    def url(self, path: str, query: str) -> str:
-        """Returns the URL at this instance. The path ``/`` means the registered address itself."""
-        start = self._base if path == "/" else self._prefix + path
+    def path_and_query(self, path: str, query: str) -> Tuple[str, str]:
+        """Returns these parts of the URL at this instance. The path ``/`` means the registered address itself."""
         if self._query:
             query = f"{self._query}&{query}" if query else self._query
-        return f"{start}?{query}" if query else start
+        return self._path if path == "/" else self._prefix + path, query
+
+    def url(self, path: str, query: str) -> str:
+        path, query = self.path_and_query(path, query)
+        return f"{self.scheme}://{self.authority}{path}{'?' if query else ''}{query}"
 
     def named_location(self, requested: str, location: str) -> str:
         """Returns a ``Location`` header as a URL of the service, or as an absolute URL if it leads out of the service.
