@@ -19,11 +19,8 @@ port = int(os.environ.get("PORT", "9000"))
 async def registered(_: FastAPI) -> AsyncIterator[None]:
     # Uses the variable MANIFEST_URL, or http://localhost:8500.
     with ManifestClient() as client:
-        # Uvicorn opens its port a few milliseconds after this. If you replace instances under load, see "Uvicorn" in
-        # clients/python/README.md.
-        address = {"REST": f"http://127.0.0.1:{port}"}
-        # On SIGTERM, this deregisters first. 0.2 s later, Uvicorn closes its port and finishes the open requests.
-        async with client.registered_async("greeter", "1.0.0", address, handle_signals=True):
+        # This registers when Uvicorn has opened the port. At a signal, it deregisters before Uvicorn stops.
+        async with client.serving_async("greeter", "1.0.0", port):
             yield
 
 
@@ -38,4 +35,4 @@ async def greet(name: str) -> Dict[str, str]:
 
 
 if __name__ == "__main__":
-    uvicorn.run(app, port=port)
+    uvicorn.run(app, host="0.0.0.0", port=port)

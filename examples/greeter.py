@@ -4,8 +4,6 @@ Run: PORT=9003 python3 examples/greeter.py
 """
 
 import os
-import signal
-import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
 
@@ -45,9 +43,5 @@ class Greeter(BaseHTTPRequestHandler):
 if __name__ == "__main__":
     port = int(os.environ.get("PORT", "9000"))
     server = ThreadingHTTPServer(("127.0.0.1", port), Greeter)
-    server.daemon_threads = False  # finishes open requests before it ends
-    # The client calls this handler 0.2 s after SIGTERM has deregistered the instance.
-    signal.signal(signal.SIGTERM, lambda *_: threading.Thread(target=server.shutdown).start())
-    with client, server:
-        with client.registered("greeter", "1.0.0", {"REST": f"http://127.0.0.1:{port}"}, handle_signals=True):
-            server.serve_forever()
+    with client:
+        client.serve("greeter", "1.0.0", server)

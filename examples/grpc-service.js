@@ -3,8 +3,6 @@
  * Run: PORT=9000 node examples/grpc-service.js
  */
 
-import { once } from 'node:events';
-import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { loadPackageDefinition, Server, ServerCredentials } from '@grpc/grpc-js';
@@ -17,20 +15,11 @@ server.addService(greeter.v1.Greeter.service, {
   greet: ({ request }, respond) => respond(null, { greeting: `Hello ${request.name}` }),
 });
 const listen = promisify(server.bindAsync.bind(server));
-const port = await listen(`127.0.0.1:${process.env.PORT ?? 9000}`, ServerCredentials.createInsecure());
+const port = await listen(`0.0.0.0:${process.env.PORT ?? 9000}`, ServerCredentials.createInsecure());
 
 // Uses the variable MANIFEST_ENDPOINTS, or localhost:8502.
 const client = new ManifestClient();
-const stopped = Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT')]);
-const instance = await client.keepRegistered({
-  name: 'greeter',
-  version: '1.0.0',
-  interfaces: { gRPC: `127.0.0.1:${port}` },
-});
-
-await stopped;
-await instance.stop();
-// Clients learn within milliseconds that this instance is gone. Then finish what they sent.
-await setTimeout(200);
-client.close();
-server.tryShutdown(() => {});
+await client.serve(
+  { name: 'greeter', version: '1.0.0', port, interfaces: { gRPC: '{address}' } },
+  { close: promisify(server.tryShutdown.bind(server)) },
+);

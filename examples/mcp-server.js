@@ -3,9 +3,7 @@
  * Run: PORT=9000 node examples/mcp-server.js
  */
 
-import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { setTimeout } from 'node:timers/promises';
 import { McpServer } from '@modelcontextprotocol/sdk/server/mcp.js';
 import { StreamableHTTPServerTransport } from '@modelcontextprotocol/sdk/server/streamableHttp.js';
 import { ManifestClient } from 'chora-manifest-client';
@@ -14,6 +12,8 @@ import { ManifestClient } from 'chora-manifest-client';
 const client = new ManifestClient();
 
 const server = createServer(async (request, response) => {
+  // A server without sessions has nothing to send on a GET stream, and an open stream would delay its stop.
+  if (request.method !== 'POST') return void response.writeHead(405, { allow: 'POST' }).end();
   const mcp = new McpServer({ name: 'service-finder', version: '1.0.0' });
   mcp.registerTool('list_services', { description: 'Lists the services that are up.' }, async () => {
     const services = await client.list({ status: 'serving' });
@@ -24,17 +24,15 @@ const server = createServer(async (request, response) => {
   await mcp.connect(transport);
   await transport.handleRequest(request, response);
 });
-await once(server.listen(Number(process.env.PORT ?? 9000), '127.0.0.1'), 'listening');
+// This server asks for no token, so only programs on this machine may reach it.
+server.listen(Number(process.env.PORT ?? 9000), '127.0.0.1');
 
-const stopped = Promise.race([once(process, 'SIGTERM'), once(process, 'SIGINT')]);
-const instance = await client.keepRegistered({
+await client.serve({
   name: 'service-finder',
   version: '1.0.0',
-  interfaces: { MCP: `http://127.0.0.1:${server.address().port}/mcp` },
+  server,
+  interfaces: { MCP: 'http://{address}/mcp' },
+  metadata: { description: 'Tells agents which services are running.' },
+  // The check also reads the list of tools, so that `find_capability` finds them.
+  checks: [{ type: 'mcp' }],
 });
-
-await stopped;
-await instance.stop();
-// Clients learn within milliseconds that this instance is gone. Then finish what they sent.
-await setTimeout(200);
-server.close();

@@ -106,3 +106,4 @@ export {
   type StopOptions,
   type StopReport,
 } from './registration/kept-registration.ts';
+export type { RunningService, ServeOptions, ServiceDefinition } from './serve/serve.ts';

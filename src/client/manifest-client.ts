@@ -32,7 +32,7 @@ import type { CallSettings } from './calls/attempts.ts';
 import type { Transport } from './calls/member.ts';
 import { responsesOf } from './calls/pages.ts';
 import { RegistryCalls } from './calls/registry-calls.ts';
-import { warnOnce } from './calls/warnings.ts';
+import { warnOnce, warnWithoutEnvironment } from './calls/warnings.ts';
 import type { WatchCallOptions } from './calls/watches.ts';
 import { allInstances, instancesOf } from './discovery/lookups.ts';
 import { checkedEnvironment } from './discovery/own-environment.ts';
@@ -54,14 +54,16 @@ import { HeartbeatBatches } from './registration/heartbeat-batches.ts';
 import type { KeepOptions } from './registration/keep-options.ts';
 import type { KeptRegistration } from './registration/kept-registration.ts';
 import { checkRegistrationOptions } from './registration/misplaced-fields.ts';
+import { type RunningService, type ServeOptions, type ServiceDefinition, serve } from './serve/serve.ts';
 
 /** One member or several. A string can have several addresses, separated by commas. */
 export type MemberAddresses = string | URL | readonly (string | URL)[];
 
 export interface ClientSettings extends Omit<CallSettings, 'environment'> {
   /**
-   * The environment in which lookups, views and waits stay. It applies neither to registrations nor to locks. The default
-   * is the variable `MANIFEST_ENVIRONMENT`, and `''` means all environments. Tests can pass an object with a clock instead.
+   * The environment in which lookups, views and waits stay, and in which `serve` registers. It applies neither to other
+   * registrations nor to locks. The default is the variable `MANIFEST_ENVIRONMENT`, and `''` means all environments.
+   * Tests can pass an object with a clock instead.
    */
   readonly environment?: Environment | '' | CallSettings['environment'];
 }
@@ -95,6 +97,7 @@ export class ManifestClient {
   readonly #heartbeats: HeartbeatBatches;
   readonly #finder: Finder;
   readonly #locks: ClientLocks;
+  readonly #members: readonly string[];
   /** The registrations that this client keeps, by `name/id`. */
   readonly #kept = new Map<string, KeptRegistration>();
   /** Resolves when a closed client has given back its locks and leaderships. */
@@ -117,6 +120,17 @@ export class ManifestClient {
     this.#heartbeats = new HeartbeatBatches(this.calls);
     this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.facilities.random), environment };
     this.#locks = new ClientLocks(this.calls);
+    this.#members = named;
+  }
+
+  /**
+   * Makes a server a service. It registers the server's address when the port accepts connections, in the client's
+   * environment and in `MANIFEST_ZONE`. At SIGTERM or SIGINT, it deregisters the instance, finishes the open requests, closes
+   * this client, and lets the process end.
+   * @throws the errors of `keepRegistered`, or the error with which the server failed to listen
+   */
+  serve(service: ServiceDefinition, options: ServeOptions = {}): Promise<RunningService> {
+    return serve({ client: this, members: this.#members, environment: this.#finder.environment }, service, options);
   }
 
   /**
@@ -136,6 +150,7 @@ export class ManifestClient {
       },
     };
     const kept = await keepRegistered(keeping, registration, options);
+    warnWithoutEnvironment(registration, this.#finder.environment);
     if (kept.state === 'stopped') return kept;
     const other = this.#keptAs(kept);
     // If two registrations of one instance run at the same time, the later one can return first. The lease id decides.
@@ -152,6 +167,7 @@ export class ManifestClient {
   async register(registration: RegistrationBody, options?: RequestOptions): Promise<RegistrationResult> {
     const result = await this.registerQuietly(registration, options);
     warnOnce(result);
+    warnWithoutEnvironment(registration, this.#finder.environment);
     return result;
   }
 

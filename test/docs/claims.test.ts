@@ -19,3 +19,13 @@ test('the examples can run beside the services of the README and of docs/typescr
 test('the Python README shows how to declare dependencies', () => {
   expect(read('clients/python/README.md')).toContain('{"dependencies": [');
 });
+
+test.each(['docs/typescript.md', 'clients/typescript/README.md', 'clients/python/README.md'])(
+  'the complete service of %s needs at most five lines for Manifest, and none for signals',
+  (page) => {
+    const program = /^```(?:ts|python)\n(.*?)^```$/ms.exec(read(page))?.[1] ?? '';
+    expect(program).toContain('client.serve(');
+    expect(program.split('\n').filter((line) => /manifest|client/i.test(line)).length).toBeLessThanOrEqual(5);
+    expect(program).not.toMatch(/signal|SIGTERM|SIGINT/);
+  },
+);

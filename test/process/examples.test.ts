@@ -74,7 +74,8 @@ async function runExample(
 }
 
 async function greetsOverRest({ REST }: Readonly<Record<string, string>>): Promise<void> {
-  const response = await waitFor(() => fetch(`${REST}/greet/Ada`), { timeoutMs: 20_000, what: 'the service' });
+  // An instance is listed only when its port is open, so the first request must succeed.
+  const response = await fetch(`${REST}/greet/Ada`);
   expect(await response.json()).toEqual({ greeting: 'Hello Ada' });
 }
 

@@ -1,6 +1,6 @@
 import { RecentMap } from '../../base/recent-map.ts';
 import { printable, printableLines } from '../../base/text/printable.ts';
-import type { RegistrationResult } from '../../model/records.ts';
+import type { RegistrationBody, RegistrationResult } from '../../model/records.ts';
 
 /** The texts that were logged last. Their number is limited, because they name services, and names can keep changing. */
 const reported = new RecentMap<string, true>(2_000);
@@ -10,6 +10,13 @@ export function warnOnce({ name, warnings = [] }: Pick<RegistrationResult, 'name
   for (const { field, message } of warnings) {
     warnFirst(printable(`${field} of service "${name}": ${message}`), 'ManifestRegistrationWarning');
   }
+}
+
+/** Warns once if a client in an environment registers an instance without one, which could then serve production. */
+export function warnWithoutEnvironment({ name, metadata }: RegistrationBody, environment: string | undefined): void {
+  if (!environment || metadata?.environment) return;
+  const text = `metadata.environment of service "${name}": The client is in ${environment}, but the instance has no environment, so clients of every environment can get it. Set metadata.environment, or register with serve.`;
+  warnFirst(text, 'ManifestRegistrationWarning');
 }
 
 /** Logs a text once. It can be logged again only after at least 1,000 other texts. */

@@ -29,6 +29,7 @@ from .errors import (
 from .filters import Filters, InstanceFilters
 from .heartbeats import HeartbeatManager
 from .heartbeats_async import AsyncHeartbeatManager
+from .literals import CheckType, Consistency, Status, StrictCheck, status_of
 from .locks.lock import AsyncLock, Lock
 from .locks.lock_records import LockHolder, LockRecord
 from .locks.term import AsyncTerm, Term
@@ -58,6 +59,7 @@ from .records import (
     WatcherRecord,
 )
 from .registered import AsyncRegisteredInstance, RegisteredInstance
+from .serve.definition import ServeOptions
 from .waiting import WaitProgress
 from .watch import Watch
 from .watch_async import AsyncWatch
@@ -73,7 +75,9 @@ __all__ = [
     "ChangesInInterval",
     "Check",
     "CheckRecord",
+    "CheckType",
     "ClusterEvent",
+    "Consistency",
     "DependenciesNotReadyError",
     "DependencyGraph",
     "DependencyNotFoundError",
@@ -110,6 +114,7 @@ __all__ = [
     "RelatedService",
     "RestartRun",
     "SearchHit",
+    "ServeOptions",
     "ServiceDependencies",
     "ServiceDependents",
     "ServiceGoneError",
@@ -117,6 +122,8 @@ __all__ = [
     "ServiceRecord",
     "ServiceSummary",
     "Shortfall",
+    "Status",
+    "StrictCheck",
     "Term",
     "TooFewInstancesError",
     "UnauthorizedError",
@@ -129,4 +136,5 @@ __all__ = [
     "WatchedRecord",
     "WatcherRecord",
     "__version__",
+    "status_of",
 ]

@@ -9,6 +9,7 @@ from types import TracebackType
 from typing import (
     TYPE_CHECKING,
     Any,
+    AsyncContextManager,
     Callable,
     Dict,
     Iterable,
@@ -21,6 +22,7 @@ from typing import (
     overload,
 )
 
+from . import arguments
 from .ca_file import FilePath
 from .call_threads import CallThreads
 from .causes import Explanation
@@ -50,6 +52,10 @@ from .records import (
 )
 from .registered import AsyncRegisteredInstance
 from .registry_calls import AuthToken
+from .serve.definition import Definition, ServeOptions
+from .serve.port_block import port_block
+from .serve.server_run import ServerRun
+from .serve.servers import Server
 from .sync_client import UNSTATED_VERSION, SyncManifestClient, kept_election, registration_body
 from .waiting import WaitProgress
 from .watch_async import AsyncWatch
@@ -109,6 +115,25 @@ class ManifestClient(SyncManifestClient):
         self._heartbeat_threads = CallThreads("manifest-heartbeats", _ASYNC_HEARTBEATS_AT_ONCE)
 
     __init__.__doc__ = SyncManifestClient.__init__.__doc__
+
+    def serve(self, name: str, version: str, server: Server, *, grace: float = 25.0, **options: Unpack[ServeOptions]) -> None:
+        """Runs a server of Uvicorn, Werkzeug or ``http.server`` as a service, until SIGTERM or SIGINT.
+
+        It registers the server's address when the server listens, in the client's environment and in ``MANIFEST_ZONE``. At
+        a signal, it deregisters the instance, finishes the open requests, and returns. If those requests take more than
+        ``grace`` seconds, the process ends. If the registration fails, it stops the server and raises the error.
+        """
+        service = Definition(name, version, options, self._addresses, self._environment)
+        ServerRun(self.registered, service, server, arguments.positive_seconds(grace, "grace")).run()
+
+    def serving_async(self, name: str, version: str, port: int, **options: Unpack[ServeOptions]) -> AsyncContextManager[None]:
+        """Works like ``serve`` for a server that something else runs. Use it with ``async with`` in a lifespan function.
+
+        It registers in the background when the port accepts connections, so ``keep_trying`` is true by default. If the
+        registry rejects the registration, the error is logged at once, and raised at the end of the block.
+        """
+        service = Definition(name, version, {"keep_trying": True, **options}, self._addresses, self._environment)
+        return port_block(self.registered_async, service, port)
 
     async def register_async(
         self,

@@ -25,11 +25,11 @@ if TYPE_CHECKING:
 
 _logger = logging.getLogger("chora_manifest_client")
 
-_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 #: Between the deregistration and the signal. In this time, clients learn that the instance is gone, and the program
 #: continues to serve them.
-_PROPAGATION_SECONDS = 0.2
+PROPAGATION_SECONDS = 0.2
 
 
 class _SignalHandler:
@@ -110,7 +110,7 @@ class _SignalHandler:
         return True
 
     def _propagate(self) -> None:
-        time.sleep(_PROPAGATION_SECONDS)
+        time.sleep(PROPAGATION_SECONDS)
         self._is_propagating = False
         for each in list(self._registrations):
             each.is_propagating = False
@@ -200,7 +200,7 @@ class ExitHandlers:
             self._handle_signals = False
             _logger.warning("handle_signals has no effect outside the main thread: end the with block on SIGTERM yourself")
         if self._handle_signals:
-            for number in _SIGNALS:
+            for number in SIGNALS:
                 handler = _SignalHandler.current(number)
                 if handler is not None:
                     self._signal_handlers.append(handler)

@@ -82,7 +82,8 @@ class Keeper(Protocol):
 class Leases:
     """The instances that one client has registered. Thread safe, also in signal handlers."""
 
-    def __init__(self, calls: RegistryCalls) -> None:
+    def __init__(self, calls: RegistryCalls, environment: Optional[str] = None) -> None:
+        self._environment = environment
         self.calls = calls
         self._process_lock = threading.RLock()
         self._registered: "OrderedDict[_Key, Registration]" = OrderedDict()
@@ -134,6 +135,7 @@ class Leases:
                 self._set_unconfirmed(key, earlier if error.retryable else None)
                 raise
             _log_warnings(name, result)
+            self._warn_without_environment(name, body)
             term_seconds = float(result["heartbeat_timeout"]) if json.loads(body).get("candidate") else None
             registration = Registration(body, result["lease_id"], float(result["heartbeat_interval"]), None, term_seconds)
             with self._lock:
@@ -141,6 +143,14 @@ class Leases:
                 self._unconfirmed.pop(key, None)
                 self._set_registration(key, registration)
             return registration
+
+    def _warn_without_environment(self, name: str, body: bytes) -> None:
+        if self._environment and not json.loads(body).get("metadata", {}).get("environment"):
+            message = (
+                f"The client is in {self._environment}, but the instance has no environment, so clients of every "
+                "environment can get it. Set metadata.environment, or register with serve."
+            )
+            _log_warnings(name, {"warnings": [{"field": "metadata.environment", "message": message}]})
 
     def _with_handover(self, key: _Key, body: bytes) -> bytes:
         """The keeper continues to call ``lead`` after a new registration, so the registry must continue to wait for it."""

@@ -14,7 +14,7 @@ class _CheckBase(TypedDict):
     type: str
 
 
-class _CheckOptions(_CheckBase, total=False):
+class _CheckOptions(TypedDict, total=False):
     #: For ``http``.
     method: str
     #: For ``grpc``. A URL has its scheme.
@@ -33,9 +33,7 @@ class _CheckOptions(_CheckBase, total=False):
     success_before_passing: int
 
 
-class Check(_CheckOptions, total=False):
-    """A health check of a registration, such as ``{"type": "http", "target": "/health"}``. Times are in seconds."""
-
+class CheckSettings(_CheckOptions, total=False):
     #: Unique in the instance. Default: the type.
     id: str
     #: A URL or a path for ``http`` and ``mcp``, ``host:port`` for ``tcp`` and ``grpc``. Default: the interface of its type.
@@ -47,7 +45,11 @@ class Check(_CheckOptions, total=False):
     body: str
 
 
-class CheckRecord(_CheckOptions):
+class Check(_CheckBase, CheckSettings, total=False):
+    """A health check of a registration, such as ``{"type": "http", "target": "/health"}``. Times are in seconds."""
+
+
+class CheckRecord(_CheckBase, _CheckOptions):
     """A health check and its result. ``status`` is ``passing``, ``warning``, ``critical`` or ``unknown``."""
 
     id: str

@@ -47,6 +47,10 @@ class _Block:
         """The fencing token of the current term, or ``None`` if this instance does not lead now."""
         return self.manager.leader_token
 
+    def _stop_trying(self) -> None:
+        """Ends the attempts at a first registration, for a caller that handles the signals itself."""
+        self._exit_handlers.is_signalled = True
+
     def _note_failure(self, error: ManifestError) -> List[Callable[[], Any]]:
         """Returns the calls of the hooks, or raises the error if the registration should not be repeated."""
         if not (self._keep_trying and error.retryable):

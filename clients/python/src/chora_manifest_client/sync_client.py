@@ -94,9 +94,10 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             ca_file: the only certificates to trust, in PEM. It is read again when it changes. Default: the variable
                 ``MANIFEST_CA_FILE``, then the certificates of the system.
             ssl_context: your own TLS settings, instead of ``ca_file``.
-            environment: ``development``, ``staging`` or ``production``. Lookups, caches and waits stay in it. It applies
-                neither to registrations nor to locks. Default: the variable ``MANIFEST_ENVIRONMENT``; ``""`` means all
-                environments. Tests can pass an ``Environment`` with time and randomness instead.
+            environment: ``development``, ``staging`` or ``production``. Lookups, caches and waits stay in it, and
+                ``serve`` registers in it. It applies neither to other registrations nor to locks. Default: the variable
+                ``MANIFEST_ENVIRONMENT``; ``""`` means all environments. Tests can pass an ``Environment`` with time and
+                randomness instead.
 
         Raises:
             ValidationError: ``field`` names the wrong argument.
@@ -120,7 +121,7 @@ class SyncManifestClient(DrainCalls, HistoryCalls, LockCalls, LookupCalls):
             clock,
         )
         self._rotation = Rotation(clock.random)
-        self._leases = Leases(self._calls)
+        self._leases = Leases(self._calls, self._environment)
         fork_safety.watch(self)
 
     def register(

@@ -1,0 +1,1 @@
+"""Makes a server a service with one call."""

@@ -1,0 +1,80 @@
+"""Completes what a program says about its service with the address, the environment and the zone."""
+
+from __future__ import annotations
+
+import logging
+import os
+from typing import Any, Callable, Dict, Iterable, Mapping, Optional, Sequence
+
+from .. import arguments
+from ..address import Address
+from ..errors import UnavailableError, ValidationError
+from ..heartbeat_schedule import HookResult
+from ..literals import StrictCheck
+from ..typed_dict import TypedDict
+from .own_host import own_host
+
+_logger = logging.getLogger("chora_manifest_client")
+
+#: The time between two looks at a server that does not listen yet.
+POLL_SECONDS = 0.05
+
+#: The time between two searches for a route to a member.
+ROUTE_SECONDS = 1.0
+
+
+class ServeOptions(TypedDict, total=False):
+    """The arguments of ``registered`` that ``serve`` and ``serving_async`` take too."""
+
+    #: ``{address}`` stands for the host and port. The default is ``{"REST": "http://{address}"}``.
+    interfaces: Mapping[str, str]
+    metadata: Mapping[str, Any]
+    instance_id: str
+    ttl: Mapping[str, float]
+    checks: Iterable[StrictCheck]
+    candidate: bool
+    lead: Callable[[Any], Any]
+    on_failure: Callable[[Exception, int], HookResult]
+    on_recovered: Callable[[int], HookResult]
+    on_reregistered: Callable[[str], HookResult]
+    keep_trying: bool
+
+
+class Definition:
+    """A registration whose address is not known yet."""
+
+    def __init__(
+        self, name: str, version: str, options: Mapping[str, Any], members: Sequence[Address], environment: Optional[str]
+    ) -> None:
+        known = ServeOptions.__annotations__
+        for field, value in options.items():
+            if field not in known:
+                message = f"{field} is not an option of a service. The options are {', '.join(known)}."
+                raise ValidationError("validation_error", message, field=field)
+            if field in ("interfaces", "metadata") and not isinstance(value, Mapping):
+                raise ValidationError("validation_error", f"{field} must be a mapping, such as a dict.", field=field)
+        self.name = arguments.service_name(name)
+        place = {"environment": environment, "zone": os.environ.get("MANIFEST_ZONE")}
+        metadata = {**{key: value for key, value in place.items() if value}, **options.get("metadata", {})}
+        self._arguments: Dict[str, Any] = {**options, "name": name, "version": version, "metadata": metadata}
+        self._members = members
+        self._has_warned = False
+
+    def host(self, bound: Optional[str]) -> Optional[str]:
+        """Returns ``None`` if the caller should try again: the name of a member may exist only while that member runs."""
+        try:
+            return own_host(bound, self._members)
+        except UnavailableError as error:
+            if not self._arguments.get("keep_trying"):
+                raise
+            if not self._has_warned:
+                _logger.warning("%s", error.message)
+            self._has_warned = True
+            return None
+
+    def at(self, host: str, port: int, has_tls: bool = False) -> Dict[str, Any]:
+        """Returns the arguments of ``registered``."""
+        address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+        given = self._arguments.get("interfaces", {"REST": "https://{address}" if has_tls else "http://{address}"})
+        filled = {kind: text.replace("{address}", address) if isinstance(text, str) else text for kind, text in given.items()}
+        return {**self._arguments, "interfaces": filled}

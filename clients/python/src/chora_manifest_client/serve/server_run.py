@@ -1,0 +1,111 @@
+"""``client.serve``: the server runs in the calling thread, and a second thread registers it and later stops it."""
+
+from __future__ import annotations
+
+import logging
+import os
+import queue
+import signal
+import threading
+import time
+from typing import Any, Callable, Dict, Optional
+
+from .. import fork_safety
+from ..end_reasons import reason_of_exception, reason_of_signal
+from ..errors import ValidationError
+from ..exit_handlers import PROPAGATION_SECONDS, SIGNALS
+from ..registered import RegisteredInstance
+from .definition import POLL_SECONDS, ROUTE_SECONDS, Definition
+from .servers import Server, control_of
+
+_logger = logging.getLogger("chora_manifest_client")
+
+
+class ServerRun:
+    """One run of a server as a service."""
+
+    def __init__(
+        self, registered: Callable[..., RegisteredInstance], service: Definition, server: Server, grace: float
+    ) -> None:
+        self._registered = registered
+        self._service = service
+        self._server = control_of(server)
+        self._deadline = threading.Timer(grace, self._cut_off, [grace])
+        self._deadline.daemon = True
+        self._pid = os.getpid()
+        # A queue and not an event, because a signal handler may interrupt any line.
+        self._end_reasons: "queue.SimpleQueue[Optional[str]]" = queue.SimpleQueue()
+        self._earlier_handlers: Dict[int, Any] = {}
+        self._instance: Optional[RegisteredInstance] = None
+        self._failure: Optional[Exception] = None
+
+    def run(self) -> None:
+        """Returns when the instance is deregistered and the server has stopped."""
+        if threading.current_thread() is threading.main_thread():
+            handled = [number for number in SIGNALS if signal.getsignal(number) not in (None, signal.SIG_IGN)]
+            self._earlier_handlers = {number: signal.signal(number, self._on_signal) for number in handled}
+        keeper = fork_safety.daemon_thread(self._keep, "manifest-serve")
+        keeper.start()
+        try:
+            self._server.run(self._on_signal)
+        except BaseException as error:
+            self._end(reason_of_exception(error))
+            raise
+        finally:
+            self._deadline.cancel()
+            self._end(None)
+            keeper.join()
+            self._restore_handlers()
+        if self._failure is not None:
+            raise self._failure
+
+    def _restore_handlers(self) -> None:
+        for number, handler in self._earlier_handlers.items():
+            signal.signal(number, handler)
+
+    def _on_signal(self, number: int, _: Any) -> None:
+        if os.getpid() == self._pid:
+            self._end(reason_of_signal(number))
+        elif number in self._earlier_handlers:
+            # A forked child has inherited this handler, but the service belongs to its parent.
+            self._restore_handlers()
+            signal.raise_signal(number)
+
+    def _end(self, reason: Optional[str]) -> None:
+        self._end_reasons.put(reason)
+        if self._instance is not None:
+            self._instance._stop_trying()
+
+    def _keep(self) -> None:
+        try:
+            self._instance = self._prepare()
+            if self._instance is not None:
+                if not self._end_reasons.empty():
+                    self._instance._stop_trying()
+                with self._instance:
+                    self._instance.manager.note_reason(self._end_reasons.get())
+                time.sleep(PROPAGATION_SECONDS)
+        except Exception as error:
+            if self._end_reasons.empty():
+                self._failure = error
+        finally:
+            self._deadline.start()
+            self._server.stop()
+
+    def _prepare(self) -> Optional[RegisteredInstance]:
+        """Waits until the server listens. Returns ``None`` if the run ends first."""
+        while self._end_reasons.empty():
+            bound = self._server.address()
+            if isinstance(bound, (str, bytes)):
+                message = "Other machines cannot reach a Unix socket. Let the server listen on a TCP port."
+                raise ValidationError("validation_error", message, field="server")
+            if bound and (host := self._service.host(bound[0])):
+                return self._registered(**self._service.at(host, bound[1], self._server.has_tls))
+            time.sleep(ROUTE_SECONDS if bound else POLL_SECONDS)
+        return None
+
+    def _cut_off(self, grace: float) -> None:
+        text = "service %r did not stop within %g s, so the process ends. If its requests need longer, raise grace"
+        _logger.error(text, self._service.name, grace)
+        # Python cannot interrupt the thread of a request, and a normal exit would wait for that thread.
+        os._exit(1)

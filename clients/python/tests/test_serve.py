@@ -1,0 +1,74 @@
+"""One call makes a server a service. ``test/process/examples.test.ts`` runs it with Uvicorn and Flask."""
+
+import asyncio
+import os
+import signal
+import socket
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest import mock
+from urllib.request import ProxyHandler, build_opener
+
+import support  # noqa: F401
+
+from chora_manifest_client import ManifestClient, ValidationError, status_of, testing
+from chora_manifest_client.serve import port_block
+
+
+class Serve(unittest.TestCase):
+    def setUp(self) -> None:
+        self.registry = testing.TestRegistry().__enter__()
+        self.addCleanup(self.registry.__exit__, None, None, None)
+        self.client = ManifestClient(self.registry.url, environment="staging")
+        self.addCleanup(self.client.close)
+
+    @mock.patch.dict(os.environ, MANIFEST_ZONE="eu-1")
+    def test_deregisters_at_a_signal_and_finishes_the_open_request(self) -> None:
+        client, earlier = self.client, signal.getsignal(signal.SIGTERM)
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                with client.watch(service="billing") as events:
+                    os.kill(os.getpid(), signal.SIGTERM)
+                    event = next(each for each in events if each.record)
+                self.wfile.write(f"HTTP/1.0 200 OK\r\n\r\n{event.type}".encode())
+
+        def call() -> object:
+            record = client.wait_for(["billing"])["billing"]
+            with build_opener(ProxyHandler({})).open(record["interfaces"]["REST"]) as response:
+                return record["metadata"], response.read()
+
+        with ThreadPoolExecutor() as threads:
+            result = threads.submit(call)
+            client.serve("billing", "1.0.0", ThreadingHTTPServer(("", 0), Handler))
+        self.assertEqual(result.result(), ({"environment": "staging", "zone": "eu-1"}, b"deregistered"))
+        self.assertEqual(signal.getsignal(signal.SIGTERM), earlier)
+
+    @mock.patch.dict(os.environ, MANIFEST_ADDRESS="localhost:9000")
+    def test_a_failure_stops_the_server(self) -> None:
+        server = ThreadingHTTPServer(("", 0), BaseHTTPRequestHandler)
+        with self.assertRaisesRegex(ValidationError, "without a port"):
+            self.client.serve("billing", "1.0.0", server)
+        self.assertEqual(server.fileno(), -1)
+
+    def test_a_port_is_registered_when_it_accepts_connections(self) -> None:
+        async def run(port: int) -> None:
+            async with self.client.serving_async("billing", "1.0.0", port, interfaces={"gRPC": "{address}"}):
+                while probes.call_count < 2:
+                    await asyncio.sleep(0.01)
+                self.assertEqual(self.client.get_instances("billing"), [])
+                listener.listen()
+                record = (await self.client.wait_for_async(["billing"]))["billing"]
+                self.assertEqual((status_of(record), record["interfaces"]), ("up", {"gRPC": f"127.0.0.1:{port}"}))
+
+        with socket.socket() as listener, mock.patch.object(port_block, "_accepts", wraps=port_block._accepts) as probes:
+            listener.bind(("127.0.0.1", 0))
+            asyncio.run(asyncio.wait_for(run(listener.getsockname()[1]), 30))
+
+    def test_other_registrations_get_no_environment_and_warn_once(self) -> None:
+        with self.assertLogs("chora_manifest_client", "WARNING") as logs:
+            for _ in range(2):
+                self.client.register("shared-by-all", "1.0.0", {"CLI": "shared"})
+        self.assertEqual(["has no environment" in line for line in logs.output], [True])
+        self.assertNotIn("environment", self.client.get_service("shared-by-all")["metadata"])
