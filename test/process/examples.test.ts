@@ -8,8 +8,7 @@ import { credentials, loadPackageDefinition } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { afterAll, beforeAll, expect, type TestContext, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
-import { freePorts } from '../harness/cluster.ts';
+import { Cluster, freePorts, patientRequests } from '../harness/cluster.ts';
 import { npmEnvironment } from '../harness/npm-environment.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';
@@ -18,14 +17,15 @@ import { linkPackages } from './linked-packages.ts';
 const run = promisify(execFile);
 const from = (path: string) => join(projectDirectory, path);
 
-let registry: TestRegistry;
+/** A built member, because the MCP example has a check that must be probed. */
+let registry: Cluster;
 let client: ManifestClient;
 /** A project with the examples. */
 let directory = '';
 
 beforeAll(async () => {
-  registry = await startTestRegistry();
-  client = new ManifestClient(registry.url);
+  registry = await Cluster.start({ nodes: 1, env: patientRequests });
+  client = new ManifestClient(registry.urls);
   directory = mkdtempSync(join(tmpdir(), 'manifest-examples-'));
   cpSync(from('examples'), directory, { recursive: true });
   writeFileSync(join(directory, 'package.json'), '{"type": "module", "private": true}');
@@ -33,7 +33,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   client.close();
-  await registry.close();
+  await registry.stop();
   rmSync(directory, { recursive: true, force: true });
 });
 
@@ -48,8 +48,8 @@ async function runExample(
   const env = {
     ...process.env,
     PORT: String(port),
-    MANIFEST_URL: registry.url,
-    MANIFEST_ENDPOINTS: registry.grpcAddress,
+    MANIFEST_URL: registry.url(0),
+    MANIFEST_ENDPOINTS: registry.grpcAddresses[0],
     PYTHONPATH: from('clients/python/src'),
     PYTHONDONTWRITEBYTECODE: '1',
   };
@@ -61,7 +61,7 @@ async function runExample(
   try {
     const find = async () => {
       if (service.exitCode !== null) throw new Error(output.join(''));
-      return (await client.getInstances(name))[0];
+      return (await client.getInstances(name, { status: 'up' }))[0];
     };
     const { interfaces } = await waitFor(find, { timeoutMs: 60_000, what: `${file} to register` });
     await use(interfaces);
@@ -94,7 +94,11 @@ with TestClient(app) as client:
     print(client.get("/greet/Ada").json()["greeting"])
 `;
   const python = await pythonWith('fastapi, uvicorn, httpx').catch((error: Error) => context.skip(error.message));
-  const env = { ...process.env, MANIFEST_URL: registry.url, PYTHONPATH: `${directory}:${from('clients/python/src')}` };
+  const env = {
+    ...process.env,
+    MANIFEST_URL: registry.url(0),
+    PYTHONPATH: `${directory}:${from('clients/python/src')}`,
+  };
   const { stdout } = await run(python, ['-B', '-c', program], { env });
   expect(stdout).toBe('Hello Ada\n');
   expect(await client.getInstances('greeter')).toEqual([]);
@@ -124,7 +128,7 @@ test('mcp-server.js', async (context) => {
       headers: { 'content-type': 'application/json', accept: 'application/json, text/event-stream' },
       body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'tools/call', params: { name: 'list_services' } }),
     });
-    expect(await response.text()).toContain('"text":"service-finder"');
+    expect(await response.text()).toContain('"text":"manifest\\nservice-finder"');
   });
 });
 
