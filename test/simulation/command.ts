@@ -25,7 +25,7 @@ function wholeNumber(text: string): number {
 }
 
 function promiseNumbers(text: string): readonly number[] {
-  if (!/^[1-5](,[1-5])*$/.test(text)) throw new InvalidArgumentError('The promises have the numbers 1 to 5.');
+  if (!/^[1-6](,[1-6])*$/.test(text)) throw new InvalidArgumentError('The promises have the numbers 1 to 6.');
   return text.split(',').map(Number);
 }
 

@@ -1,8 +1,9 @@
 import type { Mutation } from '../mutation.ts';
 
 const stories = { test: 'test/simulation/fleet/stories.test.ts', named: 'keeps the promises' };
+const calls = { test: 'test/simulation/fleet/calls.test.ts' };
 
-/** Reports that disagree with what really runs. The judge of the simulated fleet must find each of them. */
+/** Reports and calls that disagree with what really runs. The judge of the simulated fleet must find each of them. */
 export const fleetMutations: readonly Mutation[] = [
   {
     problem: null,
@@ -35,5 +36,37 @@ export const fleetMutations: readonly Mutation[] = [
     search: '  if (open) return open;\n',
     replacement: '',
     caughtBy: [stories],
+  },
+  {
+    problem: null,
+    title: 'A call by name gives up at an instance that hangs',
+    file: 'src/client/by-name/call.ts',
+    search: "!(outcome === 'failed' && this.isRepeatable)",
+    replacement: 'true',
+    caughtBy: [calls],
+  },
+  {
+    problem: null,
+    title: 'A call by name sends a POST to a second instance of the fleet',
+    file: 'src/client/by-name/call.ts',
+    search: 'safeMethods.has(method) || hasIdempotencyKey',
+    replacement: 'true',
+    caughtBy: [calls],
+  },
+  {
+    problem: null,
+    title: 'A call by name gives up after two dead instances',
+    file: 'src/client/by-name/call.ts',
+    search: 'const mostAttempts = 3;',
+    replacement: 'const mostAttempts = 2;',
+    caughtBy: [calls],
+  },
+  {
+    problem: null,
+    title: 'A caller by name keeps spending its attempts on dead instances',
+    file: 'src/client/by-name/experience.ts',
+    search: 'return this.#pauseMs > 0;',
+    replacement: 'return false;',
+    caughtBy: [calls],
   },
 ];

@@ -7,6 +7,7 @@ import { matcherOfName, parseXdsName, type XdsName } from '../../../src/api/xds/
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { Member } from '../../../src/member/member.ts';
 import type { ListingView } from '../../../src/model/compat.ts';
+import type { InstanceRecord } from '../../../src/model/records.ts';
 import { datacenter, resolveAt } from '../agents/member-api.ts';
 import { expectRefusal } from '../hosts.ts';
 import type { SimulatedProcess } from '../process.ts';
@@ -24,6 +25,8 @@ export interface Caller {
   /** Whether the caller takes an unhealthy instance when it has no other one. */
   readonly takesAnything?: true;
   ask(): Promise<Choice>;
+  /** Returns the view of the caller's current process, if the caller uses one. */
+  view?(): ServiceView | undefined;
 }
 
 /** Some callers of a service are beside the members, and the others share the cuts of the first host. */
@@ -99,8 +102,11 @@ function viewOn(machine: Machine, service: Service): Caller {
     }
     const { view } = running;
     if (view.state === 'starting') return undefined;
-    const picked = view.get(name).map(() => Object.values(view.pick(name)?.interfaces ?? {}).join());
-    return picked.flatMap((text) => /[\d.]+:\d+/.exec(text)?.[0] ?? []);
+    return view.get(name).flatMap(() => addressOf(view.pick(name)) ?? []);
   };
-  return { name: `pick on ${machine.name}`, service, machine, takesAnything: true, ask };
+  return { name: `pick on ${machine.name}`, service, machine, takesAnything: true, ask, view: () => running?.view };
+}
+
+export function addressOf(record: InstanceRecord | null): string | undefined {
+  return /[\d.]+:\d+/.exec(Object.values(record?.interfaces ?? {}).join())?.[0];
 }

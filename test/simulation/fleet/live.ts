@@ -1,4 +1,5 @@
 import { electionMs } from './bounds.ts';
+import { CallerByName } from './caller-by-name.ts';
 import { callersOf } from './callers.ts';
 import { parseDay } from './day.ts';
 import { perform } from './events.ts';
@@ -13,7 +14,7 @@ import { judgeRollout } from './promises/release-finishes.ts';
 import type { Story } from './story.ts';
 
 /** The promises that are judged unless a run names others. */
-export const keptPromises: readonly number[] = [1, 2, 3, 4, 5];
+export const keptPromises: readonly number[] = [1, 2, 3, 4, 5, 6];
 
 const askEveryMs = 1_000;
 
@@ -26,7 +27,7 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
   const { world, day, story } = fleet;
   const operators = new Operators(fleet);
   const onCall = new OnCall(fleet, promises);
-  if (promises.includes(1) || promises.includes(2)) startCallers(fleet, promises);
+  if ([1, 2, 6].some((promise) => promises.includes(promise))) startCallers(fleet, promises);
   if (promises.includes(3)) {
     const minimum = new MinimumKept(fleet);
     operators.onStop = (stop) => minimum.judge(stop);
@@ -46,11 +47,16 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
 function startCallers(fleet: Fleet, promises: readonly number[]): void {
   for (const caller of fleet.day.services.flatMap((service) => callersOf(fleet, service))) {
     const [dead, living] = [new DeadLeave(fleet, caller), new LivingStay(fleet, caller)];
+    let byName: CallerByName | undefined;
     fleet.every(askEveryMs, async () => {
       if (!caller.machine.isOn) living.forget();
       const choice = await caller.ask();
       if (choice && promises.includes(1)) dead.judge(choice);
       if (choice && promises.includes(2)) living.judge(choice);
+      const view = caller.view?.();
+      if (!choice || !view || !promises.includes(6)) return;
+      if (byName?.view !== view) byName = new CallerByName(fleet, caller, view);
+      byName.call(choice);
     });
   }
 }

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { SimulatedRandom } from '../random.ts';
 import { describeViolation, replayCommand } from '../replay.ts';
 import { simulate } from '../run.ts';
-import { live } from './live.ts';
+import { keptPromises, live } from './live.ts';
 import { randomDay } from './random-day.ts';
 
 const world = 'fleet';
@@ -27,10 +27,13 @@ test.each(seeds)(
 
 test('a day tells the same story every time', { timeout: limitMs }, async () => {
   const day = randomDay(new SimulatedRandom('fleet 33'));
-  const tell = async () => (await live(day, [1, 2, 3, 4, 5], false)).text;
+  const tell = async () => (await live(day, keptPromises, false)).text;
   expect(await tell()).toBe(await tell());
 });
 
-test.each(['truth.ts', 'bounds.ts', 'capacity.ts', 'day.ts'])('%s takes no rule from the product', (file) => {
-  expect(readFileSync(new URL(file, import.meta.url), 'utf8')).not.toContain('/src/');
-});
+test.each(['truth.ts', 'bounds.ts', 'capacity.ts', 'day.ts', 'promises/calls-succeed.ts'])(
+  '%s takes no rule from the product',
+  (file) => {
+    expect(readFileSync(new URL(file, import.meta.url), 'utf8')).not.toContain('/src/');
+  },
+);

@@ -1,0 +1,16 @@
+import { expect, test } from 'vitest';
+import { live } from './live.ts';
+
+const day = `fleet members=1 hosts=6
+service web health=heartbeats on=h1,h2,h3,h4,h5,h6
+20s drain web h6
+22s hang web h1 for=6
+35s kill web h2,h3,h4,h5
+50s end`;
+
+test('calls by name outlast a drain, a hang and the death of most instances', { timeout: 60_000 }, async () => {
+  const { breaches, counts, text } = await live(day, [6]);
+  expect(breaches, text).toEqual([]);
+  expect(counts['6-call-lost'], 'the calls whose first attempt failed').toBeGreaterThan(0);
+  expect(counts['6-sent-twice'], 'the POST requests whose first attempt failed').toBeGreaterThan(0);
+});
