@@ -294,4 +294,5 @@ export const variablesOfOthers: readonly string[] = [
   'MANIFEST_ENDPOINTS',
   'MANIFEST_CA_FILE',
   'MANIFEST_ENVIRONMENT',
+  'MANIFEST_ZONE',
 ];

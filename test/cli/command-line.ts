@@ -28,6 +28,7 @@ const clientVariables = [
   'MANIFEST_ENDPOINTS',
   'MANIFEST_CONFIG',
   'MANIFEST_CA_FILE',
+  'MANIFEST_ZONE',
 ];
 
 /** Runs one command line in this process, with the variables given and no others of ours. */

@@ -6,6 +6,7 @@ import { preferenceOf } from '../../model/regions/nearest.ts';
 import type { Matcher } from '../../model/selector/selector.ts';
 import { type Choice, choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
 import { xdsEndpointOf } from '../../model/xds/endpoint.ts';
+import { zoneOf } from '../../model/zone.ts';
 
 /** An address that may get calls. */
 export interface Candidate extends Endpoint {
@@ -16,6 +17,8 @@ export interface Candidate extends Endpoint {
   readonly preference: number;
   /** The instance's `metadata.region`. It is empty for an instance without one. */
   readonly region: string;
+  /** The instance's `metadata.zone`. It is empty for an instance without one. */
+  readonly zone: string;
   readonly weight: number;
   readonly registeredAtMs: number;
   /** The revision of the instance if it is `up`, and otherwise 0. */
@@ -50,11 +53,12 @@ export function* findingCandidates(instances: readonly Instance[], isSelected: M
     const weight = maintenance?.weight ?? defaultWeight;
     const { host, port } = endpoint;
     const region = registration.metadata.region ?? '';
+    const zone = zoneOf(registration.metadata);
     const { datacenter = '' } = registration;
     // Among local instances, the client's region counts before the status, so their rank alone decides.
     const preference = datacenter === '' && condition.drain === null ? 0 : preferenceOf(condition, registration);
     const upRevision = status === 'up' ? revision : 0;
-    candidates.push({ host, port, choice, datacenter, preference, region, weight, registeredAtMs, upRevision });
+    candidates.push({ host, port, choice, datacenter, preference, region, zone, weight, registeredAtMs, upRevision });
   }
   return candidates;
 }
@@ -62,22 +66,27 @@ export function* findingCandidates(instances: readonly Instance[], isSelected: M
 /** What decides the priority of an endpoint. */
 interface Standing extends Pick<Candidate, 'preference' | 'datacenter'> {
   readonly rank: number;
+  readonly isInOwnZone: boolean;
 }
 
 /** Sorts the better standing first. Regions with the same distance are ordered by name, as for `nearest`. */
 function compare(one: Standing, other: Standing): number {
   const byName = one.datacenter === other.datacenter ? 0 : one.datacenter < other.datacenter ? -1 : 1;
-  return one.preference - other.preference || byName || one.rank - other.rank;
+  const byZone = Number(other.isInOwnZone) - Number(one.isInOwnZone);
+  return one.preference - other.preference || byName || one.rank - other.rank || byZone;
 }
 
 /**
  * Arranges the candidates as gRPC clients need them. Clients reject a service that has an address twice or a gap in its
  * priorities. They ignore the weights of endpoints, so each weight gets a group of its own.
  */
-export function* grouping(candidates: readonly Candidate[], clientRegion: string): Sliced<Group[]> {
-  const standingOf = ({ choice, region, datacenter, preference }: Candidate): Standing => {
+export function* grouping(candidates: readonly Candidate[], clientRegion: string, clientZone = ''): Sliced<Group[]> {
+  const standingOf = ({ choice, region, zone, datacenter, preference }: Candidate): Standing => {
     const isFar = datacenter === '' && clientRegion !== '' && region !== '' && region !== clientRegion;
-    return { preference, datacenter, rank: (choice >= traffic.draining.xds ? 100 : 0) + (isFar ? 10 : 0) + choice };
+    const rank = (choice >= traffic.draining.xds ? 100 : 0) + (isFar ? 10 : 0) + choice;
+    // A zone of another region can have the same name, and is no nearer for that.
+    const isInOwnZone = datacenter === '' && !isFar && clientZone !== '' && zone === clientZone;
+    return { preference, datacenter, rank, isInOwnZone };
   };
   // An address appears twice when a process restarts with a new id, or is registered in two regions. The better standing
   // wins, and then the later registration.
@@ -98,8 +107,9 @@ export function* grouping(candidates: readonly Candidate[], clientRegion: string
     if (slice.isOver()) yield;
     const { region, weight, datacenter } = candidate;
     const standing = standingOf(candidate);
+    const place = standing.isInOwnZone ? '-own-zone' : datacenter && `-in-${datacenter}`;
     // The distance is no part of the text, so that a client keeps its connections when a distance changes.
-    const subZone = `rank-${standing.rank}-weight-${weight}${datacenter && `-in-${datacenter}`}`;
+    const subZone = `rank-${standing.rank}-weight-${weight}${place}`;
     const key = `${subZone} ${region}`;
     const group = groups.get(key) ?? { ...standing, region, subZone, sum: 0, all: [] };
     groups.set(key, group);

@@ -29,7 +29,7 @@ export interface ClientNode {
   readonly metadata: {
     readonly fields: readonly { readonly key: string; readonly value: { readonly string_value: string } | null }[];
   } | null;
-  readonly locality: { readonly region: string } | null;
+  readonly locality: { readonly region: string; readonly zone: string } | null;
   readonly user_agent_name: string;
   readonly user_agent_version: string;
 }

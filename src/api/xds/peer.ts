@@ -8,13 +8,15 @@ export interface Peer {
   readonly agent: string;
   /** It is empty if the client names no region. */
   readonly region: string;
+  /** It is empty if the client names no zone. */
+  readonly zone: string;
   /** A bootstrap file cannot set a header, so clients send their token as `node.metadata.token`. */
   readonly token: string | undefined;
 }
 
 const mostNodeIdCharacters = 64;
 const mostAgentCharacters = 200;
-const mostRegionCharacters = 256;
+const mostLocalityCharacters = 256;
 
 export function peerOf(node: ClientNode | null): Peer {
   const token = node?.metadata?.fields.findLast(({ key }) => key === 'token')?.value?.string_value.trim() || undefined;
@@ -23,7 +25,8 @@ export function peerOf(node: ClientNode | null): Peer {
   return {
     nodeId: shownText(node?.id ?? '', token, mostNodeIdCharacters).replace(/[^\w.:~/@+=-]/g, '?'),
     agent: shownText(agent, token, mostAgentCharacters),
-    region: shortened(node?.locality?.region ?? '', mostRegionCharacters),
+    region: shortened(node?.locality?.region ?? '', mostLocalityCharacters),
+    zone: shortened(node?.locality?.zone ?? '', mostLocalityCharacters),
     token,
   };
 }

@@ -9,7 +9,7 @@
  *
  * All streams that want a service share one watch. A change only marks the service's names as due in each stream. The
  * streams then take turns in the lane `watch`, and read the assignment as a listing, so it is encoded once for each
- * name and region. A stream sends nothing while its client has not read the previous response.
+ * name, region and zone. A stream sends nothing while its client has not read the previous response.
  *
  * A member that has not caught up with a leader since its start ends each stream at once, unless it answers from its
  * disk. A drained member keeps serving its streams until it stops.
@@ -188,6 +188,7 @@ class XdsStream {
       messages: shared.messages,
       metrics: shared.metrics,
       region: peer.region,
+      zone: peer.zone,
       invalidName: (name) => this.#report('invalidName', { resource: this.#shown(name) }),
     });
   }

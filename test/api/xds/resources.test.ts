@@ -116,7 +116,7 @@ test('equal addresses are merged in any spelling, and instances without an IP ad
 
 const candidate = (port: number, more: Partial<Candidate>): Candidate => ({
   ...{ host: '10.0.0.1', port, choice: 1, region: '', weight: 100, registeredAtMs: 0, upRevision: 0 },
-  ...{ datacenter: '', preference: 0 },
+  ...{ datacenter: '', zone: '', preference: 0 },
   ...more,
 });
 

@@ -20,6 +20,7 @@ import { type ServerUri, serverUriOf } from './server-uri.ts';
 interface BootstrapFlags extends ConnectionFlags {
   readonly nodeId?: string;
   readonly region?: string;
+  readonly zone?: string;
   readonly clientTokenFile?: string;
   readonly clientCa?: string;
   readonly server?: string;
@@ -42,6 +43,12 @@ export function addXdsBootstrapCommand(program: Command, io: CommandIo): void {
     .option(
       '--region <REGION>',
       'region of the client, which then prefers the instances with that region in their metadata',
+    )
+    .addOption(
+      new Option(
+        '--zone <ZONE>',
+        'zone of the client, which then prefers the instances with that zone in their metadata',
+      ).env('MANIFEST_ZONE'),
     )
     .option('--client-token-file <FILE>', 'file with the token to write into the output; it needs only to read')
     .option('--client-ca <PATH>', "use TLS, with the CA at this path on the client's machine (default: --ca)")
@@ -70,7 +77,7 @@ ${exitCodesHelp}`,
 }
 
 async function printBootstrap(flags: BootstrapFlags, io: CommandIo): Promise<void> {
-  const { nodeId, region, clientTokenFile } = flags;
+  const { nodeId, region, zone, clientTokenFile } = flags;
   const token = clientTokenFile === undefined ? null : await tokenIn(clientTokenFile, '--client-token-file');
   const target = givenTarget(flags) ?? (await discoveredTarget(flags, token !== null));
   const caFile = flags.clientCa || (flags.ca && resolve(flags.ca));
@@ -86,7 +93,7 @@ async function printBootstrap(flags: BootstrapFlags, io: CommandIo): Promise<voi
     node: {
       id: nodeId || hostname(),
       // The client for Node.js crashes without a locality, even if it has no region.
-      locality: region ? { region } : {},
+      locality: { ...(region && { region }), ...(zone && { zone }) },
       ...(token !== null && { metadata: { token } }),
     },
   };
