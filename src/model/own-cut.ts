@@ -1,11 +1,12 @@
 /**
  * A caller that could not reach the registry must assume that its services could not either. So when the caller returns, it
  * keeps the instances that were lost only through silence, until those have had time to return too. The views of the client
- * and the host agent follow this rule, and `own_cut.py` repeats it for Python.
+ * and the host agent follow this rule, and `own_cut.py` repeats it for Python. Both clients pass
+ * `test/client-cases/own-cut-cases.json`.
  */
 
 import { type CheckRecord, heartbeatsMissing, isProbed } from './checks/checks.ts';
-import type { ChangeEvent, InstanceRecord } from './records.ts';
+import type { ChangeEvent, InstanceRecord, WatchedRecord } from './records.ts';
 import { isTakenAsUp } from './traffic.ts';
 
 /** A time in which a caller did not reach the registry, on the caller's monotonic clock. */
@@ -15,10 +16,14 @@ export interface OwnCut {
 }
 
 /** A shorter interruption is an election or a move to another member, and must not delay the news of a failure. */
-export const shortestCutMs = 5_000;
+const shortestCutMs = 5_000;
 
 /** The outputs of a member's probe that did not reach the host. */
 const unreached = /^No (?:connection within|route to)/;
+
+export function countsAsCut({ fromMs, untilMs }: OwnCut): boolean {
+  return untilMs - fromMs >= shortestCutMs;
+}
 
 /** Returns whether an instance is out of traffic after this change, although nothing has shown that it has failed. */
 export function isSilentAfter({ type, record }: Pick<ChangeEvent, 'type' | 'record'>): boolean {
@@ -34,6 +39,17 @@ export function isSilentAfter({ type, record }: Pick<ChangeEvent, 'type' | 'reco
 /** Returns whether a failed check shows only that its host and the registry did not reach each other. */
 export function showsSilence({ type, output }: Pick<CheckRecord, 'type' | 'output'>): boolean {
   return isProbed({ type }) ? unreached.test(output) : type === 'ttl' && output === heartbeatsMissing.output;
+}
+
+/** The last heartbeat of an instance can be one interval older than its silence. */
+export function canExpire({ permanent, ttl }: InstanceRecord, silentMs: number): boolean {
+  return !permanent && silentMs >= (ttl.remove_after - ttl.heartbeat_interval) * 1_000;
+}
+
+/** Only the health is from before the cut. A silent instance has lost its leadership for certain. */
+export function standInOf({ status, presumed, checks }: InstanceRecord, latest: WatchedRecord): InstanceRecord {
+  const { changed: _, leader: _leader, leader_token: _token, presumed: _presumed, ...facts } = latest;
+  return { ...facts, status, ...(presumed && { presumed }), ...(checks && { checks }) };
 }
 
 /** Returns until when the caller waits for a silent instance. */

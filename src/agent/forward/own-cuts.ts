@@ -1,5 +1,5 @@
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
+import { countsAsCut, type OwnCut } from '../../model/own-cut.ts';
 
 /**
  * Finds the times in which the agent's heartbeats and registrations did not reach the registry. Lookups cannot show that,
@@ -18,8 +18,8 @@ export class OwnCuts {
 
   /** The latest cut. If it still lasts, its end is the present. */
   get latest(): OwnCut | null {
-    const [fromMs, untilMs] = [this.#servedAtMs, this.#facilities.monotonicMs()];
-    return this.#isFailing && untilMs - fromMs >= shortestCutMs ? { fromMs, untilMs } : this.#ended;
+    const cut = { fromMs: this.#servedAtMs, untilMs: this.#facilities.monotonicMs() };
+    return this.#isFailing && countsAsCut(cut) ? cut : this.#ended;
   }
 
   /** Takes over the latest cut of the agent's previous process. */

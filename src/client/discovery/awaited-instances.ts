@@ -1,4 +1,4 @@
-import { awaitedUntilMs, isSilentAfter, type OwnCut, shortestCutMs } from '../../model/own-cut.ts';
+import { awaitedUntilMs, canExpire, countsAsCut, isSilentAfter, type OwnCut, standInOf } from '../../model/own-cut.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { Facilities } from '../calls/facilities.ts';
@@ -25,7 +25,7 @@ export class AwaitedInstances {
 
   /** Notes that the watch works again. */
   returned(cut: OwnCut): void {
-    if (cut.untilMs - cut.fromMs >= shortestCutMs) this.#cut = cut;
+    if (countsAsCut(cut)) this.#cut = cut;
   }
 
   /** When the registry last confirmed the oldest awaited instance; `null` if none is awaited. */
@@ -49,19 +49,14 @@ export class AwaitedInstances {
     }
     this.#awaited.set(keyOf(record), { record, sinceMs });
     this.#wakeAt(untilMs);
-    // Only the health is from before the cut. A silent instance has lost its leadership for certain.
-    const { changed: _, leader: _leader, leader_token: _token, presumed: _presumed, ...facts } = record;
-    const { status, presumed, checks } = before;
-    return { ...facts, status, ...(presumed && { presumed }), ...(checks && { checks }) };
+    return standInOf(before, record);
   }
 
   /** A whole state does not say why it lacks an instance. The instance counts as expired if the cut was long enough. */
   standInForMissing(before: InstanceRecord): InstanceRecord | null {
-    const { remove_after, heartbeat_interval } = before.ttl;
     const silentMs = this.#facilities.monotonicMs() - (this.sinceMsOf(before) ?? this.#cut.fromMs);
-    const canExpire = !before.permanent && silentMs >= (remove_after - heartbeat_interval) * 1_000;
     return this.standIn(before, {
-      type: canExpire ? 'expired' : 'deregistered',
+      type: canExpire(before, silentMs) ? 'expired' : 'deregistered',
       record: { ...before, status: 'down' },
     });
   }

@@ -8,8 +8,8 @@ export const ownCutMutations: readonly Mutation[] = [
     problem: null,
     title: 'A view loses its running services when its own cut heals',
     file: 'src/client/discovery/awaited-instances.ts',
-    search: 'cut.untilMs - cut.fromMs >= shortestCutMs',
-    replacement: 'shortestCutMs < 0',
+    search: 'countsAsCut(cut)',
+    replacement: 'false',
     caughtBy: [{ test: 'test/client/discovery/long-outage.test.ts', named: 'waits only for the silent instances' }],
   },
   {

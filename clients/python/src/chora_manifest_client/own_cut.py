@@ -1,7 +1,7 @@
 """A cache that could not reach the registry must assume that its services could not either.
 
 So when the cache returns, it keeps the instances that were lost only through silence, until those have had time to return
-too. ``src/model/own-cut.ts`` has the same rule for TypeScript.
+too. ``src/model/own-cut.ts`` has the same rule for TypeScript, and both pass ``test/client-cases/own-cut-cases.json``.
 """
 
 from __future__ import annotations
