@@ -16,3 +16,14 @@ it('uses an instance that is up and in production for the MCP configuration', ()
   expect(mcpOf(instances.slice(0, 1))).toContain('staging.test');
   expect(mcpOf(instances.map((each) => ({ ...each, status: 'unhealthy' })))).toBeUndefined();
 });
+
+it.each([
+  [{ admin: 'http://a.test', REST: 'https://b.test' }, 'ServiceTransport(client))', '2_000 }'],
+  [{ REST: 'a.test:80', 'a"b': 'http://a.test' }, 'interface="a\\"b"', 'interface: "a\\"b"'],
+  [{ gRPC: 'http://a.test', MCP: 'http://a.test/mcp' }, 'get_service("web")', "getService('web')"],
+])('calls by name only an interface of %j that serves plain HTTP', (interfaces, python, typeScript) => {
+  const instance = { status: 'up', interfaces, metadata: {} } as unknown as InstanceRecord;
+  const { Python, TypeScript } = commandsFor('http://localhost:8500', 'web', [instance]);
+  expect(Python).toContain(python);
+  expect(TypeScript).toContain(typeScript);
+});

@@ -1,4 +1,7 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { related } from '../../src/model/dependencies.ts';
@@ -532,10 +535,13 @@ describeInBrowser('the page of a service', () => {
   });
 
   it('shows commands and programs that work', async () => {
-    const interfaces = { REST: 'http://10.0.0.1:9000', MCP: 'http://10.0.0.1:9000/mcp' };
+    await using billing = createServer((_, response) => response.end('7 invoices'));
+    await once(billing.listen(0, '127.0.0.1'), 'listening');
+    const REST = `http://127.0.0.1:${(billing.address() as AddressInfo).port}`;
+    const interfaces = { REST, MCP: `${REST}/mcp` };
     await using registry = await startWith([
       ...instancesOf('billing', 1).map((each) => ({ ...each, interfaces })),
-      late,
+      { ...late, interfaces: { REST, MCP: `${REST}/late` } },
     ]);
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const programOf = async (language: string) => {
@@ -563,11 +569,11 @@ describeInBrowser('the page of a service', () => {
     }
 
     // The packages are not published, so the programs must not need an installed one.
-    expect(await runPython(['-c', await programOf('Python')])).toContain(`'REST': 'http://10.0.0.1:9000'`);
+    expect(await runPython(['-c', await programOf('Python')])).toContain('200 7 invoices');
     const node = spawn(process.execPath, ['--input-type=module', '--eval', await programOf('TypeScript')], {
       cwd: projectDirectory,
     });
-    expect(await outputOf(node, 'the program')).toContain(`REST: 'http://10.0.0.1:9000'`);
+    expect(await outputOf(node, 'the program')).toContain('200 7 invoices');
 
     expect(JSON.parse(await programOf('MCP'))).toEqual({
       mcpServers: { billing: { type: 'http', url: interfaces.MCP } },

@@ -7,6 +7,10 @@ export const imports = {
   Python: `import sys
 sys.path.append("clients/python/src")  # in a checkout of Manifest
 from chora_manifest_client import ManifestClient`,
-  TypeScript: `// in a checkout of Manifest; elsewhere from 'chora-manifest-client'
-import { ManifestClient } from './dist/client/index.js';`,
+  TypeScript: typeScriptImport('ManifestClient'),
 } as const;
+
+export function typeScriptImport(...names: readonly string[]): string {
+  return `// in a checkout of Manifest; elsewhere from 'chora-manifest-client'
+import { ${names.join(', ')} } from './dist/client/index.js';`;
+}
