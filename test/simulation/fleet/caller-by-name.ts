@@ -5,6 +5,7 @@ import { Call } from '../../../src/client/by-name/call.ts';
 import type { Outcome } from '../../../src/client/by-name/experience.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
+import type { SimulatedRandom } from '../random.ts';
 import { addressOf, type Caller } from './callers.ts';
 import type { Fleet } from './fleet.ts';
 import { type Attempt, CallsSucceed } from './promises/calls-succeed.ts';
@@ -19,6 +20,7 @@ const methods = ['GET', 'GET', 'GET', 'POST'];
 export class CallerByName {
   readonly view: ServiceView;
   readonly #fleet: Fleet;
+  readonly #random: SimulatedRandom;
   readonly #balancer: Balancer;
   readonly #promise: CallsSucceed;
   #records: readonly InstanceRecord[] = [];
@@ -29,6 +31,7 @@ export class CallerByName {
     const facilities = { monotonicMs: () => fleet.world.nowMs, random: () => random.fraction() };
     this.view = view;
     this.#fleet = fleet;
+    this.#random = random;
     this.#balancer = new Balancer(service.name, { interface: 'REST', zone: undefined, facilities });
     this.#promise = new CallsSucceed(fleet, name);
   }
@@ -42,7 +45,7 @@ export class CallerByName {
       this.#balancer.update(records.map((each) => ({ ...each, interfaces: { REST: `http://${addressOf(each)}` } })));
       this.#promise.instancesChanged();
     }
-    if (allowed.length > 0) for (const method of methods) void this.#send(method, allowed);
+    if (allowed.length > 0) for (const method of this.#random.shuffled(methods)) void this.#send(method, allowed);
   }
 
   async #send(method: string, allowed: readonly string[]): Promise<void> {

@@ -4,7 +4,7 @@ import { live } from './live.ts';
 const day = `fleet members=1 hosts=6
 service web health=heartbeats on=h1,h2,h3,h4,h5,h6
 20s drain web h6
-22s hang web h1 for=6
+22s hang web h1,h2 for=6
 35s kill web h2,h3,h4,h5
 50s end`;
 
