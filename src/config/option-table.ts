@@ -295,4 +295,5 @@ export const variablesOfOthers: readonly string[] = [
   'MANIFEST_CA_FILE',
   'MANIFEST_ENVIRONMENT',
   'MANIFEST_ZONE',
+  'MANIFEST_ADDRESS',
 ];

@@ -1,6 +1,7 @@
 import { RecentMap } from '../../base/recent-map.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { chosenRecords } from '../../model/traffic.ts';
+import { zoneOf } from '../../model/zone.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import { RetryBudget } from '../calls/retry-budget.ts';
 import { Rotation } from '../discovery/rotation.ts';
@@ -71,7 +72,10 @@ export class Balancer {
     this.#usual = this.#inOwnZone(this.#candidates);
   }
 
-  /** Returns the best instance that is not among the ids in `tried`, or `undefined` if there is none. */
+  /**
+   * Returns the best instance whose address is not in `tried`, or `undefined` if there is none. A process that restarts
+   * with a new id leaves its old registrations at the same address.
+   */
   choose(tried: readonly string[]): Target | undefined {
     const nowMs = this.settings.facilities.monotonicMs();
     // Usually the next instance in turn meets all preferences, so the cost does not grow with the number of instances.
@@ -94,7 +98,9 @@ export class Balancer {
   /** Each preference applies only if it leaves an instance. So pauses never take a whole service away. */
   #best(records: readonly InstanceRecord[], tried: readonly string[], nowMs: number): readonly InstanceRecord[] {
     const of = (record: InstanceRecord): Experience => (this.#targetOf(record) as Target).experience;
-    let left: readonly InstanceRecord[] = records.filter(({ id }) => !tried.includes(id));
+    let left: readonly InstanceRecord[] = records.filter(
+      (record) => !tried.includes((this.#targetOf(record) as Target).address),
+    );
     // A call that has failed once has few attempts left, so it does not spend them on testing a doubted instance.
     if (tried.length > 0) left = preferred(left, (record) => !of(record).isDoubted);
     left = this.#inOwnZone(preferred(left, (record) => of(record).isAvailable(nowMs)));
@@ -106,8 +112,7 @@ export class Balancer {
 
   #inOwnZone(records: readonly InstanceRecord[]): readonly InstanceRecord[] {
     const { zone } = this.settings;
-    // A file of services can give a zone such as 1 as a number.
-    return zone ? preferred(records, ({ metadata }) => String(metadata?.zone ?? '') === zone) : records;
+    return zone ? preferred(records, ({ metadata }) => zoneOf(metadata) === zone) : records;
   }
 
   #targetOf(record: InstanceRecord | null): Target | undefined {

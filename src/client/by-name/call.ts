@@ -67,7 +67,7 @@ export class Call {
     this.end(outcome);
     if (outcome === 'worked' && session) this.#balancer.issued(session, this.#target);
     if (outcome !== 'unreached' && !(outcome === 'failed' && this.isRepeatable)) return false;
-    this.#tried.push(this.#target.record.id);
+    this.#tried.push(this.#target.address);
     const next = this.#tried.length < this.#mostAttempts ? this.#balancer.choose(this.#tried) : undefined;
     if (!next) return false;
     // A failed connection has caused no load. Tests of a doubted instance are rare, and must not cost the caller a call.

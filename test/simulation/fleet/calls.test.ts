@@ -14,3 +14,16 @@ test('calls by name outlast a drain, a hang and the death of most instances', { 
   expect(counts['6-call-lost'], 'the calls whose first attempt failed').toBeGreaterThan(0);
   expect(counts['6-sent-twice'], 'the POST requests whose first attempt failed').toBeGreaterThan(0);
 });
+
+const crashLoop = `fleet members=1 hosts=2
+service web health=heartbeats on=h1,h2 ids=new
+20s kill web h1 for=1
+23s kill web h1 for=1
+26s kill web h1 for=1
+30s hang web h1
+40s end`;
+
+test('a call tries an address only once, although several registrations have it', { timeout: 60_000 }, async () => {
+  const { breaches, text } = await live(crashLoop, [6]);
+  expect(breaches, text).toEqual([]);
+});

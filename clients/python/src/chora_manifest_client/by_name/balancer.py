@@ -60,7 +60,7 @@ class Balancer:
             self._records = records
 
     def choose(self, tried: Sequence[str]) -> Optional[Target]:
-        """Returns the best instance that is not among the ids in ``tried``, or ``None`` if there is none."""
+        """Returns the best instance whose address is not in ``tried``, or ``None`` if there is none."""
         # Usually the next instance in turn meets all preferences, so the cost does not grow with the number of instances.
         in_turn = self._targets[self._rotation.choose(self._usual)["id"]] if self._usual and not tried else None
         if in_turn and in_turn.experience.is_available():
@@ -94,7 +94,7 @@ class Balancer:
 
     def _best(self, records: Records, tried: Sequence[str]) -> Records:
         """Each preference applies only if it leaves an instance. So pauses never take a whole service away."""
-        left = [self._targets[record["id"]] for record in records if record["id"] not in tried]
+        left = [each for each in (self._targets[record["id"]] for record in records) if each.address not in tried]
         # A call that has failed once has few attempts left, so it does not spend them on testing a doubted instance.
         if tried:
             left = [each for each in left if not each.experience.is_doubted] or left

@@ -72,7 +72,7 @@ class Call:
     def _moves_after(self, outcome: Outcome) -> bool:
         was_doubted = self.target.experience.is_doubted
         self.end(outcome)
-        self._tried += (self.target.record["id"],)
+        self._tried += (self.target.address,)
         target = self._balancer.choose(self._tried) if len(self._tried) < self._most_attempts else None
         if target is None:
             return False
