@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import bisect
 import itertools
-from typing import Callable, Hashable, Sequence, Tuple
+from typing import Callable, Hashable, Iterator, Sequence, Tuple
 
 from .environment import system_random
 from .recent_map import RecentMap
@@ -29,7 +29,7 @@ class Rotation:
 
     def __init__(self, chance: Callable[[], float] = system_random) -> None:
         self._chance = chance
-        self._turns: RecentMap[int] = RecentMap(_MAX_SERVICES)
+        self._turns: RecentMap[Iterator[int]] = RecentMap(_MAX_SERVICES)
         #: The latest records of each service, with those that are usable. A cache passes the same tuple until they change.
         self._usable: RecentMap[Tuple[Sequence[ServiceRecord], _Usable]] = RecentMap(_MAX_SERVICES)
 
@@ -48,11 +48,8 @@ class Rotation:
         usable, sums = found
         if sums:
             return usable[bisect.bisect_right(sums, self._chance() * sums[-1]) % len(usable)]
-        turn = self._turns.get(key)
-        if turn is None:
-            turn = int(self._chance() * len(usable))
-        self._turns.set(key, turn + 1)
-        return usable[turn % len(usable)]
+        turns = self._turns.get(key) or self._turns.setdefault(key, itertools.count(int(self._chance() * len(usable))))
+        return usable[next(turns) % len(usable)]
 
 
 def best_records(records: Sequence[ServiceRecord]) -> Tuple[ServiceRecord, ...]:
