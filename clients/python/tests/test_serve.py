@@ -4,9 +4,10 @@ import asyncio
 import os
 import signal
 import socket
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 from unittest import mock
 from urllib.request import ProxyHandler, build_opener
 
@@ -45,12 +46,41 @@ class Serve(unittest.TestCase):
         self.assertEqual(result.result(), ({"environment": "staging", "zone": "eu-1"}, b"deregistered"))
         self.assertEqual(signal.getsignal(signal.SIGTERM), earlier)
 
+    def test_answers_the_requests_that_wait_for_a_busy_server(self) -> None:
+        class Slow(BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                os.kill(os.getpid(), signal.SIGTERM)
+                time.sleep(0.3)
+                self.wfile.write(b"paid")
+
+        server = HTTPServer(("127.0.0.1", 0), Slow)
+        callers = [socket.create_connection(("127.0.0.1", server.server_port)) for _ in range(4)]
+        for caller in callers:
+            self.addCleanup(caller.close)
+            caller.sendall(b"POST / HTTP/1.0\r\n\r\n")
+        self.client.serve("billing", "1.0.0", server)
+        self.assertEqual([caller.recv(4) for caller in callers], [b"paid"] * 4)
+
     @mock.patch.dict(os.environ, MANIFEST_ADDRESS="localhost:9000")
     def test_a_failure_stops_the_server(self) -> None:
         server = ThreadingHTTPServer(("", 0), BaseHTTPRequestHandler)
         with self.assertRaisesRegex(ValidationError, "without a port"):
             self.client.serve("billing", "1.0.0", server)
         self.assertEqual(server.fileno(), -1)
+
+    def test_an_idle_connection_does_not_delay_the_stop(self) -> None:
+        server = ThreadingHTTPServer(("", 0), BaseHTTPRequestHandler)
+
+        def idle() -> bytes:
+            with socket.create_connection(("127.0.0.1", server.server_port), timeout=10) as connection:
+                self.client.wait_for(["billing"])
+                os.kill(os.getpid(), signal.SIGTERM)
+                return connection.recv(1)
+
+        with ThreadPoolExecutor() as threads:
+            result = threads.submit(idle)
+            self.client.serve("billing", "1.0.0", server)
+        self.assertEqual(result.result(), b"")
 
     def test_a_port_is_registered_when_it_accepts_connections(self) -> None:
         async def run(port: int) -> None:
@@ -65,6 +95,17 @@ class Serve(unittest.TestCase):
         with socket.socket() as listener, mock.patch.object(port_block, "_accepts", wraps=port_block._accepts) as probes:
             listener.bind(("127.0.0.1", 0))
             asyncio.run(asyncio.wait_for(run(listener.getsockname()[1]), 30))
+
+    def test_stops_uvicorn_through_the_method_that_libraries_wrap(self) -> None:
+        from chora_manifest_client.serve.servers import control_of
+
+        server = mock.Mock()
+        post = mock.Mock(cycle=mock.Mock(scope={"method": "POST"}, response_complete=False))
+        states = [[post], []]
+        type(server.server_state).connections = mock.PropertyMock(side_effect=lambda: states.pop(0))
+        server.handle_exit.side_effect = lambda *_: self.assertEqual(states, [])
+        control_of(server).stop()
+        server.handle_exit.assert_called_once_with(signal.SIGTERM, None)
 
     def test_other_registrations_get_no_environment_and_warn_once(self) -> None:
         with self.assertLogs("chora_manifest_client", "WARNING") as logs:

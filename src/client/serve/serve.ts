@@ -13,6 +13,7 @@ import {
   type NodeServer,
   type ServerOwner,
   serverOf,
+  trackConnections,
   waitForPort,
 } from './servers.ts';
 import { stopAtSignal } from './signals.ts';
@@ -60,6 +61,7 @@ export async function serve(
   options: ServeOptions,
 ): Promise<RunningService> {
   checkArguments(service, options);
+  if (service.server) trackConnections(serverOf(service.server));
   const starting = new AbortController();
   const registering = register(serving, service, options, starting.signal);
   let instance: KeptRegistration | undefined;

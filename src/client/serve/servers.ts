@@ -1,6 +1,7 @@
 /** Waits until a server accepts connections, and stops it without cutting off a request. */
 
 import type { Server } from 'node:http';
+import type { Socket } from 'node:net';
 import { RegistryError } from '../../model/errors.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warn } from '../calls/warnings.ts';
@@ -71,11 +72,24 @@ export function endKeepAlive(server: NodeServer): void {
   });
 }
 
+const connections = new WeakMap<object, Set<Socket>>();
+
+/** Node.js does not count a connection as idle before its first request, so `closeServer` must end such connections. */
+export function trackConnections(server: NodeServer): void {
+  if (!('closeIdleConnections' in server) || connections.has(server)) return;
+  const open = new Set<Socket>();
+  connections.set(server, open);
+  (server as Server).on('connection', (socket) => open.add(socket.once('close', () => open.delete(socket))));
+}
+
 /** Resolves when the open requests have ended. Aborting `cutOff` ends them at once. */
 export async function closeServer(given: NodeServer | ServerOwner, cutOff: AbortSignal): Promise<void> {
   const server = serverOf(given) as Partial<Server>;
   // `close` ends only the connections that are idle at that moment.
-  const sweep = setInterval(() => server.closeIdleConnections?.(), pollMs).unref();
+  const sweep = setInterval(() => {
+    server.closeIdleConnections?.();
+    for (const socket of connections.get(server) ?? []) if (socket.bytesRead === 0) socket.destroy();
+  }, pollMs).unref();
   cutOff.addEventListener('abort', () => server.closeAllConnections?.());
   try {
     await ('server' in given ? given.close() : new Promise<void>((resolve) => given.close(() => resolve())));

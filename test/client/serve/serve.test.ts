@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
+import { type AddressInfo, connect } from 'node:net';
 import Fastify from 'fastify';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient, type ServiceDefinition } from '../../../src/client/index.ts';
@@ -53,6 +54,17 @@ test('a request that never ends is cut off after graceMs', async () => {
   await service.stop();
   expect(await answer).toBe('cut off');
   expect(warnings).toHaveBeenCalledWith(expect.stringContaining('raise graceMs'), 'ManifestStopWarning');
+});
+
+test('a connection without a request does not keep close from running', async () => {
+  const [server, close] = [createServer().listen(0), vi.fn()];
+  const service = await newClient().serve({ ...billing, server }, { close, graceMs: 3_000 });
+  connect((server.address() as AddressInfo).port, '127.0.0.1').resume();
+  await once(server, 'connection');
+  const warnings = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  await service.stop();
+  expect(warnings).not.toHaveBeenCalled();
+  expect(close).toHaveBeenCalled();
 });
 
 test('a Fastify application gets the environment and the zone, and its hooks run at the stop', async () => {
