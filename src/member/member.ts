@@ -1,4 +1,6 @@
 import { Scheduler } from '../base/runtime/scheduler.ts';
+import { inOneGo } from '../base/slices.ts';
+import { isLocalEvent } from '../history/local-events.ts';
 import type { AuditService } from '../model/access/audit.ts';
 import { RegistryError } from '../model/errors.ts';
 import { DataLossError } from '../raft/data-loss.ts';
@@ -6,9 +8,9 @@ import { memberIds } from '../raft/membership.ts';
 import { Raft } from '../raft/raft.ts';
 import type { NodeId, RaftStanding, RaftStatus } from '../raft/types.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
+import { lapseMs } from '../roster/roster.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import type { PeerMessage } from '../transport/transport.ts';
-import { expiredMs } from '../views/service-past.ts';
 import { encodeBackup } from './backup/backup.ts';
 import type { MemberFacilities } from './context/facilities.ts';
 import type { MemberContext } from './context/member-context.ts';
@@ -81,7 +83,9 @@ export class Member {
     await facilities.archive?.open();
     const member = new Member(settings, facilities, opened, state);
     // The overview shows recently expired instances, so their events are loaded from the history on disk.
-    await member.#parts.history.recall(state.position.wallMs - expiredMs);
+    await member.#parts.history.recall(state.position.wallMs - 2 * lapseMs);
+    const { recent } = member.#parts.history;
+    inOneGo(state.recallingRosters(recent.after(recent.startRevision, Number.POSITIVE_INFINITY).filter(isLocalEvent)));
     await facilities.transport.start(
       { clusterId: settings.clusterId, nodeId: settings.nodeId, incarnation: opened.identity.incarnation },
       {

@@ -156,6 +156,11 @@ export interface Overview {
   /** At most 10 notes, sorted by service. This field and the total are absent without notes. */
   readonly service_notes?: readonly ServiceNote[] | undefined;
   readonly service_notes_total?: number | undefined;
+  /** At most 10 long-running services whose instances have all stopped cleanly. They raise no alarm. */
+  readonly vanished_services?: readonly ServiceNote[] | undefined;
+  readonly vanished_services_total?: number | undefined;
+  /** The instances that the problems and the vanished services lack, and that `instances` omits because they are not listed. */
+  readonly instances_lost?: number | undefined;
   /** At most 10 failed regions. The region with the most failed instances comes first. */
   readonly failed_regions: readonly FailedRegion[];
   /**

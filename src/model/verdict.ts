@@ -4,7 +4,7 @@
  */
 
 import type { Unserved } from './overview.ts';
-import type { Environment } from './records.ts';
+import { assumedEnvironment, type Environment } from './records.ts';
 import { reachedAmong } from './selector/reach.ts';
 
 interface StateRow {
@@ -17,7 +17,7 @@ interface StateRow {
 
 /** The states, with the worst first. */
 export const verdictStates = {
-  /** No instance serves, and the last one crashed, expired or failed a check. */
+  /** No instance serves, and one has failed or never became ready, or the service has a minimum. */
   down: { word: 'down', needsAttention: true, serves: false },
   /** The service has no instance and no recent failure, but another service needs it. */
   missing: { word: 'missing', needsAttention: true, serves: false },
@@ -47,13 +47,46 @@ export const verdictStates = {
 
 export type VerdictState = keyof typeof verdictStates;
 
-export const failureKinds = ['crash', 'check', 'heartbeats', 'source', 'restart'] as const;
+export const failureKinds = ['crash', 'check', 'heartbeats', 'source', 'restart', 'reboot', 'start'] as const;
+
+/** A `planned` vacancy raises no alarm. An `awaited` one becomes a `failure` unless an instance serves there in time. */
+export const vacancyKinds = ['planned', 'awaited', 'failure'] as const;
+
+export type VacancyKind = (typeof vacancyKinds)[number];
+
+/** What became of the instance of a vacancy, with the words for one instance and for several. */
+export const fates = {
+  stopped: ['was stopped', 'were stopped'],
+  crashed: ['crashed', 'crashed'],
+  expired: ['expired', 'expired'],
+  unhealthy: ['is unhealthy', 'are unhealthy'],
+  drained: ['is drained', 'are drained'],
+  unknown: ['has an unknown status', 'have an unknown status'],
+  starting: ['is not ready', 'are not ready'],
+  /** A person has asked for this place with `expect`, and no instance has taken it. */
+  expected: ['is expected and has not registered', 'are expected and have not registered'],
+} as const;
+
+export type Fate = keyof typeof fates;
+
+/** The places of one kind in which nothing serves, and whose instances had the same fate. */
+export interface VacancyGroup {
+  readonly kind: VacancyKind;
+  /** A later release can add fates. */
+  readonly fate: Fate;
+  readonly count: number;
+  /** The time, the instance and the label belong to the newest of these vacancies. An `expected` one has no instance. */
+  readonly since: string;
+  readonly instance?: string | undefined;
+  readonly label?: string | undefined;
+}
 
 /** What the registry has recorded about a failed instance. */
 export interface Failure {
   /**
    * `source` means that the instance's source reports it as unhealthy, or was not renewed until the instance expired.
    * `restart` means that the instance deregistered during a safe restart, and has not returned in time.
+   * `reboot` means that it has not returned after a boot of its node, and `start` that it never had a check result.
    */
   readonly kind: (typeof failureKinds)[number];
   /** The id of the instance. */
@@ -101,9 +134,9 @@ export interface EnvironmentVerdict {
   readonly environment_assumed?: boolean | undefined;
   /** The number of local instances that are up and do not drain. */
   readonly serving: number;
-  /** The number of local instances that are unhealthy, or that crashed or expired in the last hour and were not replaced. */
+  /** The number of local instances that are unhealthy, or that were lost and whose places are still vacant. */
   readonly failed: number;
-  /** The greatest `metadata.min_up` among the local instances. The field is absent if none of them declares a minimum. */
+  /** The greatest `metadata.min_up` among the local instances, or that of the last one. The field is absent without a minimum. */
   readonly min_up?: number | undefined;
   /** The number of instances that count towards `min_up`, if it differs from `serving`, for example because of warnings. */
   readonly counting?: number | undefined;
@@ -111,8 +144,16 @@ export interface EnvironmentVerdict {
   readonly starting?: number | undefined;
   /** The version of the newest instance that has not become ready, if it states one. */
   readonly starting_version?: string | undefined;
-  /** How many instances served before the new ones started. The field is present only while fewer serve. */
+  /** How many instances usually serve. The field is present only while fewer serve. */
   readonly served_before?: number | undefined;
+  /** What became of the instances that lack, with the newest first. The field is absent without any. */
+  readonly vacancies?: readonly VacancyGroup[] | undefined;
+  /** The latest crash or expiry that has cost nothing, because an additional instance served. It raises no alarm. */
+  readonly spare_failure?: Failure | undefined;
+  /** True if the service had served for an hour or more, and now has no instance. */
+  readonly vanished?: boolean | undefined;
+  /** True if `expect` with the number `serving` would end the alarm. */
+  readonly ends_with_expect?: boolean | undefined;
   /** At most 10 drained instances, with restarts first, and then the oldest drain. The field is absent without any. */
   readonly drained?: readonly DrainedInstance[] | undefined;
   /** One of the failed instances. */
@@ -193,6 +234,8 @@ export function failureText({ kind, instance, label = instance, reason, refused_
     heartbeats: refused_from ? `has no accepted heartbeat (refused from ${refused_from})` : 'sent no heartbeat',
     source: 'failed in its source',
     restart: 'has not returned from its restart',
+    reboot: 'has not returned from the reboot of its host',
+    start: 'has not become ready',
   };
   return `${label} ${what[kind] ?? 'failed'}`;
 }
@@ -203,6 +246,32 @@ export function startingText({ starting, starting_version, served_before }: Envi
   if (!starting) return starting_version ? `version ${starting_version} has not become ready${before}` : null;
   const version = starting_version ? ` of version ${starting_version}` : '';
   return `${starting === 1 ? `1 instance${version} is` : `${starting} instances${version} are`} not ready yet${before}`;
+}
+
+/** Returns a phrase such as "1 of usually 6 instances serves: 4 were stopped, and web-2 crashed", or `null` if none lacks. */
+export function countText({ serving, served_before, vacancies = [] }: EnvironmentVerdict): string | null {
+  if (!served_before || vacancies.length === 0) return null;
+  const parts = [...new Set(vacancies.map(({ fate }) => fate))].map((fate) => {
+    const groups = vacancies.filter((group) => group.fate === fate);
+    const count = groups.reduce((sum, group) => sum + group.count, 0);
+    const [one, several] = Object.hasOwn(fates, fate) ? fates[fate] : ['does not serve', 'do not serve'];
+    return count === 1 ? `${groups[0]?.label ?? groups[0]?.instance ?? 1} ${one}` : `${count} ${several}`;
+  });
+  const last = parts.length > 1 ? `, and ${parts.pop()}` : '';
+  const usual = `${served_before} ${served_before === 1 ? 'instance' : 'instances'}`;
+  return `${serving} of usually ${usual} ${serving === 1 || served_before === 1 ? 'serves' : 'serve'}: ${parts.join(', ')}${last}`;
+}
+
+/** Returns the sentence that says how a person can settle an alarm or a vanished service, or `null` if `expect` cannot. */
+export function expectAdvice(
+  service: string,
+  { state, ends_with_expect, vanished, needs_attention, serving, environment }: EnvironmentVerdict,
+): string | null {
+  if (needs_attention ? !ends_with_expect : !vanished) return null;
+  const flag = environment && environment !== assumedEnvironment ? ` --environment ${environment}` : '';
+  const condition =
+    serving === 0 ? `${service} is retired` : `${serving === 1 ? '1 instance is' : `${serving} instances are`} enough`;
+  return `If ${state === 'flapping' && serving > 0 ? 'you have repaired the cause' : condition}, run "chora-manifest expect ${service} ${serving}${flag}".`;
 }
 
 /** Returns the number of serving instances in all environments of a verdict. */

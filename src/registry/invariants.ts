@@ -10,8 +10,10 @@ import { statusOfChecks } from '../model/checks/checks.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import type { Instance } from '../model/machine.ts';
 import { holdersOf } from '../model/maintenance.ts';
+import { isNodeInstance } from '../model/nodes/nodes.ts';
 import type { Environment } from '../model/records.ts';
-import { isTakenAsUp } from '../model/traffic.ts';
+import { isServing, isTakenAsUp } from '../model/traffic.ts';
+import { isGone } from '../roster/roster.ts';
 import { isExcused } from './check-states.ts';
 import type { CommandExecutor } from './command-executor.ts';
 import { failedChecksLevel, mergedElectionsLevel, presumptionLevel } from './levels.ts';
@@ -43,6 +45,7 @@ export function brokenInvariants(state: RegistryState, executor: CommandExecutor
   assertElections(inspection);
   assertSources(inspection);
   assertDrains(inspection);
+  assertRosters(inspection);
   return broken;
 }
 
@@ -183,4 +186,24 @@ function assertDrains({ state, instances, assert }: Inspection): void {
   for (const { name } of state.catalog.allServices())
     for (const tombstone of state.drainedTombstones(name))
       assert(!state.catalog.entry(name, tombstone.id), 'A returning instance takes its drain back', tombstone);
+}
+
+function assertRosters({ state, assert }: Inspection): void {
+  for (const service of state.catalog.allServices()) {
+    let uncounted = 0;
+    for (const { instance } of service.entries())
+      if (isServing(instance) && !isNodeInstance(instance.registration)) uncounted++;
+    for (const roster of state.rosters.of(service.name)) {
+      uncounted -= roster.serving;
+      for (const { of } of roster.vacancies.all()) {
+        const instance = service.find(of.id)?.instance;
+        assert(
+          isGone(of) || (!!instance && !isServing(instance)),
+          'The instance of a vacancy has left, or is listed and does not serve',
+          of,
+        );
+      }
+    }
+    assert(uncounted === 0, 'The rosters of a service count its serving instances', service.name);
+  }
 }

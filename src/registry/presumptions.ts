@@ -6,7 +6,6 @@
  */
 
 import type { CheckState } from '../model/checks/checks.ts';
-import { heartbeatsMissing } from '../model/checks/checks.ts';
 import type { Instance } from '../model/machine.ts';
 import { isEngineSilent } from '../model/nodes/engine-check.ts';
 import type { Presumption } from '../model/records.ts';
@@ -51,16 +50,4 @@ export function presumptionWith(before: Instance | undefined, states: readonly C
     return states.some((state) => isUnchecked(state, before)) ? 'unhealthy' : undefined;
   const isAwaited = ({ status, revision }: CheckState): boolean => status !== 'unknown' || revision <= before.revision;
   return states.every(isAwaited) ? before.presumed : undefined;
-}
-
-/**
- * Returns the state of the first check that is critical, or that was critical before a cold start. A `ttl` check that has
- * only run out is a matter of heartbeats, and is omitted.
- */
-export function lastFailedCheckOf(instance: Instance): CheckState | undefined {
-  const { checks, registration, presumed } = instance;
-  return checks?.find((state, at) => {
-    const hasFailed = state.status === 'critical' || (presumed === 'unhealthy' && isUnchecked(state, instance));
-    return hasFailed && !(registration.checks?.[at]?.type === 'ttl' && state.output === heartbeatsMissing.output);
-  });
 }

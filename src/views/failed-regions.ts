@@ -6,8 +6,8 @@ import type { FailedRegion } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
+import { unhealthySince } from '../roster/failures.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
-import { unhealthySince } from './service-past.ts';
 
 const maxRegions = 10;
 

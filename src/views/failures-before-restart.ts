@@ -1,7 +1,7 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { isTakenAsUp } from '../model/traffic.ts';
-import { unhealthySince } from './service-past.ts';
+import { unhealthySince } from '../roster/failures.ts';
 
 /**
  * Finds since when instances have been failing across restarts of the registry. A restart erases the results of all

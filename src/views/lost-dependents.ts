@@ -1,7 +1,8 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import { isRecentLoss } from './service-past.ts';
+import type { ReadonlyRosters } from '../roster/rosters.ts';
+import { removalOf } from './service-past.ts';
 
 /** Maps a service name to the services that depended on it until their own last instance crashed or expired. */
 export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
@@ -10,19 +11,18 @@ export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
  * Finds the dependencies of services whose last instance has crashed or expired. A service often fails because a
  * dependency has failed, but its list of dependencies leaves the catalog with its last instance. The overview needs that
  * list to point to the service that failed first.
- * @param failing the services of which an instance failed recently
  */
 export function* findingLostDependents(
   catalog: ReadonlyCatalog,
-  failing: Iterable<string>,
+  rosters: ReadonlyRosters,
   history: LocalEvents,
-  nowMs: number,
 ): Sliced<LostDependents> {
   const lost = new Map<string, Set<string>>();
-  for (const dependent of failing) {
+  for (const dependent of rosters.unsettledServices()) {
     if (slice.isOver()) yield;
-    const [last] = catalog.service(dependent) ? [] : history.ofService(dependent);
-    if (!last || !isRecentLoss(last, nowMs)) continue;
+    if (catalog.has(dependent)) continue;
+    const [last] = rosters.of(dependent).flatMap((roster) => (roster.last && removalOf(roster.last, history)) ?? []);
+    if (!last) continue;
     for (const name of last.instance.registration.metadata.dependencies ?? []) {
       if (slice.isOver()) yield;
       if (name === dependent) continue;

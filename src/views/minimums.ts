@@ -14,8 +14,9 @@ import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../model/verd
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { nodesIn } from '../registry/catalog/node-instances.ts';
+import { isRemoval } from '../roster/sightings.ts';
 import type { VerdictContext } from './verdict/index.ts';
-import { isCrash, isRemoval } from './why/losses.ts';
+import { isCrash } from './why/losses.ts';
 import { clauseOf, counted, listOf, removalClauseOf, sentence, timeOf } from './why/sentences.ts';
 
 const maxNamedDrains = 3;

@@ -6,11 +6,10 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { Refusals } from '../model/causes/refused-heartbeats.ts';
-import { isPartOfNode, keyOfNode } from '../model/compat.ts';
+import { keyOfNode } from '../model/compat.ts';
 import type { Instance } from '../model/machine.ts';
 import type { NodeProblem } from '../model/nodes/node-problems.ts';
 import {
-  agentCheckId,
   isExternal,
   isNodeInstance,
   nodeNameOf,
@@ -24,8 +23,8 @@ import { isServing } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import { anyNodeNamed, nodesIn, serviceOfNodes } from '../registry/catalog/node-instances.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
-import { isRebooting, startingMs } from './verdict/rollouts.ts';
-import { failingCheckOf } from './why/losses.ts';
+import { failedNodeOf, failingCheckOf } from '../roster/failures.ts';
+import { patienceMs } from '../roster/roster.ts';
 import { listOf, quoted, timeOf } from './why/sentences.ts';
 
 const maxNodeProblems = 10;
@@ -37,18 +36,6 @@ const conflictMs = 120_000;
 export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Instance): Instance | undefined {
   const node = nodeNameOf(registration);
   return node === undefined ? undefined : anyNodeNamed(catalog, node);
-}
-
-/** Returns the node of an instance if the instance failed through it: its agent is silent, or a check of the node fails. */
-export function failedNodeOf(instance: Instance): string | undefined {
-  const { registration } = instance;
-  const failing = isPartOfNode(registration) ? failingCheckOf(instance) : undefined;
-  const position = registration.checks?.findIndex(({ id }) => id === failing?.id) ?? -1;
-  const isOfNode =
-    position < 0
-      ? silentSince(instance) !== undefined
-      : failing?.id !== agentCheckId && registration.compat?.consul.checks[position]?.ofNode;
-  return isOfNode ? nodeNameOf(registration) : undefined;
 }
 
 /** Returns the overview's fields on nodes. They are absent while no node needs attention. */
@@ -150,7 +137,7 @@ function* findingTotalFailure(catalog: ReadonlyCatalog, node: string): Sliced<nu
 /** Returns whether the agent of a drained node fell silent so recently that the machine probably reboots. */
 function isInReboot(instance: Instance, nowMs: number): boolean {
   const silentMs = isRebooting(instance) ? silentSince(instance) : undefined;
-  return silentMs !== undefined && silentMs >= drainedMsOf(instance) && silentMs > nowMs - startingMs;
+  return silentMs !== undefined && silentMs >= drainedMsOf(instance) && silentMs > nowMs - patienceMs;
 }
 
 function drainedMsOf({ maintenance }: Instance): number {
@@ -197,4 +184,9 @@ function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, n
     for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);
   }
   return counts;
+}
+
+/** Returns whether an instance drains, and the agent of its node is silent, as it is during a planned reboot. */
+export function isRebooting(instance: Instance): boolean {
+  return !!instance.maintenance?.draining && silentSince(instance) !== undefined;
 }

@@ -12,6 +12,8 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import type { Position } from '../registry/command-executor.ts';
 import { deadline } from '../registry/leases.ts';
+import { unhealthySince } from '../roster/failures.ts';
+import { lapseMs } from '../roster/roster.ts';
 import { countsOfEnvironments } from './environments.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
@@ -19,17 +21,11 @@ import type { LostDependents } from './lost-dependents.ts';
 import { Mentions } from './mentions.ts';
 import { MinimumNotes } from './minimums.ts';
 import { findingDrainedNodes, findingNodeProblems } from './nodes.ts';
-import {
-  expiredMs as failuresCountMs,
-  findingFirstStop,
-  findingLastUpChange,
-  findingUpHistory,
-  type RecentFailures,
-  unhealthySince,
-} from './service-past.ts';
+import { findingLastUpChange, findingUpHistory, removalOf } from './service-past.ts';
 import { Silences } from './silences.ts';
 import { type VerdictContext, Verdicts } from './verdict/index.ts';
 import { isOutsideProduction, maxMissing } from './verdict/needs.ts';
+import { type RecentFailures, recentFailuresIn } from './verdict/shortage.ts';
 import { isPlainlyUp, tallying } from './verdict/tally.ts';
 
 const maxProblems = 10_000;
@@ -95,14 +91,14 @@ export function* makingOverview(
   catalog: ReadonlyCatalog,
   now: Position,
   history: LocalEvents,
-  surroundings: VerdictContext = {},
+  surroundings: VerdictContext,
 ): Sliced<OverviewOfRevision> {
   // The result gets the revision from the start. With a later revision, it would count as current although it may have
   // missed a change between two slices.
   const firstRevision = now.revision;
   const worst = new TopN<Candidate>(maxDetailedProblems, isWorse);
-  const verdicts = yield* Verdicts.preparing({ catalog, history, nowMs: now.wallMs, ...surroundings });
-  const { failing } = verdicts;
+  const verdicts = new Verdicts({ catalog, history, nowMs: now.wallMs, ...surroundings });
+  const failing = surroundings.rosters.unsettledServices();
   const lost = yield* verdicts.findingLostDependents();
   const { doubtful, serving } = yield* findingDoubtful(catalog);
   // `servicesToCheck` can yield a service twice, for example if the service changes between two slices.
@@ -120,16 +116,18 @@ export function* makingOverview(
     const hasFailed = failing.has(service);
     const dependencies = hasFailed ? dependenciesOf(catalog, service, history) : [];
     if (slice.isOver(hasFailed ? longStep : 1)) yield;
-    const failures = yield* verdicts.findingFailuresOf(service);
-    const verdict = yield* verdicts.judging(service, failures);
+    const verdict = yield* verdicts.judging(service);
     if (verdict.min_up || verdict.others) yield* minimums.adding(catalog.service(service), verdict);
     const listed = catalog.service(service);
     if (listed) yield* mentions.adding(listed, verdict);
+    mentions.addLosses(service, verdict);
     if (!verdict.needs_attention) continue;
-    yield* silences.adding(listed, failures.expired);
+    const failures = recentFailuresIn(surroundings.rosters.of(service));
+    const removals = failures.expired.flatMap(({ of }) => removalOf(of, history) ?? []);
+    yield* silences.adding(listed, removals);
     const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
     const candidate = candidateOf(catalog, service, verdict, failures, lost, hasCause, history);
-    yield* regions.add(catalog.service(service), failures.expired);
+    yield* regions.add(catalog.service(service), removals);
     worst.take(candidate);
     if (summaries.length < maxProblems) summaries.push(candidate.summary);
     if (candidate.summary.kind === 'missing') missing++;
@@ -145,7 +143,7 @@ export function* makingOverview(
   // The worst problems are judged again if the state has changed meanwhile, so that their details fit their counts.
   for (const candidate of worst.items) {
     const { summary, failures, hasCause } = candidate;
-    const verdict = revision === firstRevision ? summary.verdict : yield* verdicts.judging(summary.service, failures);
+    const verdict = revision === firstRevision ? summary.verdict : yield* verdicts.judging(summary.service);
     if (!verdict?.needs_attention) continue;
     found.push(candidateOf(catalog, summary.service, verdict, failures, lost, hasCause, history));
   }
@@ -153,23 +151,12 @@ export function* makingOverview(
     .sort((one, other) => (isWorse(one, other) ? -1 : 1))
     .map((candidate) => partsOf(catalog, candidate, lost, history));
   const problems: Problem[] = [];
-  for (const {
-    instances,
-    failed,
-    flapping,
-    longestExpired,
-    last,
-    canBeCalled,
-    downIn,
-    dependents,
-    gone,
-    problem,
-  } of parts) {
+  for (const { instances, failed, sinceMs, last, canBeCalled, downIn, dependents, gone, problem } of parts) {
     if (slice.isOver(longStep)) yield;
     const ids = new TopN<string>(maxNames, (one, other) => one < other);
     const beforeRestart = yield* findingFailuresBeforeRestart(problem.service, history);
     const failedMsOf = (instance: Instance) => beforeRestart.get(instance.leaseId) ?? unhealthySince(instance);
-    let unhealthyMs = longestExpired ? failedMsOf(longestExpired.instance) : Number.POSITIVE_INFINITY;
+    let unhealthyMs = sinceMs;
     let removalMs = Number.POSITIVE_INFINITY;
     for (const instance of instances) {
       if (slice.isOver()) yield;
@@ -188,12 +175,10 @@ export function* makingOverview(
       downIn,
     );
     let change: RegistryEvent | null = null;
-    if (problem.kind === 'flapping') {
-      change = yield* findingFirstStop(problem.service, flapping, history, revision);
-    } else if (problem.kind === 'unserved' || problem.kind === 'below_minimum') {
+    if (problem.kind === 'unserved' || problem.kind === 'below_minimum') {
       // The problem is dated to the latest change of the service.
       [change = null] = history.ofService(problem.service);
-    } else if (!canBeCalled) {
+    } else if (!canBeCalled && problem.kind !== 'flapping') {
       change = (yield* findingLastUpChange(problem.service, history, revision, downIn)) ?? last ?? null;
     }
     problems.push({
@@ -216,7 +201,7 @@ export function* makingOverview(
     if (slice.isOver()) yield;
     if (!detailed.has(summary.service)) problems.push({ ...summary, ...noDetails });
   }
-  const hasGap = history.startRevision > now.foundingRevision && history.startMs > wallMs - failuresCountMs;
+  const hasGap = history.startRevision > now.foundingRevision && history.startMs > wallMs - lapseMs;
   const overview: Overview = {
     at: formatTimestamp(wallMs),
     services: catalog.services,
@@ -327,9 +312,7 @@ function candidateOf(
 ): Candidate {
   const listed = catalog.service(service);
   const dependents_total = catalog.dependents.countOf(service) + lostOf(catalog, service, lost).length;
-  const { flapping } = failures;
-  // An instance that has registered again and is not ready yet must not count twice.
-  const expired = failures.expired.filter(({ instance }) => !failures.neverReady.has(instance.registration.id));
+  const { flapping, expired } = failures;
   const all = verdictsOf(verdict);
   const isOutInProduction =
     verdict.environment === 'production' &&
@@ -374,7 +357,7 @@ function unservedOf(verdicts: readonly EnvironmentVerdict[]): Unserved | undefin
 
 function kindOfUnlisted(failures: RecentFailures, isNeeded: boolean): ProblemKind {
   if (failures.flapping.size > 0 && !hasLost(failures)) return 'flapping';
-  return isNeeded || !hasLost(failures) ? 'missing' : 'expired';
+  return isNeeded ? 'missing' : hasLost(failures) ? 'expired' : 'down';
 }
 
 function kindOf(
@@ -399,7 +382,7 @@ function kindOf(
 
 /** Returns whether any instance has expired that is not part of a crash loop with changing ids. */
 function hasLost({ expired, flapping }: RecentFailures): boolean {
-  return expired.some(({ instance }) => !flapping.has(instance.registration.id));
+  return expired.some(({ of }) => !flapping.has(of.id));
 }
 
 /**
@@ -456,15 +439,13 @@ function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDepen
    * The ids of the affected instances by kind of problem. For the other kinds, the unhealthy instances are affected.
    */
   const failed: Partial<Record<ProblemKind, readonly string[]>> = {
-    expired: expired.map(({ instance }) => instance.registration.id),
+    expired: expired.flatMap(({ of }) => (of.fate === 'expected' ? [] : of.id)),
     flapping: [...flapping],
   };
-  const [longestExpired] = expired.slice(-1);
   return {
     instances: service?.sorted() ?? ([] as readonly Instance[]),
     failed: failed[kind],
-    flapping,
-    longestExpired,
+    sinceMs: failures.sinceMs,
     last,
     canBeCalled,
     downIn,

@@ -11,9 +11,9 @@ import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { nodesIn } from '../registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
-import { isSpared, lastFailedCheckOf } from '../registry/presumptions.ts';
+import { isSpared } from '../registry/presumptions.ts';
+import { lastFailedCheckOf, unhealthySince } from '../roster/failures.ts';
 import { groupingSilent, isSilentSince, type SilentGroup, summarizing } from './silent-groups.ts';
-import { unhealthySince } from './verdict/endings.ts';
 import { tallying } from './verdict/tally.ts';
 import { counted } from './why/sentences.ts';
 

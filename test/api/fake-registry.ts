@@ -60,6 +60,7 @@ import {
   updated,
 } from '../../src/model/validation/validation.ts';
 import { Catalog } from '../../src/registry/catalog/catalog.ts';
+import { Rosters } from '../../src/roster/rosters.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { searching } from '../../src/views/search.ts';
 import { waitFor } from '../harness/wait-for.ts';
@@ -403,7 +404,11 @@ export class FakeRegistry implements RegistryService, ClusterService {
       leaseMs: nowMs,
     };
     return this.#answer(
-      inOneGo(makingOverview(catalog, moment, new EventHistory({ revision: 0, wallMs: startMs }, 1, 1))).value,
+      inOneGo(
+        makingOverview(catalog, moment, new EventHistory({ revision: 0, wallMs: startMs }, 1, 1), {
+          rosters: new Rosters(() => []),
+        }),
+      ).value,
       options,
     );
   }

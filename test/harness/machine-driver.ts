@@ -5,7 +5,7 @@ import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/
 import { encodeCommand } from '../../src/registry/commands.ts';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
+import { CaptureDecoder, encodeCapture, type RegistryCapture, replicatedPartOf } from '../../src/registry/snapshot.ts';
 import './invariants.ts';
 
 export const ttl: Ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
@@ -100,7 +100,7 @@ export function stateOf(capture: RegistryCapture, limits: Partial<RegistryLimits
 /** Equal on all members at equal indexes. */
 export function hashOf(state: RegistryState): string {
   return createHash('sha256')
-    .update(bytesOf(captureOf(state)))
+    .update(bytesOf(replicatedPartOf(captureOf(state))))
     .digest('hex');
 }
 

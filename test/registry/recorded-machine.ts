@@ -14,6 +14,6 @@ export class RecordedMachine extends MachineDriver {
   }
 
   overview(): ReturnType<typeof makingOverview> {
-    return makingOverview(this.state.catalog, this.state.position, this.history);
+    return makingOverview(this.state.catalog, this.state.position, this.history, { rosters: this.state.rosters });
   }
 }

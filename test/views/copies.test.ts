@@ -71,7 +71,8 @@ const explanationsOf = (stage: Incidents) => {
 };
 
 const views: Readonly<Record<string, (stage: Incidents) => unknown>> = {
-  'the overview': ({ state, history }) => inOneGo(makingOverview(state.catalog, state.position, history.recent)).value,
+  'the overview': ({ state, history }) =>
+    inOneGo(makingOverview(state.catalog, state.position, history.recent, { rosters: state.rosters })).value,
   why: explanationsOf,
   'the history with its histogram': async ({ history }) => (await history.search({})).page,
   'the grouped history of a service': async ({ history }) =>

@@ -6,7 +6,9 @@ import { Incidents } from '../harness/incidents.ts';
 test.each(['down', 'unhealthy'])('keeps the start of a problem of the kind %s across restarts', (kind) => {
   const stage = new Incidents();
   const problems = () =>
-    inOneGo(makingOverview(stage.state.catalog, stage.state.position, stage.history.recent)).value.problems;
+    inOneGo(
+      makingOverview(stage.state.catalog, stage.state.position, stage.history.recent, { rosters: stage.state.rosters }),
+    ).value.problems;
   if (kind === 'unhealthy') stage.start('db/b');
   stage.start('db', { hasCheck: true });
   stage.report('db', 'passing');

@@ -47,7 +47,8 @@ test('says since when it knows the failures, until its history covers an hour', 
       10,
       1_000,
     );
-    return inOneGo(makingOverview(state.catalog, state.position, history)).value.failures_known_since;
+    return inOneGo(makingOverview(state.catalog, state.position, history, { rosters: state.rosters })).value
+      .failures_known_since;
   };
   expect(since(20_000)).toBe('2023-11-14T22:13:00.000Z');
   expect(since(3_600_000)).toBeNull();

@@ -219,6 +219,7 @@ export class LocalReads {
       copies,
       refusals: this.refusals,
       removed: state,
+      rosters: state.rosters,
       clusterEvents: state.clusterEvents(),
       history,
       nowMs: position.wallMs,

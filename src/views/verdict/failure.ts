@@ -1,39 +1,45 @@
 /** Chooses the failure that a verdict names. */
 
-import { shortLine } from '../../base/text/printable.ts';
+import { leadingNames } from '../../base/top-n.ts';
+import type { LocalEvents } from '../../history/local-events.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
-import { instanceLabel } from '../../model/nodes/instance-names.ts';
+import type { Instance } from '../../model/machine.ts';
+import { standingOf } from '../../model/traffic.ts';
 import type { Failure } from '../../model/verdict.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
-import { lastFailedCheckOf } from '../../registry/presumptions.ts';
-import { failedNodeOf } from '../nodes.ts';
-import { isCrash } from '../why/losses.ts';
-import { unhealthySince } from './endings.ts';
+import { failureOfInstance, namesOf, unhealthySince } from '../../roster/failures.ts';
+import type { Vacancy } from '../../roster/roster.ts';
+import { removalOf } from '../service-past.ts';
+import type { Shortage } from './shortage.ts';
 
-const maxOutputCharacters = 120;
+interface Sources {
+  readonly history: LocalEvents;
+  readonly refusals?: Refusals | undefined;
+}
 
-/** Chooses the listed instance with the lowest id, so that all members agree, or else the latest loss. */
+/** Chooses the newest failure that leaves a vacancy, or else the unhealthy instance with the lowest id, so that all members agree. */
 export function failureOf(
   listed: ListedService | undefined,
-  unhealthy: readonly string[],
-  [loss]: readonly RegistryEvent[],
-  refusals: Refusals | undefined,
+  shortage: Shortage,
+  { history, refusals }: Sources,
 ): Failure | undefined {
-  const lowest = unhealthy.reduce<string | null>((least, id) => (least === null || id < least ? id : least), null);
-  const instance = lowest === null ? loss?.instance : listed?.find(lowest)?.instance;
-  if (!instance) return undefined;
-  const { id, source } = instance.registration;
-  const label = instanceLabel(instance.registration);
-  const named = { instance: id, ...(label !== id && { label }) };
-  if (lowest === null && loss?.type === 'deregistered')
-    return isCrash(loss) ? { kind: 'crash', ...named, reason: loss.reason } : { kind: 'restart', ...named };
-  if (source !== undefined) return { kind: 'source', ...named };
-  const node = failedNodeOf(instance);
-  const failed = { ...named, ...(node !== undefined && { node }) };
-  const check = lastFailedCheckOf(instance);
-  if (check)
-    return { kind: 'check', ...failed, ...(check.output && { reason: shortLine(check.output, maxOutputCharacters) }) };
-  const refused_from = refusals?.of(instance, unhealthySince(instance))?.address;
-  return { kind: 'heartbeats', ...(refused_from === undefined ? failed : { ...named, refused_from }) };
+  const vacancy = shortage.failures.at(-1) ?? shortage.alarming.at(-1);
+  const id = vacancy?.of.id ?? leadingNames(shortage.spare, 1)[0] ?? '';
+  const instance = listed?.find(id)?.instance;
+  if (vacancy?.failure) return withRefusal(vacancy.failure, removalOf(vacancy.of, history)?.instance, refusals);
+  if (instance && standingOf(instance).hasFailed) return withRefusal(failureOfInstance(instance), instance, refusals);
+  return vacancy && absenceOf(vacancy);
+}
+
+/** Describes a vacancy in which nothing has crashed, and to which nothing has returned either. */
+function absenceOf({ kind, of }: Vacancy): Failure | undefined {
+  if (of.fate === 'stopped') return { kind: of.drain ? 'restart' : 'reboot', ...namesOf(of) };
+  return of.fate === 'starting' && kind === 'failure' ? { kind: 'start', ...namesOf(of) } : undefined;
+}
+
+function withRefusal(failure: Failure, instance: Instance | undefined, refusals: Refusals | undefined): Failure {
+  const refused = failure.kind === 'heartbeats' && instance && refusals?.of(instance, unhealthySince(instance));
+  if (!refused) return failure;
+  const { node: _node, ...own } = failure;
+  return { ...own, refused_from: refused.address };
 }

@@ -1,7 +1,6 @@
 /*
  * Gives the verdict on a service in an environment. `tally.ts` counts its instances here and in the peer regions,
- * `service-past.ts` finds those that were lost, `capacity.ts` compares them with those before, and `needs.ts` finds who
- * needs the service. `states.ts` turns this evidence into a state.
+ * `shortage.ts` reads from its roster which of them lack, and `needs.ts` finds who needs the service. `states.ts` turns this evidence into a state.
  */
 
 import { type Sliced, slice } from '../../base/slices.ts';
@@ -9,7 +8,7 @@ import type { LocalEvents } from '../../history/local-events.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
 import { drainedInstanceOf } from '../../model/drains/drained-instance.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { assumedEnvironment, type Environment } from '../../model/records.ts';
 import { reachedAmong } from '../../model/selector/reach.ts';
 import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../model/verdict.ts';
@@ -17,20 +16,19 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
+import type { ReadonlyRosters } from '../../roster/rosters.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
-import { findingFailuresOf, noFailures, type RecentFailures } from '../service-past.ts';
 import { findingLongVacancy } from '../unserved.ts';
-import { measuring, type Past } from './capacity.ts';
-import { type FailingServices, findingFailures } from './failing-services.ts';
 import { failureOf } from './failure.ts';
 import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds } from './needs.ts';
-import { findingRestarting, isRebooting } from './rollouts.ts';
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
-import { type Abroad, stateOf } from './states.ts';
-import { emptyTally, hasUnready, type Tallies, tallying } from './tally.ts';
+import { findingShortage, grouping, type Shortage } from './shortage.ts';
+import { type Abroad, type Evidence, settled, stateOf } from './states.ts';
+import { emptyTally, type Tallies, tallying } from './tally.ts';
 
 /** What a member knows beside its catalog and its history. */
 export interface VerdictContext {
+  readonly rosters: ReadonlyRosters;
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
   readonly refusals?: Refusals | undefined;
   readonly clusterEvents?: readonly ClusterEvent[] | undefined;
@@ -51,17 +49,19 @@ interface Subject {
   readonly listed: ListedService | undefined;
   readonly tallies: Tallies;
   readonly needs: Environments;
-  readonly past: Past;
 }
 
+type ShortageFields = Pick<
+  EnvironmentVerdict,
+  'failed' | 'starting' | 'starting_version' | 'served_before' | 'vacancies' | 'failure' | 'spare_failure'
+>;
+
 const noTallies: Tallies = new Map();
-const noIds: ReadonlySet<string> = new Set();
-const noRestarts: ReadonlyMap<string, RegistryEvent> = new Map();
 const worstFirst = Object.keys(verdictStates);
 
 /** Gives the verdict on one service. Without an environment, the verdict covers all environments of the service. */
 export function* findingVerdict(records: Records, service: string, environment?: string): Sliced<Verdict> {
-  return verdictIn(yield* (yield* Verdicts.preparing(records)).judging(service), environment);
+  return verdictIn(yield* new Verdicts(records).judging(service), environment);
 }
 
 /** Returns the given descriptions of services, each with its verdict. */
@@ -70,7 +70,7 @@ export function* addingVerdicts<T extends { readonly name: string }>(
   services: readonly T[],
   environment?: string,
 ): Sliced<readonly (T & { readonly verdict: Verdict })[]> {
-  const verdicts = yield* Verdicts.preparing(records);
+  const verdicts = new Verdicts(records);
   const judged: (T & { readonly verdict: Verdict })[] = [];
   for (const service of services) {
     judged.push({ ...service, verdict: verdictIn(yield* verdicts.judging(service.name), environment) });
@@ -81,138 +81,121 @@ export function* addingVerdicts<T extends { readonly name: string }>(
 
 /** Gives the verdicts on many services of one state, and shares the work that they have in common. */
 export class Verdicts {
-  /** The services of which an instance may have failed recently. */
-  readonly failing: FailingServices;
   readonly #records: Records;
   #lost: LostDependents | undefined;
   /** The verdicts on services of which only the needs are known. A few registrations can name thousands of them. */
   readonly #byNeeds = new Map<string, Verdict>();
 
-  static *preparing(records: Records): Sliced<Verdicts> {
-    return new Verdicts(records, yield* findingFailures(records.history, records.nowMs));
-  }
-
-  private constructor(records: Records, failing: FailingServices) {
+  constructor(records: Records) {
     this.#records = records;
-    this.failing = failing;
   }
 
   *findingLostDependents(): Sliced<LostDependents> {
-    const { catalog, history, nowMs } = this.#records;
-    this.#lost ??= yield* findingLostDependents(catalog, this.failing, history, nowMs);
+    const { catalog, history, rosters } = this.#records;
+    this.#lost ??= yield* findingLostDependents(catalog, rosters, history);
     return this.#lost;
   }
 
-  *findingFailuresOf(service: string): Sliced<RecentFailures> {
-    const { catalog, history, nowMs } = this.#records;
-    const listed = catalog.service(service);
-    if (!this.failing.has(service) && !(listed && (yield* hasUnready(listed)))) return noFailures;
-    return yield* findingFailuresOf(service, listed, history, nowMs);
-  }
-
-  /**
-   * @param known the result of `findingFailuresOf`, if the caller has it already
-   * @param failedIds receives the ids of the instances that the verdict counts as failed, or that fail it by not being ready
-   */
-  *judging(service: string, known?: RecentFailures, failedIds?: Set<string>): Sliced<Verdict> {
+  *judging(service: string): Sliced<Verdict> {
     const key = this.#isOnlyNeeded(service) ? keyOfNeeds(this.#records.catalog, service) : null;
-    if (key === null) return yield* this.#judging(service, known, failedIds);
-    const verdict = this.#byNeeds.get(key) ?? (yield* this.#judging(service, known));
+    if (key === null) return yield* this.#judging(service);
+    const verdict = this.#byNeeds.get(key) ?? (yield* this.#judging(service));
     // The service may have registered between two slices.
     if (this.#isOnlyNeeded(service)) this.#byNeeds.set(key, verdict);
     return verdict;
   }
 
   #isOnlyNeeded(service: string): boolean {
-    const { catalog, copies } = this.#records;
-    if (catalog.has(service) || this.failing.has(service) || !this.#lost || this.#lost.has(service)) return false;
+    const { catalog, copies, rosters } = this.#records;
+    if (catalog.has(service) || rosters.of(service).length > 0 || !this.#lost || this.#lost.has(service)) return false;
     for (const [, copied] of copies?.all() ?? []) if (copied.has(service)) return false;
     return true;
   }
 
-  *#judging(service: string, known?: RecentFailures, failedIds?: Set<string>): Sliced<Verdict> {
-    const { catalog, history, nowMs } = this.#records;
-    const failures = known ?? (yield* this.findingFailuresOf(service));
+  *#judging(service: string): Sliced<Verdict> {
+    const { catalog, rosters } = this.#records;
     const listed = catalog.service(service);
     const tallies = listed ? yield* tallying(listed) : noTallies;
     const needs = yield* this.#findingNeeds(service, listed, tallies);
-    const restarting = listed?.draining ? yield* findingRestarting(listed, history) : noRestarts;
-    const past: Past = {
-      failures,
-      restarting,
-      nowMs,
-      events: () => history.ofService(service),
-      isRebooting: (id) => {
-        const entry = listed?.find(id);
-        return !!entry && isRebooting(entry.instance);
-      },
-    };
-    const present: Environments = new Set([...failures.flappingIn, ...tallies.keys()]);
-    for (const { instance } of failures.expired) present.add(instance.registration.metadata.environment);
+    const present: Environments = new Set(tallies.keys());
+    for (const roster of rosters.of(service)) {
+      const latest = roster.serving > 0 ? undefined : (roster.last ?? roster.vacancies.newest()?.of);
+      // After a clean stop, the callers of an environment reach the instances without one, and so get their verdict.
+      const isReplaced = tallies.has(undefined) && !roster.vacancies.all().some(({ kind }) => kind === 'failure');
+      if (latest && !isReplaced) present.add(latest.environment);
+    }
     // Every dependent reaches the instances without an environment, so no environment lacks the service beside them.
     if (!present.has(undefined))
       for (const environment of needs) if (!listed || environment === 'production') present.add(environment);
     if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
     const verdicts: EnvironmentVerdict[] = [];
     for (const scope of scopesOf(present, tallies)) {
-      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, past }, failedIds));
+      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs }));
     }
     const [first, ...others] = verdicts.sort((one, other) => rankOf(one) - rankOf(other));
     if (!first) return { state: 'stopped', needs_attention: false, serving: 0, failed: 0 };
     return others.length > 0 ? { ...first, others } : first;
   }
 
-  *#judgingIn({ key, covers, fields }: Scope, subject: Subject, failedIds?: Set<string>): Sliced<EnvironmentVerdict> {
-    const { service, listed, tallies, needs, past } = subject;
-    const { failures, nowMs } = past;
+  *#judgingIn(
+    { key, covers, fields }: Scope,
+    { service, listed, tallies, needs }: Subject,
+  ): Sliced<EnvironmentVerdict> {
+    const { history, rosters, nowMs } = this.#records;
     const tally = tallies.get(key) ?? emptyTally();
     const { serving } = tally;
-    const capacity = yield* measuring(
-      tally,
-      ({ registration }: Instance) => covers(registration.metadata.environment),
-      past,
-    );
-    const { unhealthy, removed, starting, version, before } = capacity;
-    const { minUp, counting, hasLeader } = sharedBy(tallies, key);
+    const roster = rosters.of(service).find(({ environment }) => environment === (key ?? assumedEnvironment));
+    const shortage = yield* findingShortage(roster, tally, covers, nowMs);
+    const { minUp: declared, counting, hasLeader } = sharedBy(tallies, key);
+    const isEmpty = !tallies.has(key);
+    const minUp = isEmpty ? (roster?.last?.minUp ?? 0) : declared;
     const awaitsLeader = !hasLeader && Number.isFinite(tally.candidateSinceMs);
     const unserved =
       tally.unserved ??
-      (awaitsLeader ? yield* findingLongVacancy(key, tally.candidateSinceMs, past.events(), nowMs) : null);
+      (awaitsLeader ? yield* findingLongVacancy(key, tally.candidateSinceMs, history.ofService(service), nowMs) : null);
     const drained = tally.drained?.items.map((each) => drainedInstanceOf(each, nowMs));
-    const { state, region } = stateOf({
+    const evidence: Evidence = {
       tally,
-      capacity,
+      shortage,
       isUnserved: unserved !== null,
       isBelowMinimum: counting < minUp,
       hasOverdueRestart: drained?.some(({ overdue }) => overdue) ?? false,
-      fallsBack: !tallies.has(key) && !!tallies.get(undefined)?.serving,
-      flapping: [...failures.flappingIn].some(covers) ? failures.flapping : noIds,
+      fallsBack: isEmpty && !!tallies.get(undefined)?.serving,
       abroad: serving > 0 ? undefined : yield* this.#lookingAbroad(service, key ?? assumedEnvironment),
       isNeeded: fields.environment ? [...needs].some(covers) : needs.size > 0,
-    });
-    const failed = unhealthy.length + removed.length;
-    const isStalled = failed === 0 && (state === 'degraded' || state === 'down');
-    const blamed = isStalled ? starting.filter((id) => !tally.unchecked.has(id) && !past.isRebooting(id)) : unhealthy;
-    const failure = failureOf(listed, blamed, removed, this.#records.refusals);
-    if (failedIds) {
-      for (const id of isStalled && serving > 0 ? starting : unhealthy) failedIds.add(id);
-      for (const { instance } of removed) failedIds.add(instance.registration.id);
-    }
-    if (slice.isOver(1 + failed)) yield;
+    };
+    const { state, region } = stateOf(evidence);
+    const { needsAttention } = verdictStates[state];
+    const canEnd = needsAttention && !verdictStates[stateOf(settled(evidence)).state].needsAttention;
+    const hasVanished =
+      isEmpty && roster?.isLongRunning && shortage.vacancies.some(({ kind, of }) => kind !== 'awaited' || !of.drain);
     return {
       state,
-      needs_attention: verdictStates[state].needsAttention,
+      needs_attention: needsAttention,
       ...fields,
       serving,
-      failed,
+      ...(yield* this.#describing(shortage, listed, serving)),
       ...(minUp > 0 && { min_up: minUp, ...(counting !== serving && { counting }) }),
-      ...(starting.length > 0 && { starting: starting.length }),
-      ...(version && { starting_version: version }),
-      ...(before > serving && { served_before: before }),
       ...(drained && { drained }),
-      ...(failure && { failure }),
       ...(region !== undefined && { region }),
       ...(unserved && { unserved }),
+      ...(hasVanished && { vanished: true }),
+      ...(canEnd && { ends_with_expect: true }),
+    };
+  }
+
+  *#describing(shortage: Shortage, listed: ListedService | undefined, serving: number): Sliced<ShortageFields> {
+    const { usual, vacancies, failures, spare, noted, starting, newcomer } = shortage;
+    const failure = failureOf(listed, shortage, this.#records);
+    const version = newcomer && statedVersion(newcomer.version);
+    return {
+      failed: failures.length + spare.length,
+      ...(starting > 0 && { starting }),
+      ...(version && { starting_version: version }),
+      ...(usual > serving && { served_before: usual }),
+      ...(vacancies.length > 0 && { vacancies: yield* grouping(vacancies) }),
+      ...(failure && { failure }),
+      ...(noted?.failure && { spare_failure: noted.failure }),
     };
   }
 

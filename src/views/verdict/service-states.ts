@@ -15,18 +15,18 @@ import { type Tallies, tallying } from './tally.ts';
 /** If the work takes several slices, the result may reflect some changes that were applied meanwhile. */
 export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
   const { catalog } = records;
-  const verdicts = yield* Verdicts.preparing(records);
+  const verdicts = new Verdicts(records);
   const lost = yield* verdicts.findingLostDependents();
   const services: ServiceState[] = [];
   // A name can come twice, and Prometheus rejects a repeated series.
   const seen = new Set<string>();
-  for (const service of namesIn(catalog, verdicts.failing, lost.keys())) {
+  for (const service of namesIn(catalog, records.rosters.unsettledServices(), lost.keys())) {
     if (slice.isOver()) yield;
     if (seen.has(service) || standsForNodes(service)) continue;
     seen.add(service);
     const verdict = yield* verdicts.judging(service);
     const listed = catalog.service(service);
-    if (!listed && verdict.state === 'stopped') continue;
+    if (!listed && verdict.state === 'stopped' && !verdictsOf(verdict).some(({ vanished }) => vanished)) continue;
     const tallies = listed && (yield* tallying(listed));
     const all = verdictsOf(verdict);
     for (const environment of new Set(all.map((each) => each.environment ?? assumedEnvironment))) {

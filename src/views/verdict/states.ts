@@ -1,7 +1,7 @@
 /** The rule that turns the evidence on a service in one environment into its state. */
 
 import type { VerdictState } from '../../model/verdict.ts';
-import type { Capacity } from './capacity.ts';
+import type { Shortage } from './shortage.ts';
 import type { Tally } from './tally.ts';
 
 /** The best that the copies from peer regions show, and the nearest region that shows it. */
@@ -12,41 +12,46 @@ export interface Abroad {
 
 export interface Evidence {
   readonly tally: Readonly<Tally>;
-  readonly capacity: Capacity;
+  readonly shortage: Pick<Shortage, 'alarming' | 'failures' | 'spare' | 'relapses'>;
   readonly isUnserved: boolean;
   readonly isBelowMinimum: boolean;
   readonly hasOverdueRestart: boolean;
   /** True if the environment has no instance left, and its callers reach serving instances without an environment. */
   readonly fallsBack: boolean;
-  /** The ids of the instances that stop again and again. */
-  readonly flapping: ReadonlySet<string>;
   readonly abroad: Abroad | undefined;
   readonly isNeeded: boolean;
 }
 
 export function stateOf(evidence: Evidence): { readonly state: VerdictState; readonly region?: string | undefined } {
-  const { tally, capacity, flapping, abroad, isNeeded } = evidence;
-  if (tally.serving > 0 || evidence.fallsBack) {
-    // A flapping instance does not count as lacking, or the state would change with each of its restarts.
-    if (capacity.lacking.some((id) => !flapping.has(id))) return { state: 'degraded' };
-    if (tally.serving * 2 < capacity.before) return { state: 'degraded' };
-    if (flapping.size > 0) return { state: 'flapping' };
-    if (evidence.isUnserved) return { state: 'unserved' };
-    if (evidence.isBelowMinimum) return { state: 'below_minimum' };
-    return { state: evidence.hasOverdueRestart ? 'restart_overdue' : 'up' };
-  }
+  const { tally, shortage, abroad, isNeeded } = evidence;
+  if (tally.serving > 0 || evidence.fallsBack) return { state: stateWhileServing(evidence) };
   // Clients prefer a local instance that is unknown to any copy, so a peer region does not help beside one.
   const region = abroad?.state === 'up' && (tally.unknown === 0 || tally.draining > 0) ? abroad.region : undefined;
-  if (capacity.unhealthy.length + capacity.removed.length > 0)
+  if (shortage.failures.length + shortage.spare.length > 0)
     return region ? { state: 'failed_over', region } : { state: 'down' };
   // Instances that are not ready have not failed, but a drain beside them must not hide that they took the place of others.
-  if (tally.unhealthy.length > 0 && capacity.before > 0 && !region) return { state: 'down' };
+  if (shortage.alarming.length > 0 && tally.unknown === 0 && !region) return { state: 'down' };
   if (tally.draining > 0) return { state: 'draining', region };
   if (tally.unknown > 0) return { state: 'unknown' };
-  if (flapping.size > 0) return { state: 'flapping' };
-  if (region) return { state: 'remote', region };
-  // These instances have not failed, but none of them has become ready, and no other instance serves.
-  if (tally.unhealthy.length > 0) return { state: 'down' };
+  if (shortage.relapses.length > 0) return { state: 'flapping' };
+  if (region) return { state: evidence.isBelowMinimum ? 'failed_over' : 'remote', region };
+  if (tally.unhealthy.length > 0 || evidence.isBelowMinimum) return { state: 'down' };
   if (!isNeeded) return { state: 'stopped' };
   return abroad ? { state: abroad.state, region: abroad.region } : { state: 'missing' };
+}
+
+function stateWhileServing({ shortage: { alarming, relapses }, ...evidence }: Evidence): VerdictState {
+  // A flapping instance does not count as lacking, or the state would change with each of its restarts.
+  if (alarming.some(({ of }) => !relapses.some(({ id }) => id === of.id))) return 'degraded';
+  if (relapses.length > 0) return 'flapping';
+  if (evidence.isUnserved) return 'unserved';
+  if (evidence.isBelowMinimum) return 'below_minimum';
+  return evidence.hasOverdueRestart ? 'restart_overdue' : 'up';
+}
+
+/** Returns the evidence after a person has stated that as many instances are expected as serve now. */
+export function settled(evidence: Evidence): Evidence {
+  const { tally, isBelowMinimum } = evidence;
+  const shortage = { alarming: [], failures: [], spare: tally.unhealthy, relapses: [] };
+  return { ...evidence, shortage, isBelowMinimum: isBelowMinimum && tally.serving + tally.minUp > 0 };
 }

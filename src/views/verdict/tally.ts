@@ -6,13 +6,13 @@ import { type Drained, isListedBefore, maxDrained } from '../../model/drains/dra
 import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
-import { isNodeInstance, standsForNodes } from '../../model/nodes/nodes.ts';
+import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Unserved } from '../../model/overview.ts';
 import type { Environment } from '../../model/records.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import { isTerminating } from '../../roster/sightings.ts';
 import { findingUnserved, isReturnedEverywhere } from '../unserved.ts';
-import { isTerminating } from './rollouts.ts';
 
 export interface Tally {
   serving: number;
@@ -89,16 +89,6 @@ function cachedTallies(service: ListedService): Tallies | undefined {
   const { revision, size } = service;
   const known = size >= leastCachedSize ? cache.get(service) : undefined;
   return known?.revision === revision && known.size === size ? known.tallies : undefined;
-}
-
-/** Returns whether a listed instance has failed or was never checked, so that the verdict needs the history. */
-export function* hasUnready(service: ListedService): Sliced<boolean> {
-  const { unhealthy, unknown } = service.counts;
-  if (standsForNodes(service.name) || unhealthy + unknown === 0) return false;
-  return (
-    unhealthy > 0 ||
-    [...(yield* tallying(service)).values()].some((each) => each.unhealthy.length + each.unchecked.size > 0)
-  );
 }
 
 export function* tallying(service: ListedService): Sliced<Tallies> {

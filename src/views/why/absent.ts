@@ -3,8 +3,9 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
 import { ownClauseOf, type RegistryFacts } from './causes.ts';
-import { failingCheckOf, kindOfState, type Loss } from './losses.ts';
+import { kindOfState, type Loss } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import { labelOf, subjectOf } from './sentences.ts';
 import type { Timeline } from './timeline.ts';

@@ -3,13 +3,13 @@ import type { Cause } from '../../model/causes/explanation.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { Refusals, RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { changesVersion, switchingMs } from '../verdict/version-changes.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
 import { clauseOf, labelOf, refusalClauseOf, releaseClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
 import { massSilenceAround } from './shared-silence.ts';
 import { shortlyMs } from './timeline.ts';
+import { changesVersion, switchingMs } from './version-changes.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
   crash: 'crash',

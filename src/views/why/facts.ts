@@ -5,8 +5,9 @@ import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts
 import type { RegistryEvent } from '../../model/machine.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { isRemoval } from '../../roster/sightings.ts';
 import type { FailedDependency } from './dependencies.ts';
-import { earliestMsOf, isRemoval, type Loss } from './losses.ts';
+import { earliestMsOf, type Loss } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import { findingLast, type Outage } from './outages.ts';
 import {

@@ -47,7 +47,7 @@ const clockLagMs = 60_000;
 /** The explanations of a member run one at a time, because each keeps pages of the archive in memory. */
 const queues = new WeakMap<History, OneAtATime>();
 
-type State = Pick<RegistryState, 'catalog' | 'position' | 'clusterEvents' | 'copies' | 'drainedTombstones'>;
+type State = Pick<RegistryState, 'catalog' | 'position' | 'clusterEvents' | 'copies' | 'rosters' | 'drainedTombstones'>;
 
 interface Means {
   readonly state: State;
@@ -93,7 +93,7 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
     budget: { left: budgets.service },
   };
   const { catalog, copies } = state;
-  const records = { catalog, copies, refusals, history: history.recent, nowMs };
+  const records = { catalog, copies, rosters: state.rosters, refusals, history: history.recent, nowMs };
   const present = inquiry.atMs === undefined ? await reader.run(findingPresent(records, inquiry)) : undefined;
   const [first] = standsForNodes(service) ? nodesIn(catalog) : [];
   if (first) {
@@ -127,15 +127,19 @@ interface Present {
 }
 
 function* findingPresent(records: Records, { service, environment }: Inquiry): Sliced<Present> {
-  const verdicts = yield* Verdicts.preparing(records);
-  const failed = new Set<string>();
+  const verdicts = new Verdicts(records);
+  const failed = new Set(
+    records.rosters
+      .of(service)
+      .flatMap((roster) => roster.vacancies.all().flatMap(({ kind, of }) => (kind === 'planned' ? [] : of.id))),
+  );
   const listed = records.catalog.service(service);
   const tallies: Tallies = listed ? yield* tallying(listed) : new Map();
   return {
     verdicts,
     failed,
     tallies,
-    verdict: verdictIn(yield* verdicts.judging(service, undefined, failed), environment),
+    verdict: verdictIn(yield* verdicts.judging(service), environment),
   };
 }
 

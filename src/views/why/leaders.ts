@@ -12,9 +12,10 @@ import { isTakenAsUp, standingOf } from '../../model/traffic.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { mergedElectionsLevel } from '../../registry/levels.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { isRemoval } from '../../roster/sightings.ts';
 import type { Budget, EventReader } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
-import { isRemoval, kindOfChange } from './losses.ts';
+import { kindOfChange } from './losses.ts';
 import { clauseOf, labelOf, listOf, sentence, timeOf } from './sentences.ts';
 import { type ServicePast, shortlyMs } from './timeline.ts';
 

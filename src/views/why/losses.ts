@@ -1,8 +1,11 @@
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
+import { minUpOf } from '../../model/drains/min-up.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { standingOf } from '../../model/traffic.ts';
-import { lastFailedCheckOf } from '../../registry/presumptions.ts';
-import { isTerminating, startingMs } from '../verdict/rollouts.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
+import { patienceMs } from '../../roster/roster.ts';
+import { isTerminating } from '../../roster/sightings.ts';
+import { isRebooting } from '../nodes.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:
@@ -56,10 +59,6 @@ export function isCrash(event: RegistryEvent | undefined): boolean {
   return event?.type === 'deregistered' && isCrashReason(readReason(event.reason));
 }
 
-export function isRemoval({ type }: RegistryEvent): boolean {
-  return type === 'deregistered' || type === 'expired';
-}
-
 export { isServing } from '../../model/traffic.ts';
 
 /** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
@@ -76,13 +75,6 @@ export function isUnknownKind(kind: LossKind): boolean {
 export function isSourceExpiry({ type, instance, reason }: RegistryEvent): boolean {
   const { source } = instance.registration;
   return source !== undefined && (type === 'expired' || readReason(reason)?.kind === 'source-not-renewed');
-}
-
-/** Returns the definition and the state of the check through which an instance has failed. */
-export function failingCheckOf(instance: Instance) {
-  const state = lastFailedCheckOf(instance);
-  const check = state && instance.registration.checks?.[instance.checks?.indexOf(state) ?? -1];
-  return check && state && { ...check, ...state };
 }
 
 /** Returns why a listed instance does not serve, or `null` if it serves. */
@@ -114,7 +106,7 @@ export function kindOfChange(event: RegistryEvent): LossKind | null {
 /** Returns whether a new instance was only not ready yet, up to a time. Such an instance has not failed. */
 export function isOnlyStarting({ isStart, stoppedMs, event, removal, end }: Loss, atMs: number): boolean {
   if (!isStart || isCrash(removal) || removal?.type === 'expired') return false;
-  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (stoppedMs ?? event?.atMs ?? 0) < startingMs;
+  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (stoppedMs ?? event?.atMs ?? 0) < patienceMs;
 }
 
 type Failure = Pick<Loss, 'kind' | 'instance' | 'event'>;
@@ -136,4 +128,17 @@ export function latestMsOf(loss: Failure): number {
 export function cameFirst(one: Failure, other: Failure): boolean {
   const otherMs = one.kind === 'heartbeats' ? earliestMsOf(other) : latestMsOf(other);
   return (earliestMsOf(one) - otherMs || (one.event?.revision ?? 0) - (other.event?.revision ?? 0)) < 0;
+}
+
+/** Returns whether an instance may be stopped for `patienceMs`, because it drains under a minimum, or its node reboots. */
+export function mayRestart(instance: Instance): boolean {
+  return (
+    (instance.maintenance?.draining === true && !!minUpOf(instance.registration.metadata)) || isRebooting(instance)
+  );
+}
+
+/** Returns whether an instance became unhealthy during its drain, or returned unhealthy to the drain of its restart. */
+export function stopsInDrain({ instance, previous }: RegistryEvent): boolean {
+  const stops = standingOf(instance).hasFailed && !(previous && standingOf(previous).hasFailed);
+  return stops && !!instance.maintenance?.draining && (previous === null || !!previous.maintenance?.draining);
 }

@@ -6,10 +6,11 @@ import { nodeProblemText, silenceText } from '../../model/nodes/node-problems.ts
 import { isNodeInstance, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { Overview } from '../../model/overview.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import { failedNodeOf, nodeInstanceOf } from '../nodes.ts';
+import { failedNodeOf, failingCheckOf } from '../../roster/failures.ts';
+import { nodeInstanceOf } from '../nodes.ts';
 import type { Budget } from './event-reader.ts';
 import type { Sources } from './investigation.ts';
-import { failingCheckOf, isServing, kindOfChange, type Loss } from './losses.ts';
+import { isServing, kindOfChange, type Loss } from './losses.ts';
 import { forcedIn, quoted, sentence, timeOf } from './sentences.ts';
 
 /** An agent writes each instance separately, so the changes of one node can be this far apart. */

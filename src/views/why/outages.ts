@@ -2,8 +2,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { isReached } from '../../model/selector/reach.ts';
-import { expiredMs } from '../service-past.ts';
-import { namesOf } from '../verdict/exchanges.ts';
+import { lapseMs } from '../../roster/roster.ts';
 import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
 import { findingStalled } from './stalled.ts';
 import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
@@ -187,7 +186,7 @@ export function isPassing(loss: Loss): boolean {
 function lacksAt(loss: Loss, atMs: number): boolean {
   const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isUnready(loss, atMs);
   if (isPlanned || loss.isSpare || (loss.event?.atMs ?? 0) > atMs) return false;
-  return !hasLeft(loss) || atMs - ((loss.removal ?? loss.event)?.atMs ?? 0) < expiredMs;
+  return !hasLeft(loss) || atMs - ((loss.removal ?? loss.event)?.atMs ?? 0) < lapseMs;
 }
 
 function beginMsOf({ begin }: Downtime): number {
@@ -279,4 +278,13 @@ export function* findingLast<T>(items: readonly T[], isWanted: (item: T) => bool
   let at = items.length - 1;
   for (; at >= 0 && !isWanted(items[at] as T); at--) if (slice.isOver()) yield;
   return at;
+}
+
+/**
+ * Returns the id and the network addresses by which a restarted process is recognised. Commands are omitted, because
+ * all instances of a service can have the same command.
+ */
+function namesOf({ registration: { id, interfaces } }: Instance): readonly string[] {
+  const addresses = Object.values(interfaces).slice(0, 8);
+  return [id, ...addresses.filter((each) => each.includes(':'))];
 }

@@ -15,18 +15,20 @@ import { interfaceNames, isServing, isTakenAsUp, standingOf, type TrafficInterfa
 import { failureText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
+import { flappingMs } from '../../roster/roster.ts';
+import { isRemoval } from '../../roster/sightings.ts';
 import { describingMinimum } from '../minimums.ts';
-import { crashingMs } from '../service-past.ts';
 import { tallying } from '../verdict/tally.ts';
-import { findingUnreadyVersions } from '../verdict/version-changes.ts';
 import { describingAbsent, findingAbsent } from './absent.ts';
 import { isGap, ownClauseOf } from './causes.ts';
 import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import { failingCheckOf, isRemoval, type Loss } from './losses.ts';
+import type { Loss } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { counted, labelOf, listOf, quoted, subjectOf, timeOf } from './sentences.ts';
 import type { Timeline } from './timeline.ts';
+import { findingUnreadyVersions } from './version-changes.ts';
 
 /** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
 export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage): boolean {
@@ -162,7 +164,7 @@ function addressOf({ registration }: Instance): string {
 function* describingFlapping(events: readonly RegistryEvent[], timeline: Timeline, nowMs: number): Sliced<string> {
   const left = new Map<string, Set<string>>();
   let [starts, failures, conflict] = [0, 0, ''];
-  const sinceMs = nowMs - crashingMs;
+  const sinceMs = nowMs - flappingMs;
   for (const event of events) {
     if (slice.isOver(longStep / 4)) yield;
     const { instance, previous, atMs } = event;

@@ -8,7 +8,8 @@ import { instanceLabel, statedVersion } from '../../model/nodes/instance-names.t
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { isHosted } from '../../model/owners.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { failingCheckOf, isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
+import { isCrash, isSourceExpiry, type Loss, type Release } from './losses.ts';
 
 const maxQuotedCharacters = 200;
 const maxNames = 5;

@@ -3,8 +3,9 @@
 import type { Sliced } from '../../base/slices.ts';
 import { type ClusterEvent, latestSilenceIn } from '../../model/causes/cluster-events.ts';
 import { showsSilence } from '../../model/own-cut.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
 import { groupingSilent, isSilentSince } from '../silent-groups.ts';
-import { failingCheckOf, type Loss } from './losses.ts';
+import type { Loss } from './losses.ts';
 import { listOf } from './sentences.ts';
 
 export interface SharedSilence {

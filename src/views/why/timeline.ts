@@ -3,21 +3,20 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { holdersOf } from '../../model/maintenance.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import { isLoss, wasRetired } from '../verdict/endings.ts';
-import { mayRestart, stopsInDrain } from '../verdict/rollouts.ts';
+import { isLoss, isRemoval } from '../../roster/sightings.ts';
 import {
   isFailureKind,
   isOnlyStarting,
-  isRemoval,
   isServing,
   isUnknownKind,
   kindOfChange,
   kindOfState,
   type Loss,
   type LossKind,
+  mayRestart,
   type Release,
+  stopsInDrain,
 } from './losses.ts';
-import { findingExtras, findingSuccessors } from './successors.ts';
 
 /** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
 export const shortlyMs = 600_000;
@@ -92,27 +91,7 @@ export class Timeline {
       if (slice.isOver()) yield;
       this.#apply(event);
     }
-    yield* this.#endingReplaced(events);
     return this;
-  }
-
-  *#endingReplaced(events: readonly RegistryEvent[]): Sliced<void> {
-    const hasFailed = (id: string) => isFailureKind(this.#open.get(id)?.kind ?? null);
-    const successors = yield* findingSuccessors(events, hasFailed);
-    const extras = yield* findingExtras(events);
-    for (const loss of this.losses) {
-      if (slice.isOver()) yield;
-      const { event, removal = event, end } = loss;
-      const successor = removal && (successors.get(removal) ?? successors.get(event ?? removal));
-      const wasSucceeded = event && successor && wasRetired(event) && successor.revision < event.revision;
-      if (wasSucceeded || (removal && extras.has(removal))) loss.isSpare = true;
-      if (!successor || (end && end.revision <= successor.revision)) continue;
-      // A supervisor can start the successor before the registry notices the failure.
-      loss.end =
-        event && event.revision > successor.revision
-          ? { ...successor, revision: event.revision, atMs: event.atMs }
-          : successor;
-    }
   }
 
   lastLossOf(id: string): Loss | undefined {

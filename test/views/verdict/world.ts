@@ -39,6 +39,7 @@ export class World extends Incidents {
       copies,
       refusals,
       removed: state,
+      rosters: state.rosters,
       clusterEvents: state.clusterEvents(),
       history: this.history.recent,
       nowMs: position.wallMs,

@@ -25,7 +25,10 @@ const summaryOf = async (service = 'api') => (await stage.why(service)).summary;
 
 function status(): string {
   const { catalog, position } = stage.state;
-  return renderOverview(inOneGo(makingOverview(catalog, position, stage.history.recent)).value, false);
+  return renderOverview(
+    inOneGo(makingOverview(catalog, position, stage.history.recent, { rosters: stage.state.rosters })).value,
+    false,
+  );
 }
 
 const groupsOf = (events: readonly RegistryEvent[]) =>

@@ -70,7 +70,9 @@ class Hosts extends Incidents {
 
   get overview() {
     const { catalog, position } = this.state;
-    return inOneGo(makingOverview(catalog, position, this.history.recent, { refusals: this.refusals })).value;
+    return inOneGo(
+      makingOverview(catalog, position, this.history.recent, { refusals: this.refusals, rosters: this.state.rosters }),
+    ).value;
   }
 
   get time(): string {

@@ -37,7 +37,10 @@ async function expectWhy(cause: Cause, words: string): Promise<void> {
   expect(JSON.stringify(explanation)).not.toContain('heartbeat');
 }
 
-const overview = () => inOneGo(makingOverview(stage.state.catalog, stage.state.position, stage.history.recent)).value;
+const overview = () =>
+  inOneGo(
+    makingOverview(stage.state.catalog, stage.state.position, stage.history.recent, { rosters: stage.state.rosters }),
+  ).value;
 
 beforeEach(() => {
   stage = new Incidents();

@@ -3,9 +3,13 @@ import { environments, instanceId } from '../../../model/validation/registration
 import {
   type DrainedInstance,
   type Failure,
+  type Fate,
   failureKinds,
+  fates,
+  type VacancyGroup,
   type Verdict,
   type VerdictState,
+  vacancyKinds,
   verdictStates,
 } from '../../../model/verdict.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
@@ -39,6 +43,19 @@ export const drainedInstance = fieldsOf<DrainedInstance>()({
   overdue: z.boolean().describe('Whether that restart should have ended by now.'),
 });
 
+const vacancyGroup = fieldsOf<VacancyGroup>()({
+  kind: z
+    .enum(vacancyKinds)
+    .describe('A planned vacancy raises no alarm. An awaited one becomes a failure after 10 minutes.'),
+  fate: z
+    .enum(Object.keys(fates) as [Fate, ...Fate[]])
+    .describe('What became of the instances. A later release can add fates.'),
+  count,
+  since: timestamp.describe('When the newest of these vacancies began.'),
+  instance: instanceId.optional().describe('The instance of the newest of these vacancies.'),
+  label: z.string().optional().describe('Its name for people. Absent if that name is the id.'),
+});
+
 const inOneEnvironment = {
   state: z
     .enum(Object.keys(verdictStates) as [VerdictState, ...VerdictState[]])
@@ -46,7 +63,7 @@ const inOneEnvironment = {
   needs_attention: z.boolean(),
   environment: z.enum(environments).optional().describe('Absent if the instances name no environment.'),
   serving: count.describe('Local instances that are up and do not drain.'),
-  failed: count.describe('Local instances that are unhealthy, or were lost in the last hour and not replaced.'),
+  failed: count.describe('Local instances that are unhealthy, or that were lost and whose places are still vacant.'),
   min_up: count.optional().describe('The minimum of serving instances, if the service declares one in its metadata.'),
   environment_assumed: z
     .boolean()
@@ -55,7 +72,22 @@ const inOneEnvironment = {
   counting: count.optional().describe('Instances that count towards min_up, if that number differs from serving.'),
   starting: count.optional().describe('New or restarted instances that are not ready yet.'),
   starting_version: z.string().optional().describe('The version of the newest instance that has not become ready.'),
-  served_before: count.optional().describe('Instances that served before the new ones started, if fewer serve now.'),
+  served_before: count.optional().describe('The usual number of serving instances, if fewer serve now.'),
+  vacancies: z
+    .array(vacancyGroup)
+    .optional()
+    .describe('What became of the instances that lack, with the newest first.'),
+  spare_failure: failure
+    .optional()
+    .describe('The latest failure that has cost nothing, because an additional instance served.'),
+  vanished: z
+    .boolean()
+    .optional()
+    .describe('True if the service had served for an hour or more, and now has no instance.'),
+  ends_with_expect: z
+    .boolean()
+    .optional()
+    .describe('True if expecting as many instances as serve now would end the alarm.'),
   drained: z.array(drainedInstance).optional().describe('At most 10 drained instances, with restarts first.'),
   failure: failure.optional().describe('One of the failed instances.'),
   region: z.string().optional().describe('The peer region that serves instead, or that has this state.'),

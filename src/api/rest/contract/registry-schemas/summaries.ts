@@ -192,6 +192,16 @@ export const overview = fieldsOf<Overview>()({
       'The starting or failed instances of at most 10 services that need no attention. Absent if there is none.',
     ),
   service_notes_total: count.optional().describe('Number of all such notes. Absent if there is none.'),
+  vanished_services: z
+    .array(serviceNote)
+    .optional()
+    .describe('At most 10 long-running services whose instances have all stopped cleanly. Absent if there is none.'),
+  vanished_services_total: count.optional().describe('Number of all such services. Absent if there is none.'),
+  instances_lost: count
+    .optional()
+    .describe(
+      'Instances that the problems and the vanished services lack, and that are not listed. Absent if there is none.',
+    ),
   minimum_notes: z
     .array(serviceNote)
     .optional()

@@ -3,8 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import { lastFailedCheckOf } from '../../registry/presumptions.ts';
-import { failedNodeOf } from '../nodes.ts';
+import { failedNodeOf, lastFailedCheckOf } from '../../roster/failures.ts';
 
 /** A check keeps its result through a change of the version. This close to the change, a result can be about either process. */
 export const switchingMs = 30_000;

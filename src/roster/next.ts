@@ -1,0 +1,226 @@
+/*
+ * `next` is the only function that applies the rules of a roster. It depends only on its arguments, and reads neither a
+ * clock nor the history. It changes the roster in place, because copying would make a mass failure cost quadratic time.
+ */
+
+import type { VacancyKind } from '../model/verdict.ts';
+import type { Occupant } from './places.ts';
+import {
+  flappingFailures,
+  flappingMs,
+  isGone,
+  isLost,
+  lapseMs,
+  memoryMs,
+  patienceMs,
+  type Roster,
+  type Vacancy,
+} from './roster.ts';
+import type { Sighting } from './sightings.ts';
+
+/** `expect` adds at most this many empty places to a roster. */
+export const maxExpectedPlaces = 1_000;
+
+export type Input = { readonly atMs: number } & (
+  | ({ readonly type: 'arrival'; readonly version: string } & Occupant)
+  /** The instance does not serve after the event. `hasServed` says whether it did before. */
+  | { readonly type: 'absence'; readonly seen: Sighting; readonly hasServed: boolean }
+  /** A serving instance has registered again. `ended` is its former process, if that has ended without a word. */
+  | { readonly type: 'renewal'; readonly version: string; readonly ended: Sighting | undefined }
+  /** The roster learns of a listed instance that does not serve, and whose past is unknown. */
+  | { readonly type: 'listed'; readonly seen: Sighting }
+  | { readonly type: 'boot'; readonly hosts: readonly string[] }
+  | { readonly type: 'expect'; readonly count: number; readonly revision: number }
+  | { readonly type: 'time' }
+);
+
+/** Returns whether an instance with another id seems to serve at the same site. */
+export type HasTwin = (roster: Roster, occupant: Occupant) => boolean;
+
+/** @returns the vacancy that an arrival has closed */
+export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | undefined {
+  const { atMs } = input;
+  roster.dueMs = 0;
+  switch (input.type) {
+    case 'arrival':
+      return arrive(roster, input, hasTwin);
+    case 'absence':
+      if (input.hasServed) leave(roster, input.seen);
+      else follow(roster, input.seen);
+      if (roster.serving === 0 && !roster.isAtRest) roster.last = input.seen;
+      claim(roster, input.seen, hasTwin);
+      break;
+    case 'renewal':
+      keepRelapsesOf(roster, input.version);
+      if (input.ended) relapse(roster, input.ended);
+      break;
+    case 'listed':
+      if (input.seen.fate === 'starting') roster.starters.set({ of: input.seen });
+      else roster.open(vacancyAfter(undefined, input.seen));
+      break;
+    case 'boot':
+      boot(roster, input.hosts, atMs);
+      break;
+    case 'expect':
+      expect(roster, input);
+      break;
+    case 'time':
+      age(roster, atMs);
+  }
+  return undefined;
+}
+
+const isFailure = (seen: Sighting): boolean => (seen.fate === 'unhealthy' || isLost(seen)) && !seen.drain;
+
+function arrive(roster: Roster, arrival: Extract<Input, { type: 'arrival' }>, hasTwin: HasTwin): Vacancy | undefined {
+  const { id, atMs, version } = arrival;
+  if (roster.serving++ === 0) roster.servingSinceMs = atMs;
+  roster.last = undefined;
+  roster.starters.delete(id);
+  keepRelapsesOf(roster, version);
+  const vacancy = placeFor(roster, arrival, hasTwin);
+  const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
+  if (note) roster.notes.delete(note.of.id);
+  if (vacancy) roster.close(vacancy);
+  // Instances that start together count almost at once, because the service is then no older than they are.
+  else if (atMs > roster.servingSinceMs) roster.surplus.push(atMs + Math.min(patienceMs, atMs - roster.servingSinceMs));
+  return vacancy;
+}
+
+/** The order is fixed: the own id, the own site, and then the newest vacancy. */
+function placeFor(roster: Roster, occupant: Occupant, hasTwin: HasTwin): Vacancy | undefined {
+  if (roster.vacancies.size === 0) return undefined;
+  // An instance that still seems to serve at this site has probably died, and will leave its own place soon.
+  return roster.vacancies.own(occupant) ?? (hasTwin(roster, occupant) ? undefined : roster.vacancies.newest());
+}
+
+function leave(roster: Roster, seen: Sighting): void {
+  roster.serving--;
+  roster.isLongRunning ||= seen.atMs >= roster.servingSinceMs + lapseMs;
+  if (isFailure(seen) || (seen.wasBrief && !seen.drain)) relapse(roster, seen);
+  const hadSurplus = (roster.surplus.pop() ?? 0) > seen.atMs;
+  if (!hadSurplus) roster.open(vacancyAfter(undefined, seen));
+  else if (isFailure(seen)) roster.notes.set({ of: seen });
+}
+
+/** Instances that fail side by side are no crash loop. Each one must have started after the previous one had ended. */
+function relapse(roster: Roster, seen: Sighting): void {
+  const last = roster.relapses.at(-1);
+  if (!last) roster.relapsingSinceMs = seen.atMs;
+  if (!last || last.id === seen.id || last.lastSignMs <= seen.registeredAtMs)
+    roster.relapses = [...roster.relapses, seen].slice(-flappingFailures);
+}
+
+/** Another version ends a crash loop, so that a rollback ends the alarm. */
+function keepRelapsesOf(roster: Roster, version: string): void {
+  if (roster.relapses.length > 0) roster.relapses = roster.relapses.filter((each) => each.version === version);
+}
+
+/** Notes what has become of an instance that did not serve before either. */
+function follow(roster: Roster, sighting: Sighting): void {
+  const { id, fate } = sighting;
+  // A process that returns from a safe restart with a new id is ready, but still drained.
+  const vacancy = fate === 'drained' ? roster.vacancies.own(sighting) : roster.vacancies.get(id);
+  const before = (vacancy ?? roster.starters.get(id) ?? roster.notes.get(id))?.of;
+  const isStillStarting = before?.fate === 'starting' && !isGone(sighting) && fate !== 'drained';
+  const seen: Sighting = isStillStarting ? { ...sighting, fate: 'starting', atMs: before.atMs } : sighting;
+  if (!isStillStarting) roster.starters.delete(id);
+  roster.notes.delete(id);
+  if (vacancy) {
+    if (vacancy.of.id !== id) roster.close(vacancy);
+    roster.open(vacancyAfter(vacancy, seen));
+  } else if (seen.fate === 'starting') roster.starters.set({ of: seen });
+  else if (before && isFailure(seen)) {
+    // The first instance of a service is never an additional one.
+    if (roster.usual === 0) roster.open(vacancyAfter(undefined, seen));
+    else roster.notes.set({ of: seen });
+  }
+}
+
+function vacancyAfter(before: Vacancy | undefined, of: Sighting): Vacancy {
+  const kind = kindAfter(before?.kind, of);
+  const sinceMs = before?.kind === kind ? before.sinceMs : of.atMs;
+  return { of, kind, sinceMs, failure: kind === 'failure' ? (of.failure ?? before?.failure) : undefined };
+}
+
+function kindAfter(before: VacancyKind | undefined, seen: Sighting): VacancyKind {
+  const { fate, drain } = seen;
+  if (fate === 'unknown') return before ?? 'planned';
+  if (fate === 'drained' || (isGone(seen) && drain === 'other') || (fate === 'stopped' && !drain)) return 'planned';
+  if (isLost(seen) || before === 'failure') return 'failure';
+  return drain || fate === 'starting' || before === 'awaited' ? 'awaited' : 'failure';
+}
+
+/** A start beside a place that was left without a failure shows that the place is meant to be filled. Either can come first. */
+function claim(roster: Roster, seen: Sighting, hasTwin: HasTwin): void {
+  const { starters, unclaimed } = roster;
+  if (unclaimed.size === 0) return;
+  const of = (unclaimed.get(seen.id) ? (starters.own(seen) ?? starters.newest()) : starters.get(seen.id))?.of;
+  const wanted = of && seen.atMs < of.atMs + patienceMs && placeFor(roster, of, hasTwin);
+  if (!wanted || wanted.kind === 'failure') return;
+  const place = roster.vacancies.own(of) ? unclaimed.own(of) : unclaimed.newest();
+  if (!place) return;
+  starters.delete(of.id);
+  roster.close(place);
+  roster.open({ of, kind: 'awaited', sinceMs: seen.atMs });
+}
+
+/** A clean stop shortly before a boot was no decision, so its instance is awaited. */
+function boot(roster: Roster, hosts: readonly string[], atMs: number): void {
+  for (const vacancy of roster.unclaimed.all()) {
+    const { host = '', drain, atMs: stoppedMs } = vacancy.of;
+    if (!drain && hosts.includes(host) && atMs < stoppedMs + patienceMs) roster.open({ ...vacancy, kind: 'awaited' });
+  }
+}
+
+/** A person states the number. The newest vacancies that fit into it stay, and are awaited unless they are failures or drains. */
+function expect(roster: Roster, { count, atMs, revision }: Extract<Input, { type: 'expect' }>): void {
+  const lacking = Math.max(0, count - roster.serving);
+  const known = roster.vacancies.all().filter(({ of }) => of.fate !== 'expected');
+  const kept = lacking > 0 ? known.slice(-lacking) : [];
+  const { environment } = known.at(-1)?.of ?? roster;
+  for (const vacancy of roster.vacancies.all()) if (vacancy.of.fate === 'expected') roster.close(vacancy);
+  for (const vacancy of known.slice(0, known.length - kept.length)) roster.close(vacancy);
+  const nobody = {
+    environment,
+    version: '',
+    fate: 'expected',
+    atMs,
+    revision,
+    registeredAtMs: atMs,
+    lastSignMs: atMs,
+  } as const;
+  for (const vacancy of kept) if (vacancy.kind === 'planned' && isGone(vacancy.of)) roster.close(vacancy);
+  const empty = Math.min(maxExpectedPlaces, lacking - roster.vacancies.size);
+  // No instance can have such an id.
+  for (let place = 0; place < empty; place++)
+    roster.open({ of: { ...nobody, id: `#${place}` }, kind: 'awaited', sinceMs: atMs });
+  for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
+  roster.surplus = Array.from({ length: roster.serving - count }, () => atMs + patienceMs);
+  roster.relapses = [];
+  if (count > 0) return;
+  roster.last = undefined;
+  roster.isLongRunning = false;
+  roster.servingSinceMs = atMs;
+}
+
+function age(roster: Roster, nowMs: number): void {
+  roster.dueMs = Number.POSITIVE_INFINITY;
+  // A time that lies far in the future came from a leader with a wrong clock, and must not last until then.
+  const lasts = (fromMs: number, forMs: number): boolean => {
+    if (nowMs >= fromMs + forMs || nowMs < fromMs - lapseMs) return false;
+    roster.dueMs = Math.min(roster.dueMs, fromMs + forMs);
+    return true;
+  };
+  const keptMs = roster.serving === 0 && roster.isLongRunning ? memoryMs : lapseMs;
+  for (const vacancy of roster.vacancies.all()) {
+    if (isGone(vacancy.of) && !lasts(vacancy.of.atMs, keptMs)) roster.close(vacancy);
+    else if (vacancy.kind === 'awaited' && !lasts(vacancy.sinceMs, patienceMs))
+      roster.open({ ...vacancy, kind: 'failure' });
+  }
+  for (const { of } of roster.notes.all()) if (isGone(of) && !lasts(of.atMs, lapseMs)) roster.notes.delete(of.id);
+  if (roster.last && !lasts(roster.last.atMs, memoryMs)) roster.last = undefined;
+  if (nowMs < roster.servingSinceMs - lapseMs) roster.servingSinceMs = nowMs;
+  roster.surplus = roster.surplus.filter((countsAtMs) => lasts(countsAtMs, 0));
+  roster.relapses = roster.relapses.filter(({ atMs }) => lasts(atMs, flappingMs));
+}

@@ -1,0 +1,113 @@
+/*
+ * The roster of a service in one environment counts the instances that serve, and the places in which none does. It
+ * never asks which instance has replaced which: one that stops serving opens a vacancy, and one that begins to serve
+ * closes one. docs/internals/roster.md has the rules and their limits, and `next.ts` applies them.
+ *
+ * Invariants: `serving` equals the number of serving instances in the catalog; an id is in at most one of `vacancies`,
+ * `starters` and `notes`; a vacancy that was closed never opens again.
+ */
+
+import type { Environment } from '../model/records.ts';
+import type { Failure, VacancyKind } from '../model/verdict.ts';
+import { Places } from './places.ts';
+import type { Sighting } from './sightings.ts';
+
+/** An additional instance counts after this time. A start, a restart and a reboot get the same time, as in Kubernetes. */
+export const patienceMs = 600_000;
+/** A departure is reported for this time. A service that has served for as long without a gap is long-running. */
+export const lapseMs = 3_600_000;
+/** While nothing serves, a declared minimum and the vacancies of a long-running service are remembered for this time. */
+export const memoryMs = 7 * 24 * lapseMs;
+/** This many successive failures within `flappingMs` are a crash loop. */
+export const flappingFailures = 3;
+export const flappingMs = 900_000;
+
+export interface Entry {
+  readonly of: Sighting;
+}
+
+/** A place in which nothing serves. `of` is the instance that has left the place, or that starts in it. */
+export interface Vacancy extends Entry {
+  readonly kind: VacancyKind;
+  /** Since when the vacancy has this kind. */
+  readonly sinceMs: number;
+  /** The latest crash or expiry in this place. It stays while the next process starts. */
+  readonly failure?: Failure | undefined;
+}
+
+export class Roster {
+  readonly service: string;
+  /** Instances without an environment belong to the roster of production. */
+  readonly environment: Environment;
+  serving = 0;
+  /** Since when at least one instance has served without a gap. */
+  servingSinceMs = 0;
+  isLongRunning = false;
+  /** For each serving instance above the usual number, the time at which it will count. */
+  surplus: number[] = [];
+  /** Change the vacancies only through `open` and `close`. */
+  readonly vacancies = new Places<Vacancy>();
+  /** The vacancies that a starting instance can take, because their instances have left without a failure. */
+  readonly unclaimed = new Places<Vacancy>();
+  /** The instances that have not served yet, and that start in no vacancy. */
+  readonly starters = new Places<Entry>();
+  /** The failures that have left no vacancy. They are only mentioned. */
+  readonly notes = new Places<Entry>();
+  /** The latest successive failures, and the time of the first failure of their series. */
+  relapses: readonly Sighting[] = [];
+  relapsingSinceMs = 0;
+  /** While nothing serves, this is the latest sighting. Its minimum outlives the last instance. */
+  last: Sighting | undefined;
+  /** The number of vacancies whose instances are no longer listed. */
+  departed = 0;
+  /** Time changes nothing in this roster before this moment. */
+  dueMs = 0;
+
+  constructor(service: string, environment: Environment) {
+    this.service = service;
+    this.environment = environment;
+  }
+
+  /** The number of instances that usually serve. */
+  get usual(): number {
+    return this.serving + this.vacancies.size - this.surplus.length;
+  }
+
+  get isFlapping(): boolean {
+    return this.relapses.length >= flappingFailures;
+  }
+
+  /** Whether the roster knows nothing that the catalog does not show. */
+  get isAtRest(): boolean {
+    return this.vacancies.size + this.starters.size + this.notes.size + this.relapses.length === 0 && !this.last?.minUp;
+  }
+
+  /** Adds a vacancy, or replaces the one of the same instance. */
+  open(vacancy: Vacancy): void {
+    const { of, kind } = vacancy;
+    this.departed += Number(isGone(of)) - Number(isGone(this.vacancies.get(of.id)?.of));
+    this.vacancies.set(vacancy);
+    if (isGone(of) && kind !== 'failure') this.unclaimed.set(vacancy);
+    else this.unclaimed.delete(of.id);
+  }
+
+  close({ of }: Vacancy): void {
+    this.departed -= Number(isGone(of));
+    this.vacancies.delete(of.id);
+    this.unclaimed.delete(of.id);
+  }
+}
+
+/** Returns whether the catalog does not list the instance. */
+export function isGone(seen: Pick<Sighting, 'fate'> | undefined): boolean {
+  return seen !== undefined && (seen.fate === 'stopped' || seen.fate === 'expected' || isLost(seen));
+}
+
+export function isLost({ fate }: Pick<Sighting, 'fate'>): boolean {
+  return fate === 'crashed' || fate === 'expired';
+}
+
+/** Returns whether a vacancy makes its service partly down, or down. Every report uses this one rule. */
+export function isAlarming({ kind, of }: Vacancy, { serving, usual }: Pick<Roster, 'serving' | 'usual'>): boolean {
+  return kind === 'failure' || (kind === 'awaited' && !of.drain && serving * 2 < usual);
+}

@@ -1,0 +1,123 @@
+/** Reads from a roster what one verdict needs: which instances lack, which have failed, and which are starting. */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Environment } from '../../model/records.ts';
+import type { VacancyGroup } from '../../model/verdict.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { namesOf } from '../../roster/failures.ts';
+import { type Entry, isAlarming, isGone, patienceMs, type Roster, type Vacancy } from '../../roster/roster.ts';
+import type { Sighting } from '../../roster/sightings.ts';
+import type { Tally } from './tally.ts';
+
+/** In all lists, the oldest item comes first. */
+export interface Shortage {
+  readonly usual: number;
+  readonly vacancies: readonly Vacancy[];
+  /** The vacancies that make the service partly down, or down. */
+  readonly alarming: readonly Vacancy[];
+  readonly failures: readonly Vacancy[];
+  /** The ids of the unhealthy instances that leave no vacancy, and that are not starting. */
+  readonly spare: readonly string[];
+  /** The latest failure of a removed instance that has left no vacancy. */
+  readonly noted: Sighting | undefined;
+  /** The number of listed instances that still have time to become ready. */
+  readonly starting: number;
+  /** The newest instance that has never been ready. */
+  readonly newcomer: Sighting | undefined;
+  /** The failures of a crash loop. The list is empty unless the service is flapping. */
+  readonly relapses: readonly Sighting[];
+}
+
+const noShortage: Shortage = {
+  usual: 0,
+  vacancies: [],
+  alarming: [],
+  failures: [],
+  spare: [],
+  noted: undefined,
+  starting: 0,
+  newcomer: undefined,
+  relapses: [],
+};
+
+/** @param covers whether an environment that an instance names belongs to the verdict */
+export function* findingShortage(
+  roster: Roster | undefined,
+  tally: Readonly<Tally>,
+  covers: (environment: Environment | undefined) => boolean,
+  nowMs: number,
+): Sliced<Shortage> {
+  if (!roster || roster.isAtRest)
+    return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
+  const isCovered = ({ of }: Entry): boolean => covers(of.environment);
+  const [vacancies, starters] = [roster.vacancies.all().filter(isCovered), roster.starters.all().filter(isCovered)];
+  const counts = {
+    serving: tally.serving,
+    usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
+  };
+  const hasTime = (starter: Entry | undefined): boolean => !!starter && nowMs < starter.of.atMs + patienceMs;
+  const spare: string[] = [];
+  for (const id of tally.unhealthy) {
+    if (!roster.vacancies.get(id) && !hasTime(roster.starters.get(id))) spare.push(id);
+    if (slice.isOver()) yield;
+  }
+  const newcomers = [vacancies.findLast(({ of }) => of.fate === 'starting'), starters.at(-1)].flatMap(
+    (each) => each?.of ?? [],
+  );
+  return {
+    usual: counts.usual,
+    vacancies,
+    alarming: vacancies.filter((vacancy) => isAlarming(vacancy, counts)),
+    failures: vacancies.filter(({ kind }) => kind === 'failure'),
+    spare,
+    noted: roster.notes.all().findLast((note) => isCovered(note) && isGone(note.of))?.of,
+    starting:
+      starters.filter(hasTime).length + vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of)).length,
+    newcomer: newcomers.sort((one, other) => one.atMs - other.atMs).at(-1),
+    relapses: roster.isFlapping && covers(roster.relapses.at(-1)?.environment) ? roster.relapses : [],
+  };
+}
+
+/** Groups the vacancies by what became of their instances, so that a verdict accounts for any number of them. */
+export function* grouping(vacancies: readonly Vacancy[]): Sliced<readonly VacancyGroup[]> {
+  const groups = new Map<string, { count: number; readonly newest: Vacancy }>();
+  for (const vacancy of vacancies.toReversed()) {
+    if (slice.isOver()) yield;
+    const key = `${vacancy.kind} ${vacancy.of.fate}`;
+    const group = groups.get(key);
+    if (group) group.count++;
+    else groups.set(key, { count: 1, newest: vacancy });
+  }
+  return Array.from(groups.values(), ({ count, newest: { kind, sinceMs, of } }) => ({
+    kind,
+    fate: of.fate,
+    count,
+    since: formatTimestamp(sinceMs),
+    ...(of.fate !== 'expected' && namesOf(of)),
+  }));
+}
+
+/** What the overview shows of the rosters of a service, in all its environments together. */
+export interface RecentFailures {
+  /** The vacancies that raise an alarm, and whose instances are no longer listed. */
+  readonly expired: readonly Vacancy[];
+  /** The ids of the instances that stop again and again. */
+  readonly flapping: ReadonlySet<string>;
+  /** When the oldest of these troubles began. The time is infinite without any. */
+  readonly sinceMs: number;
+}
+
+export function recentFailuresIn(rosters: readonly Roster[]): RecentFailures {
+  const expired = rosters.flatMap((roster) =>
+    roster.departed > 0 ? roster.vacancies.all().filter((each) => isGone(each.of) && isAlarming(each, roster)) : [],
+  );
+  const loops = rosters.filter(({ isFlapping }) => isFlapping);
+  return {
+    expired,
+    flapping: new Set(loops.flatMap(({ relapses }) => relapses.map(({ id }) => id))),
+    sinceMs: expired.reduce(
+      (first, { sinceMs }) => Math.min(first, sinceMs),
+      Math.min(...loops.map((each) => each.relapsingSinceMs)),
+    ),
+  };
+}
