@@ -111,6 +111,8 @@ export const slow: readonly string[] = [
   'registry/locks/elections',
   'registry/snapshot',
   'registry/whole-state',
+  'roster/days',
+  'roster/rosters',
   'server/security/client-tls',
   'server/security/open-access',
   'server/security/refused-heartbeats',

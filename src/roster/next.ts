@@ -173,7 +173,7 @@ function boot(roster: Roster, hosts: readonly string[], atMs: number): void {
   }
 }
 
-/** A person states the number. The newest vacancies that fit into it stay, and are awaited unless they are failures or drains. */
+/** A person states the number. The newest vacancies that fit into it stay, but a clean stop becomes an awaited place. */
 function expect(roster: Roster, { count, atMs, revision }: Extract<Input, { type: 'expect' }>): void {
   const lacking = Math.max(0, count - roster.serving);
   const known = roster.vacancies.all().filter(({ of }) => of.fate !== 'expected');
@@ -206,9 +206,11 @@ function expect(roster: Roster, { count, atMs, revision }: Extract<Input, { type
 
 function age(roster: Roster, nowMs: number): void {
   roster.dueMs = Number.POSITIVE_INFINITY;
-  // A time that lies far in the future came from a leader with a wrong clock, and must not last until then.
+  // A time far in the future came from a leader whose clock was ahead, and must not last until then. If even the start
+  // of the service lies in the future, the present clock is behind instead.
+  const latestMs = nowMs < roster.servingSinceMs ? Number.POSITIVE_INFINITY : nowMs + lapseMs;
   const lasts = (fromMs: number, forMs: number): boolean => {
-    if (nowMs >= fromMs + forMs || nowMs < fromMs - lapseMs) return false;
+    if (nowMs >= fromMs + forMs || fromMs > latestMs) return false;
     roster.dueMs = Math.min(roster.dueMs, fromMs + forMs);
     return true;
   };
@@ -220,7 +222,6 @@ function age(roster: Roster, nowMs: number): void {
   }
   for (const { of } of roster.notes.all()) if (isGone(of) && !lasts(of.atMs, lapseMs)) roster.notes.delete(of.id);
   if (roster.last && !lasts(roster.last.atMs, memoryMs)) roster.last = undefined;
-  if (nowMs < roster.servingSinceMs - lapseMs) roster.servingSinceMs = nowMs;
-  roster.surplus = roster.surplus.filter((countsAtMs) => lasts(countsAtMs, 0));
+  roster.surplus = roster.surplus.filter((countsAtMs) => countsAtMs < nowMs + lapseMs && lasts(countsAtMs, 0));
   roster.relapses = roster.relapses.filter(({ atMs }) => lasts(atMs, flappingMs));
 }

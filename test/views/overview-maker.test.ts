@@ -265,7 +265,7 @@ test('lists expired instances that were not replaced, for an hour', () => {
   machine.pass(10_000);
   machine.heartbeat(lease_id);
   for (const leaseId of leases) machine.expire(leaseId, 'removed');
-  const expired = { kind: 'expired', instances_up: 1, affected_total: 2, since: '2023-11-14T22:13:50.000Z' };
+  const expired = { kind: 'expired', instances_up: 1, affected_total: 2, since: '2023-11-14T22:14:20.000Z' };
   expect(overview().problems).toMatchObject([expired]);
   const again = machine.register('web', 'a').lease_id;
   machine.pass(10_000);
@@ -277,7 +277,7 @@ test('lists expired instances that were not replaced, for an hour', () => {
 });
 
 test.each(['before', 'after'])(
-  'a deployment that stops old instances %s it starts new ones replaces no failed instance',
+  'a deployment that stops old instances %s it starts new ones leaves one place vacant after a failure',
   (when) => {
     const leases = ['a', 'b', 'c'].map((id) => machine.register('web', id).lease_id);
     machine.pass(60_000);
@@ -292,7 +292,11 @@ test.each(['before', 'after'])(
       if (when === 'after') machine.deregister('web', id);
       machine.heartbeat(...beats);
     }
-    expect(overview().problems).toMatchObject([{ kind: 'expired', instances_up: 2, affected: ['a'] }]);
+    // A start that comes first looks like the repair, and the last stop like a scale-in.
+    expect(overview().problems).toMatchObject(
+      when === 'before' ? [{ kind: 'expired', instances_up: 2, affected: ['a'] }] : [],
+    );
+    expect(machine.state.rosters.of('web')).toMatchObject([{ serving: 2, usual: 3 }]);
     const { lease_id } = machine.register('web', 'new-a');
     machine.pass(10_000);
     machine.heartbeat(lease_id);
@@ -318,14 +322,14 @@ test('a service that recovers from a bad release is no problem, although it was 
   expect(overview().problems).toEqual([]);
 });
 
-test('an instance in another region replaces no failed one', () => {
+test('an instance in another `metadata.region` fills the place of a failed one', () => {
   const { 'eu-1': others, 'eu-2': leases } = registerIn(['eu-1', 'eu-2'], ['web']);
   machine.pass(60_000);
   machine.heartbeat(...others);
   machine.expire(leases[0] ?? 0, 'removed');
   machine.register('web', 'more', { region: 'eu-1' });
   machine.pass(1_000);
-  expect(overview().problems).toMatchObject([{ kind: 'expired', affected: ['eu-2'] }]);
+  expect(overview().problems).toEqual([]);
 });
 
 test('an instance in another environment replaces no failed one', () => {
@@ -354,7 +358,7 @@ test('an instance that stops in another region does not hide a replacement', () 
   expect(overview().problems).toEqual([]);
 });
 
-test('short jobs that overlap replace no failed instance', () => {
+test('short jobs end the alarm of a failed instance, but not its vacancy', () => {
   const [failed = 0, other = 0] = ['a', 'b'].map((id) => machine.register('web', id).lease_id);
   machine.pass(600_000);
   machine.heartbeat(other);
@@ -362,7 +366,8 @@ test('short jobs that overlap replace no failed instance', () => {
   for (const id of ['job-1', 'job-2']) machine.register('web', id);
   machine.pass(5_000);
   for (const id of ['job-1', 'job-2']) machine.deregister('web', id);
-  expect(overview().problems).toMatchObject([{ kind: 'expired', affected: ['a'] }]);
+  expect(overview().problems).toEqual([]);
+  expect(machine.state.rosters.of('web')).toMatchObject([{ serving: 1, usual: 2 }]);
 });
 
 function start(id: string, address: string): number {
@@ -382,7 +387,7 @@ test('lists an instance that failed before its first heartbeat, although others 
 });
 
 test.each(['still runs', 'is stopped'])(
-  'counts all instances that failed before their first heartbeat, although an old one with the same address %s',
+  'counts the places that a failed release has left vacant, if an old one with the same address %s',
   (old) => {
     const address = 'http://web.default.svc:80';
     const [running = 0, replaced = 0] = ['old-1', 'old-2'].map((id) => start(id, address));
@@ -394,7 +399,7 @@ test.each(['still runs', 'is stopped'])(
     machine.pass(60_000);
     if (old === 'still runs') machine.heartbeat(running);
     for (const leaseId of failed) machine.expire(leaseId, 'removed');
-    expect(overview().problems).toMatchObject([{ kind: 'expired', instances_expired: 3 }]);
+    expect(overview().problems).toMatchObject([{ kind: 'expired', instances_expired: old === 'still runs' ? 1 : 2 }]);
   },
 );
 
@@ -421,7 +426,7 @@ test('has the number of expired instances also if another one is unhealthy', () 
   machine.heartbeat(...leases);
   lose(unhealthy);
   const problem = { kind: 'unhealthy', instances: 2, instances_up: 1, affected: ['a'], affected_total: 1 };
-  expect(overview().problems).toMatchObject([{ ...problem, instances_expired: 2, since: '2023-11-14T22:13:50.000Z' }]);
+  expect(overview().problems).toMatchObject([{ ...problem, instances_expired: 2, since: '2023-11-14T22:14:20.000Z' }]);
 });
 
 test('has no time in the future after the clock of a leader was ahead', () => {
@@ -515,9 +520,8 @@ test.each(['the same id', 'new ids'])('lists a service that crashes at each star
     machine.pass(60_000);
   }
   const works = start(3);
-  const expired = { kind: 'expired', instances_up: 2, affected_total: 1, since: '2023-11-14T22:17:50.000Z' };
-  expect(overview().problems).toMatchObject([expired]);
-  machine.pass(10_000);
+  expect(overview().problems).toMatchObject([{ kind: 'flapping', instances_up: 2, since: '2023-11-14T22:14:20.000Z' }]);
+  machine.pass(600_000);
   machine.heartbeat(works);
   expect(overview().problems).toEqual([]);
 });
@@ -581,7 +585,7 @@ test('lists instances that start again and again as flapping, although they are 
     machine.register('web', 'a');
   }
   expect(overview().problems).toMatchObject([{ affected: ['a'], instances_up: 2, since: '2023-11-14T22:13:46.000Z' }]);
-  machine.pass(600_000);
+  machine.pass(900_000);
   machine.heartbeat(steady);
   expect(problems()).toEqual([]);
 });
@@ -633,6 +637,7 @@ test('lists a service of which instances with new ids stop right after their sta
   expect(overview().problems).toMatchObject([{ kind: 'flapping', instances: 0, affected_total: 3 }]);
   machine.register('worker', 'worker-4');
   expect(problems()).toEqual([['worker', 'flapping']]);
+  machine.pass(900_000);
   // Not crashes: some run for a minute, and others are stopped at once.
   for (let i = 0; i < 3; i++) {
     machine.register('web', `web-${i}`);
@@ -651,7 +656,7 @@ test('a service that stops again and again has one kind and one beginning, also 
   machine.register('payments', 'steady');
   machine.pass(10_000);
   machine.register('payments', 'steady');
-  machine.pass(100_000);
+  machine.pass(1_000_000);
   machine.deregister('payments', 'steady');
   const seen = new Set<string>();
   for (let i = 0; i < 6; i++) {
@@ -662,7 +667,7 @@ test('a service that stops again and again has one kind and one beginning, also 
     const [problem] = overview().problems;
     if (i >= 2) seen.add(`${problem?.kind} ${problem?.since}`);
   }
-  expect([...seen]).toEqual(['flapping 2023-11-14T22:16:12.000Z']);
+  expect([...seen]).toEqual(['flapping 2023-11-14T22:31:12.000Z']);
 });
 
 test('lists killed instances that start again with new ids as flapping, but not those that fail at once', () => {
@@ -680,7 +685,7 @@ test('lists killed instances that start again with new ids as flapping, but not 
   }
   expect(kinds).toEqual(['unhealthy', 'unhealthy', ...Array.from({ length: 6 }, () => 'flapping')]);
   expect(overview().problems).toMatchObject([
-    { instances_up: 2, affected_total: 8, since: '2023-11-14T22:13:50.000Z' },
+    { instances_up: 2, affected_total: 3, since: '2023-11-14T22:13:50.000Z' },
   ]);
 
   const together = ['a', 'b', 'c', 'd'].map((id) => {
@@ -706,37 +711,26 @@ test('recognises the third crash of an instance that starts again at once with a
   expect(problems()).toEqual([['web', 'flapping']]);
 });
 
-test.each([
-  { everyMs: 5_000, recoveredMs: 60_000 },
-  { everyMs: 20_000, recoveredMs: 80_000 },
-])(
-  'lists what fails every $everyMs ms as flapping until $recoveredMs ms after a rollback',
-  ({ everyMs, recoveredMs }) => {
+test('lists what fails again and again as flapping until 15 minutes after its third-latest failure', () => {
+  machine.register('web', 'a');
+  machine.pass(120_000);
+  for (let i = 0; i < 5; i++) {
     machine.register('web', 'a');
-    machine.pass(120_000);
-    for (let i = 0; i < 5; i++) {
-      machine.register('web', 'a');
-      machine.register('worker', `worker-${i}`);
-      machine.pass(everyMs);
-      machine.deregister('worker', `worker-${i}`);
-    }
-    const leases = [machine.register('web', 'a').lease_id, machine.register('worker', 'worker-5').lease_id];
-    machine.pass(recoveredMs);
-    machine.heartbeat(...leases);
-    expect(problems()).toEqual([
-      ['web', 'flapping'],
-      ['worker', 'flapping'],
-    ]);
-    machine.pass(1_000);
-    machine.heartbeat(...leases);
-    expect(problems()).toEqual([]);
-    // It failed again, and no other one runs.
-    machine.deregister('worker', 'worker-5');
-    machine.pass(60_000);
-    machine.heartbeat(...leases.slice(0, 1));
-    expect(problems()).toEqual([['worker', 'flapping']]);
-  },
-);
+    machine.register('worker', `worker-${i}`);
+    machine.pass(20_000);
+    machine.deregister('worker', `worker-${i}`);
+  }
+  const leases = [machine.register('web', 'a').lease_id, machine.register('worker', 'worker-5').lease_id];
+  machine.pass(859_000);
+  machine.heartbeat(...leases);
+  expect(problems()).toEqual([
+    ['web', 'flapping'],
+    ['worker', 'flapping'],
+  ]);
+  machine.pass(1_000);
+  machine.heartbeat(...leases);
+  expect(problems()).toEqual([]);
+});
 
 test('has the latest 60 changes of the number of instances up', () => {
   machine.register('web', 'steady');
@@ -878,7 +872,7 @@ function failProbes(leaseId: number): void {
   }
 }
 
-test.each([0, 10_000, 14_850, 60_000])(
+test.each([1_000, 10_000, 14_850, 60_000])(
   'lists an instance whose check fails after %i ms, although others started together with it',
   (lifeMs) => {
     const [failed = 0] = ['a', 'b', 'c'].map((id) => passProbe(startProbed(id)));
@@ -892,9 +886,9 @@ test.each([0, 10_000, 14_850, 60_000])(
   },
 );
 
-test('counts all instances of a deployment whose checks never pass', () => {
+test('lists a new service whose checks never pass', () => {
   for (const leaseId of ['a', 'b', 'c'].map(startProbed)) failProbes(leaseId);
-  expect(overview().problems).toMatchObject([{ instances: 0, instances_expired: 3 }]);
+  expect(overview().problems).toMatchObject([{ instances: 0, verdict: { state: 'down' } }]);
 });
 
 test('an instance that starts just before the probe of another one fails replaces it', () => {

@@ -50,7 +50,10 @@ export function* findingShortage(
   if (!roster || roster.isAtRest)
     return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
   const isCovered = ({ of }: Entry): boolean => covers(of.environment);
-  const [vacancies, starters] = [roster.vacancies.all().filter(isCovered), roster.starters.all().filter(isCovered)];
+  const [vacancies, starters] = [
+    yield* keeping(roster.vacancies.all(), isCovered),
+    yield* keeping(roster.starters.all(), isCovered),
+  ];
   const counts = {
     serving: tally.serving,
     usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
@@ -67,8 +70,8 @@ export function* findingShortage(
   return {
     usual: counts.usual,
     vacancies,
-    alarming: vacancies.filter((vacancy) => isAlarming(vacancy, counts)),
-    failures: vacancies.filter(({ kind }) => kind === 'failure'),
+    alarming: yield* keeping(vacancies, (vacancy) => isAlarming(vacancy, counts)),
+    failures: yield* keeping(vacancies, ({ kind }) => kind === 'failure'),
     spare,
     noted: roster.notes.all().findLast((note) => isCovered(note) && isGone(note.of))?.of,
     starting:
@@ -76,6 +79,15 @@ export function* findingShortage(
     newcomer: newcomers.sort((one, other) => one.atMs - other.atMs).at(-1),
     relapses: roster.isFlapping && covers(roster.relapses.at(-1)?.environment) ? roster.relapses : [],
   };
+}
+
+function* keeping<Item>(items: readonly Item[], isKept: (item: Item) => boolean): Sliced<Item[]> {
+  const kept: Item[] = [];
+  for (const item of items) {
+    if (isKept(item)) kept.push(item);
+    if (slice.isOver()) yield;
+  }
+  return kept;
 }
 
 /** Groups the vacancies by what became of their instances, so that a verdict accounts for any number of them. */

@@ -90,7 +90,7 @@ test.each([
 });
 
 test.each([
-  ['ef', '1.0.0', 'up'],
+  ['ef', '1.0.0', 'degraded'],
   ['ef', '2.0.0', 'degraded'],
   ['ab', '1.0.0', 'degraded'],
   ['efg', '1.0.0', 'degraded'],
@@ -104,7 +104,7 @@ test('the crash of an extra canary is no outage, even if the service is scaled i
   launch('e', 'critical', '2.0.0');
   each('e', 'crash');
   each('d', 'stop');
-  expect(verdictOf()).toMatchObject({ state: 'up', serving: 3, failed: 1 });
+  expect(verdictOf()).toMatchObject({ state: 'up', serving: 3, failed: 0, spare_failure: { instance: 'e' } });
   expect((await world.why('shop')).summary).toMatch(/no outage.*e crashed/);
 });
 
@@ -159,8 +159,8 @@ test('the graph and the tools for agents show a failed node', async () => {
 test.each([
   ['replaces the crashed instance at its address', 'host-a', ['mail/a'], 0, 'up'],
   ['replaces an instance whose crash is reported much later', 'host-a', ['mail/a'], 20, 'up'],
-  ['replaces no instance at another address', 'host-c', ['mail/a'], 1, 'degraded'],
-  ['replaces no instance that has sent a heartbeat since', 'host-a', [], 1, 'degraded'],
+  ['replaces an instance at another address', 'host-c', ['mail/a'], 1, 'up'],
+  ['replaces no instance that has served beside it for ten minutes', 'host-a', [], 600, 'degraded'],
 ])('a start before the report of a crash %s', async (_title, host, silent, seconds, state) => {
   for (const id of 'ab') world.start(`mail/${id}`, { host: `host-${id}` });
   world.wait(900);

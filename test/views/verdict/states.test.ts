@@ -111,6 +111,8 @@ test('excuses a pod that starts for ten minutes, and a pod that terminates', () 
   for (const id of ['k8s-a', 'k8s-b']) world.put('k8s', front, id, { status: 'up' });
   world.put('k8s', front, 'k8s-b', { status: 'unhealthy', draining: true });
   world.put('k8s', front, 'k8s-c', { status: 'unhealthy' });
+  expect(said('front')).toEqual(['up', false]);
+  world.change('k8s', { removals: [{ name: 'front', id: 'k8s-b' }] });
   world.wait(599);
   expect(said('front')).toEqual(['up', false]);
   world.wait(2);

@@ -1,0 +1,130 @@
+import { beforeEach, expect, test } from 'vitest';
+import { inOneGo } from '../../src/base/slices.ts';
+import type { Metadata } from '../../src/model/records.ts';
+import { countText } from '../../src/model/verdict.ts';
+import { storedRosterIn } from '../../src/roster/stored-rosters.ts';
+import { makingOverview } from '../../src/views/overview-maker.ts';
+import { captureOf, throughSnapshot } from '../harness/machine-driver.ts';
+import { Stage } from './stage.ts';
+
+const day = 86_400;
+let stage: Stage;
+beforeEach(() => {
+  stage = new Stage();
+});
+
+function run(ids: string, metadata: Metadata = {}) {
+  for (const id of ids) stage.start(`web/${id}`, { host: `host-${id}`, ...metadata });
+  stage.wait(day);
+}
+
+function stop(ids: string) {
+  for (const id of ids) stage.stop(`web/${id}`, 'stopped by SIGTERM');
+}
+
+function overview() {
+  const { catalog, position, rosters } = stage.state;
+  return inOneGo(makingOverview(catalog, position, stage.history.recent, { rosters })).value;
+}
+
+test('clean stops are stated for an hour, and raise no alarm', () => {
+  run('abcdef');
+  stop('abcd');
+  stage.drain('web/e');
+  expect(stage.verdict().needs_attention).toBe(false);
+  expect(countText(stage.verdict())).toMatch(/^1 of usually 6 .*e is drained, and 4 were stopped/);
+  stage.wait(3_600);
+  expect(stage.verdict().served_before).toBe(2);
+});
+
+test('the minimum outlives the last instance by seven days', () => {
+  run('abc', { min_up: 2 });
+  stop('abc');
+  stage.wait(7 * day - 1);
+  expect(overview().problems).toMatchObject([
+    { kind: 'down', verdict: { state: 'down', min_up: 2, ends_with_expect: true } },
+  ]);
+  stage.wait(1);
+  expect(overview().problems).toEqual([]);
+  expect(captureOf(stage.state).rosters).toEqual([]);
+});
+
+test('the overview names a long-running service that has vanished, and no finished job', () => {
+  run('ab');
+  stage.start('job');
+  stage.wait(600);
+  stage.stop('job', 'exit code 0');
+  stop('ab');
+  expect(overview()).toMatchObject({ problems: [], vanished_services: [{ service: 'web' }], instances_lost: 2 });
+});
+
+test.each([
+  ['a boot', 'second', { state: 'degraded', failure: { kind: 'reboot', instance: 'a' } }],
+  ['a restart of the agent', 'first', { state: 'up' }],
+])('an instance that stops before %s and does not return', (_title, claim, verdict) => {
+  stage.startAgent('host-a', 'first');
+  run('abc');
+  stop('a');
+  stage.wait(60);
+  stage.startAgent('host-a', claim);
+  expect(stage.verdict().state).toBe('up');
+  stage.wait(540);
+  expect(stage.verdict()).toMatchObject(verdict);
+});
+
+test('a scale-in does not revive a repaired crash', () => {
+  run('abcd');
+  stage.crash('web/a');
+  stage.start('web/e');
+  stop('b');
+  expect(stage.verdict()).toMatchObject({ state: 'up', failed: 0, serving: 3, served_before: 4 });
+});
+
+test.each([{ environment: 'production' }, { region: 'eu' }] as const)(
+  'an instance that returns with %o fills its place',
+  (metadata) => {
+    run('a');
+    stage.crash('web/a');
+    stage.start('web/a', { host: 'host-a', ...metadata });
+    expect(stage.verdict()).toMatchObject({ state: 'up', failed: 0 });
+  },
+);
+
+test('an instance that moves to another environment takes its minimum along', () => {
+  run('a', { min_up: 1 });
+  stage.start('web/a', { host: 'host-a', min_up: 1, environment: 'staging' });
+  expect(stage.verdict()).toMatchObject({ state: 'up', environment: 'staging', others: [{ state: 'stopped' }] });
+});
+
+test('a drained instance may be killed', () => {
+  run('ab');
+  stage.drain('web/a');
+  stage.stop('web/a', 'exit code 137');
+  expect(stage.verdict()).toMatchObject({ state: 'up', failed: 0 });
+});
+
+test('a process that returns before its death is noticed does not repair another instance', () => {
+  run('abc');
+  stage.crash('web/b');
+  stage.start('web/new', { host: 'host-a' });
+  stage.lapse('web/a', 'removed');
+  expect(stage.verdict()).toMatchObject({ failed: 1, failure: { instance: 'b' }, spare_failure: { instance: 'a' } });
+});
+
+test('a flood of departures is forgotten before the alarm of a quiet service', { timeout: 120_000 }, () => {
+  run('a');
+  stage.crash('web/a');
+  for (let job = 0; job < 51_000; job++) stage.start(`flood/i${job}`);
+  for (let job = 0; job < 51_000; job++) stage.crash(`flood/i${job}`);
+  expect(throughSnapshot(stage.state).rosters.of('flood')[0]?.usual).toBe(51_000);
+  stage.wait(1);
+  expect([stage.verdict(), stage.verdict('flood')]).toMatchObject(Array(2).fill({ state: 'down', failed: 1 }));
+});
+
+test.each([{ service: 7 }, { serving: -1 }, { vacancies: {} }, { notes: [null] }, { last: {} }])(
+  'a stored roster with %o is refused',
+  (damage) => {
+    const line = { service: 'web', environment: 'production', serving: 1, servingSinceMs: 0 };
+    expect(() => storedRosterIn(JSON.stringify({ ...line, ...damage }))).toThrow('damaged');
+  },
+);
