@@ -171,6 +171,7 @@ export const operations = {
   }),
   setMaintenance: write(({ registry }, input: unknown, options) => registry.setMaintenance(input, options)),
   setNodeMaintenance: write(setNodeMaintenance),
+  expect: write(({ registry }, input: unknown, options) => registry.expect(input, options)),
   resign: write(({ registry }, input: unknown, options) => registry.resign(input, options)),
   deregister: write(({ registry }, input: unknown, options) => registry.deregister(input, options)),
   heartbeat: renewal(renewOne),

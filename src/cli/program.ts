@@ -33,6 +33,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     update: async () => (await import('./commands/instances/update.ts')).addUpdateCommand,
     drain: async () => (await import('./commands/instances/drain.ts')).addDrainCommand,
     deregister: async () => (await import('./commands/instances/deregister.ts')).addDeregisterCommand,
+    expect: async () => (await import('./commands/instances/expect.ts')).addExpectCommand,
   },
   'Finding services': {
     list: async () => (await import('./commands/instances/list.ts')).addListCommand,

@@ -25,6 +25,7 @@ export type { NodeMaintenanceResult, NodeMaintenanceUpdate } from '../model/drai
 export { shortfallIn } from '../model/drains/refusal.ts';
 export type { RestartRun } from '../model/drains/runs.ts';
 export { type ErrorFacts, RegistryError } from '../model/errors.ts';
+export type { Expectation, ExpectationResult } from '../model/expectation.ts';
 export type { FigureHistory, LoadFigure } from '../model/figures.ts';
 export type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
 export type { ClaimRecord, ClaimState, LockHolder, LockRecord, LockService } from '../model/locks/locks.ts';

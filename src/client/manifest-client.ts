@@ -1,6 +1,7 @@
 import type { Explanation, WhyQuery } from '../model/causes/explanation.ts';
 import type { DependencyGraph } from '../model/dependencies.ts';
 import type { NodeMaintenanceResult, NodeMaintenanceUpdate } from '../model/drains/node-drains.ts';
+import type { Expectation, ExpectationResult } from '../model/expectation.ts';
 import type { HistoryPage, HistoryQuery } from '../model/history.ts';
 import type { LockKey, LockRecord, LocksQuery } from '../model/locks/locks.ts';
 import type { Overview, SearchHit } from '../model/overview.ts';
@@ -205,6 +206,16 @@ export class ManifestClient {
   async setNodeMaintenance(update: NodeMaintenanceUpdate, options?: RequestOptions): Promise<NodeMaintenanceResult> {
     checkObject('drain', update);
     return this.calls.setNodeMaintenance(update, options);
+  }
+
+  /**
+   * States how many instances of a service should serve, which ends the alarm for the others. The count 0 retires the
+   * service. The default environment is that of the client, or else production.
+   * @throws RegistryError `service_not_found` if the registry does not know the service in that environment
+   */
+  async expect(expectation: Expectation, options?: RequestOptions): Promise<ExpectationResult> {
+    checkObject('expectation', expectation);
+    return this.calls.expect({ ...expectation, environment: expectation.environment ?? this.#environment }, options);
   }
 
   #keptAs(target: Partial<HeartbeatTarget>): KeptRegistration | undefined {

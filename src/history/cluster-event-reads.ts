@@ -23,7 +23,18 @@ export function clusterEventsOfPage(
   return events
     .filter(({ revision }) => first <= revision && revision < end)
     .filter(({ at, since = at }) => sinceMs <= Date.parse(at) && Date.parse(since) < untilMs)
+    .filter((event) => concerns(event, query))
     .reverse();
+}
+
+/** An event without a service concerns every query. */
+export function concerns(
+  { service, environment }: ClusterEvent,
+  query: Pick<HistoryQuery, 'name' | 'services' | 'environment'>,
+): boolean {
+  if (service === undefined) return true;
+  const isNamed = service.startsWith(query.name ?? '') && (query.services?.includes(service) ?? true);
+  return isNamed && environment === (query.environment ?? environment);
 }
 
 /** The position of one watch among the events of the registry itself. */

@@ -16,6 +16,7 @@ import type { LeaseCommand, LeaseResult } from './leases/lease-commands.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
 import type {
   ChangeType,
+  Environment,
   MaintenanceUpdate,
   Metadata,
   Presumption,
@@ -116,6 +117,14 @@ export interface SetNodeMaintenanceCommand extends NodeMaintenanceUpdate, Reques
    * service, the command changes nothing, and its result is `done`.
    */
   readonly services: readonly { readonly name: string; readonly environments?: readonly string[] | undefined }[];
+}
+
+/** Sets the usual number of a service's instances in one environment. */
+export interface ExpectCommand extends Requested {
+  readonly type: 'expect';
+  readonly name: string;
+  readonly environment: Environment;
+  readonly count: number;
 }
 
 /** Ends the leadership with this token, or its handover. The command changes nothing if both have ended. */
@@ -297,6 +306,7 @@ export type Command =
   | SourceCommand
   | InstanceCommand
   | SetNodeMaintenanceCommand
+  | ExpectCommand
   | HeartbeatsCommand
   | ReportChecksCommand
   | ExpireCommand
@@ -323,6 +333,7 @@ export type CommandResult =
   | LeaseResult
   | SourceResult
   | { readonly type: 'resignation'; readonly resigned: boolean }
+  | { readonly type: 'expected' }
   | { readonly type: 'check-set' }
   | { readonly type: 'done'; readonly decidedAtIndex?: number }
   | CommandRefusal;

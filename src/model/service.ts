@@ -5,6 +5,7 @@ import type { Explanation, WhyQuery } from './causes/explanation.ts';
 import type { RefusedHeartbeats } from './causes/refused-heartbeats.ts';
 import type { DependencyGraph } from './dependencies.ts';
 import type { NodeMaintenanceOptions, NodeMaintenanceResult } from './drains/node-drains.ts';
+import type { ExpectationResult } from './expectation.ts';
 import type { FigureHistory, MemberFigures } from './figures.ts';
 import type { DelayedLease } from './gateway.ts';
 import type { HistoryPage, HistoryQuery } from './history.ts';
@@ -325,6 +326,8 @@ export interface RegistryService {
    * @param update a `NodeMaintenanceUpdate`
    */
   setNodeMaintenance(update: unknown, options?: NodeMaintenanceOptions): Promise<NodeMaintenanceResult>;
+  /** Sets the usual number of a service's instances. @param expectation an `Expectation` */
+  expect(expectation: unknown, options?: ServedOptions): Promise<ExpectationResult>;
   /**
    * Ends a leadership in favour of another candidate, or confirms its handover.
    * @param resignation a `Resignation`

@@ -6,6 +6,7 @@ import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands
 import type {
   CheckReport,
   Command,
+  ExpectCommand,
   NotedMember,
   OpenTermCommand,
   RecordAuditCommand,
@@ -82,6 +83,7 @@ export interface WireBodies extends WireSourceBodies, WireTokenBodies {
       readonly within: { readonly environments: readonly string[] } | null;
     }[];
   };
+  readonly expect?: Omit<ExpectCommand, 'type' | 'actor'>;
   readonly setCheck?: CheckUpdate;
   readonly reportChecks?: { readonly reports: readonly CheckReport[] };
   readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;

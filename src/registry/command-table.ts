@@ -7,6 +7,7 @@ import type { Command, NotedMember, OpenTermCommand } from '../model/machine.ts'
 import { checkSourcedRegistration } from '../model/sources/source-puts.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
+import { parseExpectation } from '../model/validation/expectation-request.ts';
 import { checkRegistration, parseHeartbeatTarget, parseResignation } from '../model/validation/validation.ts';
 import type { Row, Table, WireBodies } from './command-rows.ts';
 import { drainRows, maxReasonBytes } from './drains/drain-rows.ts';
@@ -194,6 +195,19 @@ const table: Table = {
   },
   ...leaseRows,
   ...sourceRows,
+  expect: {
+    field: 'expect',
+    level: 12,
+    toWire: ({ name, environment, count }) => ({ name, environment, count }),
+    fromWire: ({ name, environment, count }, { actor }) => ({
+      type: 'expect',
+      name,
+      environment,
+      count,
+      ...(actor && { actor }),
+    }),
+    check: ({ name, environment, count }) => void parseExpectation({ name, environment, count }),
+  },
   'record-audit': {
     field: 'recordAudit',
     level: 9,

@@ -26,6 +26,7 @@ export const withoutBoundary: Readonly<Record<Exclude<ClientCommand, InstanceCom
   'change-source': 'It has its own list of environments, because each of its items is refused separately.',
   'delete-source': 'It has its own list of environments, which applies to all instances of the source.',
   'set-node-maintenance': 'It has a list of environments for each of its services.',
+  expect: 'It names its environment, so the member can check it.',
   'claim-lock': 'It names its environment, so the member can check it.',
   'revoke-lock': 'It names its environment, so the member can check it.',
   'release-claim': 'A claim never changes its environment, so the member can check it.',

@@ -125,6 +125,8 @@ const optionalLists = [
   'silences',
   'silent_nodes',
   'service_notes',
+  'vacancies',
+  'vanished_services',
 ];
 
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */

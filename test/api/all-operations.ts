@@ -67,6 +67,7 @@ export function messageFor(method: string, target: Target): object {
     SetMaintenance: { ...target, draining: true },
     SetGuardedMaintenance: { ...target, draining: true, min_up: 0 },
     SetNodeMaintenance: { node: target.id, draining: true },
+    Expect: { name: target.name, count: 1 },
     Resign: { ...target, leader_token: 8 },
     Update: { ...target, version: '2.0.0' },
     FindCapabilities: { task: 'b' },

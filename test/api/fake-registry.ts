@@ -6,6 +6,7 @@ import type { DependencyGraph } from '../../src/model/dependencies.ts';
 import type { NodeMaintenanceResult } from '../../src/model/drains/node-drains.ts';
 import { parseNodeMaintenance } from '../../src/model/drains/node-request.ts';
 import { RegistryError } from '../../src/model/errors.ts';
+import type { ExpectationResult } from '../../src/model/expectation.ts';
 import { byFigure, type FigureHistory } from '../../src/model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../src/model/history.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
@@ -49,6 +50,7 @@ import type {
   WatchOptions,
   WatchQuery,
 } from '../../src/model/service.ts';
+import { parseExpectation } from '../../src/model/validation/expectation-request.ts';
 import {
   parseDeregistration,
   parseHeartbeatTarget,
@@ -286,6 +288,13 @@ export class FakeRegistry implements RegistryService, ClusterService {
     this.#instances.set(keyOf(name, id), after);
     this.#happened('updated', after, before);
     return { name, id, revision: after.revision, ...maintenance };
+  }
+
+  /** This registry only validates the request. */
+  async expect(input: unknown, options: CallOptions = {}): Promise<ExpectationResult> {
+    await this.#enter(options);
+    const { name, count, environment = 'production' } = parseExpectation(input);
+    return { name, environment, count, serving: 0 };
   }
 
   /** This registry has no host agents, so every node is without instances. */

@@ -39,6 +39,7 @@ describe('help', () => {
       'update',
       'drain',
       'deregister',
+      'expect',
       'list',
       'services',
       'search',

@@ -38,6 +38,7 @@ class WatchedRegistry {
     update: (input) => this.#called('update', input),
     setMaintenance: (input) => this.#called('setMaintenance', input),
     setNodeMaintenance: (input) => this.#called('setNodeMaintenance', input),
+    expect: (input) => this.#called('expect', input),
     resign: (input) => this.#called('resign', input),
     list: () => this.#called('list', null),
     catalog: () => this.#called('catalog', null),

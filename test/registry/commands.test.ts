@@ -87,6 +87,7 @@ const makers: Record<Command['type'], () => Command> = {
     services: [{ name: random.text(), ...(random.boolean() && { environments: [] }) }],
     ...(random.boolean() && { min_up: random.integer(9), force: random.boolean() }),
   }),
+  expect: () => ({ type: 'expect', name: random.text(), environment: 'staging', count: random.integer(9) }),
   'set-check': () => ({
     type: 'set-check',
     name: random.text(),
@@ -312,6 +313,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     run: { id: 'r', step: 'renew', due_in: 60, hold: 5 },
     actor: 'x',
   },
+  expect: { name: 'a', environment: 'staging', count: 3, actor: 'x' },
   'set-check': {
     name: 'a',
     id: 'b',

@@ -21,6 +21,7 @@ const contents: Readonly<Record<number, string>> = {
   9: 'note-cluster record-audit transact-keys claim-lock release-claim revoke-lock create-session destroy-session resign open-source change-source delete-source .source .datacenter .distance .reported .maintenance .warning .candidate .confirms_handover .leader .leader_token check.disable_redirects check.failures_before_critical check.failures_before_warning check.success_before_passing',
   10: 'set-node-maintenance .presumed',
   11: 'update-token invite-nodes revoke-node-invitation enrol-node',
+  12: 'expect',
 };
 
 test('every command and field has the feature level that introduced it (src/registry/levels.ts)', () => {

@@ -202,6 +202,7 @@ export class RandomLog {
         ]),
       }),
     ],
+    expect: [2, () => ({ name: this.random.oneOf(names), environment: 'production', count: this.random.integer(5) })],
     resign: [
       4,
       (state) => {

@@ -106,6 +106,7 @@ export function registryMethods(pipeline: Pipeline): Translations {
     SetMaintenance: plain(operations.setMaintenance),
     SetGuardedMaintenance: plain(operations.setMaintenance),
     SetNodeMaintenance: plain(operations.setNodeMaintenance),
+    Expect: plain(operations.expect),
     Resign: plain(operations.resign),
     GetCatalog: unary<ListServicesRequest>(operations.catalog, async (request, call) => {
       const { filter, limit, cursor } = request;

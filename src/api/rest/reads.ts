@@ -69,7 +69,13 @@ export const readRoutes: readonly Route[] = [
     const result = await request.call.run(operations.overview, undefined, freshnessOf(request));
     // The problems are part of the ETag, because a problem can end with time, without a new revision.
     const problems = result.value.problems.map(({ service, kind, verdict }) => [service, kind, verdict]);
-    return show(request, reply, result, ['overview', problems], result.value);
+    return show(
+      request,
+      reply,
+      result,
+      ['overview', problems, ...(result.value.vanished_services ?? []), ...(result.value.service_notes ?? [])],
+      result.value,
+    );
   }),
   route(getHistory, async (request, reply) => {
     const query = parseHistoryQuery(queryOf(request), ['consistency', ...longPollParameters]);
@@ -186,10 +192,12 @@ export function show<T extends object>(
   return sendJson(request, reply, body, json);
 }
 
-/** Returns the verdicts that belong in an ETag. One that needs attention can change with time, without a new revision. */
+/** Returns the verdicts that belong in an ETag. One with a problem or a vacancy can change without a new revision. */
 export function statesOf(services: readonly { readonly verdict?: Verdict | undefined }[]): readonly unknown[] {
   return services.flatMap(({ verdict }, position) =>
-    verdict && (verdict.needs_attention || verdictsOf(verdict).some((each) => each.failed > 0))
+    verdict &&
+    (verdict.needs_attention ||
+      verdictsOf(verdict).some((each) => each.failed > 0 || each.vacancies || each.spare_failure))
       ? [position, verdict]
       : [],
   );

@@ -13,6 +13,7 @@ import { operations } from '../operations.ts';
 import type { Endpoint } from './contract/endpoint.ts';
 import {
   deregisterInstance,
+  expectInstances,
   heartbeat,
   heartbeatInstance,
   heartbeats,
@@ -65,6 +66,11 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
       const update = withBody({ node: pathParameter(request, 'node') }, request);
       const result = await request.call.run(operations.setNodeMaintenance, update);
       reply.header('x-manifest-index', result.revision).send(result);
+    }),
+    row(expectInstances, async (request, reply) => {
+      reply.send(
+        await request.call.run(operations.expect, withBody({ name: pathParameter(request, 'name') }, request)),
+      );
     }),
     row(resign, async (request, reply) => {
       reply.send(await request.call.run(operations.resign, targetOf(request)));

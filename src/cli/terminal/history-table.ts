@@ -18,12 +18,12 @@ const isChange = (row: Row): row is PastChange => 'record' in row;
 const commonColumns: readonly Column<Row>[] = [
   {
     title: 'EVENT',
-    value: (row) => (isChange(row) ? row.type : 'cluster'),
+    value: (row) => (isChange(row) || row.service ? row.type : 'cluster'),
     colour: (row) => (isChange(row) ? colourOfStatus(row.record.status) : 'yellow'),
   },
-  { title: 'NAME', value: (row) => (isChange(row) ? row.record.name : '-') },
+  { title: 'NAME', value: (row) => (isChange(row) ? row.record.name : (row.service ?? '-')) },
   { title: 'ID', value: (row) => (isChange(row) ? whatChanged(row) : '-') },
-  { title: 'BY', value: (row) => (isChange(row) && row.actor) || '-' },
+  { title: 'BY', value: (row) => row.actor || '-' },
   { title: 'CHANGES', value: (row) => (isChange(row) ? changesIn(row) : row.text) },
 ];
 

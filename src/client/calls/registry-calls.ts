@@ -2,6 +2,7 @@ import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { type ErrorProblem, RegistryError } from '../../model/errors.ts';
+import type { ExpectationResult } from '../../model/expectation.ts';
 import type { FigureHistory } from '../../model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { LockService } from '../../model/locks/locks.ts';
@@ -234,6 +235,17 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#write(options, write, (member, attempt) =>
       member.setNodeMaintenance(changes, attempt).catch(withUpgradeAdvice('drain a node', 'drain each instance')),
     );
+  }
+
+  /** @throws RegistryError `not_found` if all members run a release without this call */
+  async expect(expectation: unknown, options: CallOptions = {}): Promise<ExpectationResult> {
+    const stated = jsonCopy(expectation);
+    checkText('name', Object(stated).name);
+    const advise = withUpgradeAdvice(
+      'store an expected number of instances',
+      'wait until the alarm ends after an hour',
+    );
+    return this.#write(options, write, (member, attempt) => member.expect(stated, attempt).catch(advise));
   }
 
   async resign(resignation: unknown, options: CallOptions = {}): Promise<ResignationResult> {

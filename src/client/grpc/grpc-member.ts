@@ -39,7 +39,13 @@ import { isMembersNotFound } from '../calls/call-errors.ts';
 import type { Member, Transport } from '../calls/member.ts';
 import { cannotGuardError } from '../older-errors.ts';
 import { Channel } from './channel.ts';
-import { checkMaintenance, checkNodeMaintenance, checkRegistration, checkUpdate } from './registration.ts';
+import {
+  checkExpectation,
+  checkMaintenance,
+  checkNodeMaintenance,
+  checkRegistration,
+  checkUpdate,
+} from './registration.ts';
 import { withoutAlteredPuts } from './source-changes.ts';
 
 type UpdateResponse = { readonly instance: InstanceRecord } & Pick<RegistrationResult, 'warnings'>;
@@ -77,6 +83,7 @@ export function grpcMember(channel: Channel): Member {
       }
     },
     setNodeMaintenance: async (update, options) => call('SetNodeMaintenance', checkNodeMaintenance(update), options),
+    expect: async (expectation, options) => call('Expect', checkExpectation(expectation), options),
     resign: async (resignation, options) => call('Resign', resignation, options),
 
     async getInstances(name, filter = {}, options = {}) {

@@ -19,6 +19,7 @@ const fieldsInEveryRelease: Readonly<Record<string, number>> = {
   DelayedLease: 5,
   DeleteSourceRequest: 1,
   DeregisterRequest: 3,
+  ExpectRequest: 3,
   ExtendLeasesRequest: 1,
   Filter: 10,
   FindCapabilitiesRequest: 4,

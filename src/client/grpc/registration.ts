@@ -1,6 +1,7 @@
 import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
 import type { RestartRun } from '../../model/drains/runs.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { Expectation } from '../../model/expectation.ts';
 import type {
   InstanceRecord,
   InstanceUpdate,
@@ -154,6 +155,17 @@ export function checkMaintenance(input: unknown): MaintenanceUpdate {
 /** Works like `checkMaintenance`, for the drain of a node. */
 export function checkNodeMaintenance(input: unknown): NodeMaintenanceUpdate {
   return checkFields(typeOfNodeMaintenance, input, 'Omit it.');
+}
+
+/** Protobuf would turn a count such as 0.5 into 0, which retires the service. */
+export function checkExpectation(input: unknown): Expectation {
+  const stated = checkFields<Expectation>(
+    { name: 'string', count: 'number', environment: 'string' },
+    input,
+    'Omit it.',
+  );
+  if (stated.count === (stated.count | 0)) return stated;
+  throw wrong('count', 'count must be a whole number of instances, or 0 to retire the service.');
 }
 
 function checkFields<Request>(types: FieldTypes<Request>, input: unknown, advice: string): Request {

@@ -1,6 +1,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import type { NodeMaintenanceUpdate } from '../../model/drains/node-drains.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { Expectation } from '../../model/expectation.ts';
 import type { HistoryQuery } from '../../model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../model/locks/locks.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
@@ -144,6 +145,11 @@ function restMember(given: string, ca: CaSource): Member {
       const { node, ...body } = update as NodeMaintenanceUpdate;
       const path = `/v1/nodes/${segmentOf(node, 'node', 'db-1')}/maintenance`;
       return call(options, { method: 'PATCH', path, body, returns: ['draining', 'instances'] });
+    },
+    async expect(expectation, options) {
+      const { name, ...body } = expectation as Expectation;
+      const path = `/v1/expectations/${segmentOf(name, 'name', 'billing')}`;
+      return call(options, { method: 'PUT', path, body, returns: ['count', 'serving'] });
     },
     resign: async (resignation, options) => {
       const { name, id, ...body } = resignation as Resignation;

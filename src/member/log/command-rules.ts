@@ -159,6 +159,7 @@ const table: { readonly [C in ClientCommand as C['type']]: Row<C> } = {
   },
   // Consul's clients send the result of a check in place of a heartbeat, and a late heartbeat counts too.
   'set-check': { ...small, share: shares.urgent, subjectOf: instanceOf, isRejectedIfOld: false },
+  expect: { ...small, share: shares.ordinary, subjectOf: ({ name }) => `service ${name}` },
   'report-checks': reports,
   'record-audit': reports,
 

@@ -2,9 +2,11 @@ import { andThen, type Eventually } from '../../base/eventually.ts';
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Lane, Requester, Scheduler } from '../../base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
+import { concerns } from '../../history/cluster-event-reads.ts';
 import type { History } from '../../history/history.ts';
 import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
 import { RefusalRecord } from '../../history/refusal-record.ts';
+import { type ClusterEvent, isExpectation } from '../../model/causes/cluster-events.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
@@ -238,7 +240,10 @@ export class LocalReads {
       ...filter
     } = normalizedForCatalog(query, this.#context.settings.datacenter);
     const { name, services: names } = filter;
-    const requester = await this.#turnToSearch(() => ({ name, services: names, datacenter }), options);
+    const awaited = () => ({ name, services: names, datacenter });
+    if (options.longPoll)
+      await this.#longPoll(awaited, options, (event) => isExpectation(event) && concerns(event, filter));
+    const requester = await this.#turnToSearch(awaited, { ...options, longPoll: undefined });
     const regions = this.#regionsOf({ datacenter });
     const [catalog = this.#context.state.catalog] = regions.catalogs;
     const summaries = catalog.summaries(filter, limit, parseCursor(cursor)?.name);
@@ -258,7 +263,8 @@ export class LocalReads {
 
   async history(asked: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
     const query = normalizedForEvents(asked, this.#context.settings.datacenter);
-    await this.#longPoll(() => instanceFilterOf(query), options, query);
+    const isAwaited = query.cluster_events ? (event: ClusterEvent) => concerns(event, query) : undefined;
+    await this.#longPoll(() => instanceFilterOf(query), options, isAwaited, query.types);
     await this.#readiness.ready(options);
     checkRegionExists(this.#context.state, query, this.#context.settings.datacenter);
     const reader = { ...this.#requesterOf(options), reserve: options.reserve };
@@ -312,7 +318,7 @@ export class LocalReads {
   async overview(options: ServedOptions = {}): Promise<ReadResponse<Overview>> {
     if (options.longPoll) {
       await this.#readiness.ready(options);
-      await this.#watching.longPoll({}, options.longPoll, options);
+      await this.#watching.longPoll({}, options.longPoll, options, undefined, isExpectation);
       await this.#overviews.untilOld();
     }
     return this.#share(this.#overviews, memoryOfOverview, options);
@@ -388,14 +394,20 @@ export class LocalReads {
 
   /**
    * Waits for a change if the request is a long poll.
-   * @param query for the history: the types of change that end the wait, and whether a cluster event ends it too
+   * @param isAwaited selects the cluster events that end the wait too
+   * @param types the types of change that end the wait
    */
-  async #longPoll(filter: () => InstanceFilter, options: ServedOptions, query: HistoryQuery = {}): Promise<void> {
+  async #longPoll(
+    filter: () => InstanceFilter,
+    options: ServedOptions,
+    isAwaited?: (event: ClusterEvent) => boolean,
+    types?: HistoryQuery['types'],
+  ): Promise<void> {
     if (!options.longPoll) return;
     await this.#readiness.ready(options);
     const awaited = filter();
     checkRegionExists(this.#context.state, awaited, this.#context.settings.datacenter);
-    await this.#watching.longPoll(awaited, options.longPoll, options, query.types, query.cluster_events);
+    await this.#watching.longPoll(awaited, options.longPoll, options, types, isAwaited);
   }
 
   /** Returns a `Requester` that aborts the request's work when the request times out or the client disconnects. */

@@ -5,6 +5,7 @@ import { type CheckUpdate, type Compat, type CompatService, keyOfNodeInstance } 
 import type { NodeMaintenanceOptions, NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { tooFewInstances } from '../../model/drains/refusal.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { ExpectationResult } from '../../model/expectation.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
 import { longestTtlSeconds } from '../../model/lease-times.ts';
 import type {
@@ -47,6 +48,7 @@ import type { WriteOptions } from '../context/members-service.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { RecentClients } from '../status/recent-clients.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
+import { setExpectation } from './expectations.ts';
 import { GuardedDrains } from './guarded-drains.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { LocalAudit } from './local-audit.ts';
@@ -287,6 +289,10 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
 
   setNodeMaintenance(input: unknown, options: NodeMaintenanceOptions = {}): Promise<NodeMaintenanceResult> {
     return this.#drains.ofNode(input, options, this.#actorOf(options));
+  }
+
+  expect(input: unknown, options: WriteOptions = {}): Promise<ExpectationResult> {
+    return setExpectation(this.#context, this.#writes, input, { ...options, actor: this.#actorOf(options) });
   }
 
   async resign(input: unknown, options: WriteOptions = {}): Promise<ResignationResult> {

@@ -2,6 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { Sliced } from '../../base/slices.ts';
+import { isExpectation } from '../../model/causes/cluster-events.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 
 export interface Made<T> {
@@ -15,6 +16,8 @@ export class SharedRead<T> {
   readonly #work: SharedWork<number>;
   readonly #maxAgeMs: number;
   #latest: (Made<T> & { readonly madeMs: number }) | null = null;
+  /** The latest `expect` that the result reflects. That command changes verdicts without a new revision. */
+  #expectation: number | undefined;
 
   /**
    * @param maxAgeMs the age at which a result that depends on the time is computed again, even for the same revision
@@ -32,8 +35,10 @@ export class SharedRead<T> {
       async () => {
         const atMs = clock.monotonicMs();
         const isCurrent = this.#latest?.revision === state().position.revision && this.#ageMs() < maxAgeMs;
-        if (!this.#latest || !isCurrent) {
+        const expectation = state().clusterEvents().findLast(isExpectation)?.number;
+        if (!this.#latest || !isCurrent || expectation !== this.#expectation) {
           this.#latest = { ...(await scheduler.inSlices(making(state()))), madeMs: atMs };
+          this.#expectation = expectation;
         }
         return atMs;
       },

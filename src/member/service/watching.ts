@@ -2,6 +2,7 @@ import { andThen } from '../../base/eventually.ts';
 import { ClusterEventCursor } from '../../history/cluster-event-reads.ts';
 import type { NextEvents } from '../../history/history.ts';
 import { toChangeEvent } from '../../history/watching.ts';
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { AnyWatchEvent, ChangeType, WatchEvent } from '../../model/records.ts';
@@ -233,14 +234,14 @@ export class Watching {
   /**
    * Waits until a change that matches `filter` has happened after the revision `after`, or until `waitMs` has passed.
    * @param types the types of change that end the wait; all types by default
-   * @param withClusterEvents if true, a new event of the registry itself ends the wait too
+   * @param isAwaited selects the new events of the registry itself that end the wait too
    */
   async longPoll(
     filter: InstanceFilter,
     { after, waitMs, signal }: LongPoll,
     options: ServedOptions,
     types?: readonly ChangeType[],
-    withClusterEvents = false,
+    isAwaited?: (event: ClusterEvent) => boolean,
   ): Promise<void> {
     // A revision that this registry has not reached comes from another cluster, so the client's data is outdated
     // already.
@@ -249,7 +250,7 @@ export class Watching {
     const untilMs = this.#context.nowMs() + waitMs + jitterMs;
     const watch = this.#add(filter, after, options, true);
     // The client may already have the events with the revision `after`. Returning for them would make it poll in a loop.
-    const cluster = withClusterEvents ? this.#followCluster(watch, after + 1) : null;
+    const cluster = isAwaited ? this.#followCluster(watch, after + 1) : null;
     const waiter = new WatchWaiter(watch, this.#context.facilities.clock, signal);
     const { client } = options;
     try {
@@ -258,7 +259,7 @@ export class Watching {
         const next = await watch.take();
         const leftMs = untilMs - this.#context.nowMs();
         const hasChanged = !next || next.revisions.some((revision) => isOfTypes(next.eventOf(revision), types));
-        if (cluster?.take(Number.POSITIVE_INFINITY).length) return;
+        if (cluster?.take(Number.POSITIVE_INFINITY).some(({ event }) => isAwaited?.(event))) return;
         if (hasChanged || leftMs <= 0 || signal?.aborted) return;
         if (!watch.isBehind) await waiter.wait(untilMs);
       }

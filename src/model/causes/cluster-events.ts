@@ -1,3 +1,5 @@
+import type { Environment } from '../records.ts';
+
 /**
  * The kinds of event that concern the registry itself:
  *
@@ -9,6 +11,7 @@
  * - `lease_clock_slow`: leases aged slowly from `since` to `at`, so dead instances were found late.
  * - `drain_dropped`: too many removed instances had a drain, so the registry forgot the oldest of these drains.
  * - `mass_silence`, `mass_silence_ended`: most hosts stopped sending heartbeats together, and that silence ended.
+ * - `expected`: a caller stated how many instances of a service should serve.
  */
 export const clusterEventTypes = [
   'leader_changed',
@@ -22,6 +25,7 @@ export const clusterEventTypes = [
   'drain_dropped',
   'mass_silence',
   'mass_silence_ended',
+  'expected',
 ] as const;
 
 export type ClusterEventType = (typeof clusterEventTypes)[number];
@@ -40,8 +44,18 @@ export interface ClusterEvent {
   readonly revision: number;
   /** The member that the event is about, such as the new leader. */
   readonly member?: string | undefined;
+  /** Only an `expected` event has a service, an environment, a count, and the caller who stated that count. */
+  readonly service?: string | undefined;
+  readonly environment?: Environment | undefined;
+  readonly count?: number | undefined;
+  readonly actor?: string | undefined;
   /** One sentence that describes the event for people. */
   readonly text: string;
+}
+
+/** Returns whether an event can change a verdict, although it takes no revision. */
+export function isExpectation({ type }: Pick<ClusterEvent, 'type'>): boolean {
+  return type === 'expected';
 }
 
 /** These events change the status of instances, or delay such changes. */

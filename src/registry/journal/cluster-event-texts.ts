@@ -33,6 +33,10 @@ const sentences: Readonly<Record<ClusterEventType, (event: StoredClusterEvent) =
       ? `The mass silence ended after ${lengthOf(event)}, because most hosts sent heartbeats again.`
       : `After ${lengthOf(event)} of mass silence, the registry stopped waiting for ${silentHosts} of ${hosts} hosts.`;
   },
+  expected: ({ service, environment, count }) =>
+    count === 0
+      ? `${service} was retired in ${environment}.`
+      : `${service} is expected to have ${count} ${count === 1 ? 'instance' : 'instances'} in ${environment}.`,
   drain_dropped: ({ removedMs = 0 }) =>
     `Too many removed instances have a drain, so the registry dropped the drain of the instance that was removed at ${formatTimestamp(removedMs)}. That instance gets traffic if it returns.`,
 };
@@ -48,7 +52,7 @@ function durationOf(ms: number): string {
 }
 
 const shown = memoize(new WeakMap<StoredClusterEvent, ClusterEvent>(), (event: StoredClusterEvent): ClusterEvent => {
-  const { number, type, atMs, sinceMs, revision, member } = event;
+  const { number, type, atMs, sinceMs, revision, member, service, environment, count, actor } = event;
   return {
     number,
     type,
@@ -56,6 +60,8 @@ const shown = memoize(new WeakMap<StoredClusterEvent, ClusterEvent>(), (event: S
     ...(sinceMs !== undefined && { since: formatTimestamp(sinceMs) }),
     revision,
     ...(member !== undefined && { member }),
+    ...(service !== undefined && { service, environment, count }),
+    ...(actor !== undefined && { actor }),
     text: sentences[type](event),
   };
 });

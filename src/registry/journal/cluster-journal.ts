@@ -1,6 +1,7 @@
 import { memoize } from '../../base/memoize.ts';
-import { type ClusterEventType, latestSilenceIn } from '../../model/causes/cluster-events.ts';
+import { type ClusterEvent, type ClusterEventType, latestSilenceIn } from '../../model/causes/cluster-events.ts';
 import type {
+  ExpectCommand,
   NoteClusterCommand,
   NotedMember,
   OpenTermCommand,
@@ -17,7 +18,10 @@ export const clusterJournalLimits: JournalLimits = { entriesPerType: 200, maxAge
  * The event gets no revision of its own. It stores the revision of the latest change, which places it between two
  * changes in a watch and in the history.
  */
-export interface StoredClusterEvent extends JournalEntry, Partial<Omit<SilenceNote, 'lasts'>> {
+export interface StoredClusterEvent
+  extends JournalEntry,
+    Partial<Omit<SilenceNote, 'lasts'>>,
+    Pick<ClusterEvent, 'service' | 'environment' | 'count' | 'actor'> {
   readonly type: ClusterEventType;
   readonly atMs: number;
   readonly revision: number;
@@ -118,6 +122,10 @@ export class ClusterJournal {
     if (lasts && !known?.lasts) this.#add('mass_silence', now, { hosts, silentHosts, graceMs });
     if (!lasts && known?.lasts)
       this.#add('mass_silence_ended', now, { hosts, silentHosts, sinceMs: Math.min(known.sinceMs, now.wallMs) });
+  }
+
+  expected({ name: service, environment, count, actor }: ExpectCommand, now: Now): void {
+    this.#add('expected', now, { service, environment, count, ...(actor && { actor }) });
   }
 
   drainDropped({ atWallMs }: Tombstone, now: Now): void {

@@ -9,6 +9,7 @@ import { PauseDetector } from '../../member/leases/pause-detector.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { ExpectationResult } from '../../model/expectation.ts';
 import type {
   AnyWatchEvent,
   DeregistrationResult,
@@ -28,6 +29,7 @@ import type {
   ServedOptions,
 } from '../../model/service.ts';
 import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
+import { parseExpectation } from '../../model/validation/expectation-request.ts';
 import {
   parseDeregistration,
   parseHeartbeatTarget,
@@ -104,6 +106,11 @@ export class GatewayCalls extends RegistryCalls {
   override async setNodeMaintenance(input: unknown, options: ServedOptions = {}): Promise<NodeMaintenanceResult> {
     this.#pauses.rejectOldWrite(options.arrivedMs);
     return super.setNodeMaintenance(parseNodeMaintenance(input), options);
+  }
+
+  override async expect(input: unknown, options: ServedOptions = {}): Promise<ExpectationResult> {
+    this.#pauses.rejectOldWrite(options.arrivedMs);
+    return super.expect(parseExpectation(input), options);
   }
 
   override async resign(input: unknown, options: ServedOptions = {}): Promise<ResignationResult> {

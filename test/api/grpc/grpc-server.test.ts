@@ -349,6 +349,7 @@ describe('gRPC with a token', () => {
   ];
   const guardedWrites: typeof writes = [
     ['SetGuardedMaintenance', {}],
+    ['Expect', {}],
     ['SetNodeMaintenance', {}],
   ];
   test.each([...writes, ...guardedWrites])('%s needs it', async (method, request) => {

@@ -13,7 +13,7 @@ class _VerdictBase(TypedDict):
     needs_attention: bool
     #: The local instances that are up and do not drain.
     serving: int
-    #: The local instances that are unhealthy, or that crashed or expired in the last hour and were not replaced.
+    #: The local instances that are unhealthy, or that were lost and whose places are still vacant.
     failed: int
 
 
@@ -31,7 +31,7 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     starting: int
     #: Version of the newest instance that has not become ready.
     starting_version: str
-    #: Number of instances that served before the new ones started, if fewer serve now.
+    #: Number of instances that usually serve, if fewer serve now.
     served_before: int
     #: At most 10 drained instances, with restarts first.
     drained: List[Dict[str, Any]]

@@ -341,6 +341,7 @@ export const examples = {
   HeartbeatsResult: heartbeats,
   MaintenanceResult: maintenance,
   NodeMaintenanceResult: nodeMaintenance,
+  ExpectationResult: { name: 'billing', environment: 'production', count: 2, serving: 2 },
   ResignationResult: { resigned: true },
   DeregistrationResult: deregistration,
   ShownInstance: instance,

@@ -127,6 +127,22 @@ export const setNodeMaintenance = {
   errors: ['service_not_found', 'too_few_instances'],
 } as const satisfies Endpoint;
 
+export const expectInstances = {
+  id: 'expectInstances',
+  operation: operations.expect,
+  group: 'Instances',
+  method: 'PUT',
+  path: '/expectations/{name}',
+  prefixes: ['/v1'],
+  summary: 'State how many instances should serve',
+  description:
+    'Sets the usual number of instances of a service in one environment, which ends the alarm for instances beyond that number. The count 0 retires the service. No instance changes. The caller needs the right to write the service in that environment.',
+  headers: ['Idempotency-Key'],
+  body: { schema: 'Expectation', required: true, example: { count: 2 } },
+  responses: { 200: { description: 'The number is set.', content: json('ExpectationResult') } },
+  errors: ['service_not_found'],
+} as const satisfies Endpoint;
+
 export const resign = {
   id: 'resign',
   operation: operations.resign,

@@ -88,7 +88,11 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
   const readPage = (page: HistoryQuery) => client.history({ ...query, ...page }, { consistency });
   const { changes, events, hasOlder, reachedAt } = await read(readPage, sinceMs, limit);
   const data = await renderData(cluster_events ? { changes, cluster_events: events } : changes, flags.output);
-  const shown = flags.clusterEvents || !isFiltered(filter) ? events : eventsBehind(changes, events);
+  // The member has applied only these three filters to the events that name a service.
+  const isOfServices = !isFiltered({ ...filter, name: undefined, services: undefined, environment: undefined });
+  const behind = eventsBehind(changes, events);
+  const related = events.filter((event) => (event.service ? isOfServices : behind.includes(event)));
+  const shown = flags.clusterEvents || !isFiltered(filter) ? events : related;
   // Scripts read the columns by position, so a pipe always gets all of them.
   io.write(data ?? renderHistory(changes, shown, flags.output === 'wide' || !io.isTerminal, io));
   if (changes.length === 0) hint(io, 'No matching changes.\n');

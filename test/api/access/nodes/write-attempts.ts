@@ -54,6 +54,12 @@ export function attemptsOn(machine: Machine): Partial<Record<keyof typeof operat
     setNodeMaintenance: [
       native('PATCH', `/nodes/${name}/maintenance`, 'Registry/SetNodeMaintenance', { node: name }, { draining: true }),
     ],
+    expect: [
+      {
+        ...native('PUT', `/expectations/${own.name}`, 'Registry/Expect', { name: own.name }, { count: 0 }),
+        neverWorks: /limited to the node/,
+      },
+    ],
     resign: [ofInstance('POST', '/resign', 'Resign', { leader_token: leaderToken })(own)],
     deregister: instances.map(ofInstance('DELETE', '', 'Deregister')),
     heartbeat: [own, node].map(ofInstance('PUT', '/heartbeat', 'Heartbeat')),

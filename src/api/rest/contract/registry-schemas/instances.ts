@@ -5,6 +5,7 @@ import { checkFields } from '../../../../model/checks/check-schemas.ts';
 import { type CheckRecord, checkStatuses, storedCheckTypes } from '../../../../model/checks/checks.ts';
 import type { NodeMaintenanceResult } from '../../../../model/drains/node-drains.ts';
 import { nodeMaintenanceBody } from '../../../../model/drains/node-request.ts';
+import type { ExpectationResult } from '../../../../model/expectation.ts';
 import type {
   CurrentRecord,
   DeregistrationResult,
@@ -20,6 +21,7 @@ import type {
 } from '../../../../model/records.ts';
 import { presumptions } from '../../../../model/records.ts';
 import { comparedFields } from '../../../../model/stored/fields.ts';
+import { expectationBody } from '../../../../model/validation/expectation-request.ts';
 import {
   maintenanceBody,
   metadata,
@@ -186,6 +188,13 @@ export const instanceSchemas = {
     draining: z.boolean(),
     instances: z.array(z.object({ name, id })),
     revision,
+  }),
+  Expectation: expectationBody.partial({ name: true }).describe('If you send name, it must match the path.'),
+  ExpectationResult: fieldsOf<ExpectationResult>()({
+    name,
+    environment: expectationBody.shape.environment.unwrap(),
+    count: expectationBody.shape.count,
+    serving: z.int().describe('How many instances serve in that environment now.'),
   }),
   Resignation: resignationBody
     .partial({ name: true, id: true })

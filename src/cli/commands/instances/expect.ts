@@ -1,0 +1,55 @@
+import type { Command } from 'commander';
+import { checkedEnvironment } from '../../../client/discovery/own-environment.ts';
+import type { ExpectationResult } from '../../../model/expectation.ts';
+import { assumedEnvironment } from '../../../model/records.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { once, wholeNumberOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { printable, renderData } from '../../terminal/output.ts';
+
+interface ExpectFlags extends ConnectionFlags {
+  readonly environment?: string;
+}
+
+export function addExpectCommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('expect'))
+    .argument('<NAME>', 'name of the service')
+    .argument('<COUNT>', 'how many instances should serve; 0 retires the service')
+    .summary('state how many instances of a service should serve')
+    .description(
+      'Sets the usual number of instances of a service, which ends the alarm for lost instances that you will not replace. ' +
+        'If fewer instances serve than COUNT, the others count as failed after ten minutes. Later starts and stops change the number again, ' +
+        'so use the metadata key min_up for a lasting minimum. The command starts and stops nothing.',
+    )
+    .option(
+      '--environment <NAME>',
+      'the environment of the service; production by default, whatever MANIFEST_ENVIRONMENT says',
+      once,
+    )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest expect billing 2
+  $ chora-manifest expect billing 0 --environment staging
+${exitCodesHelp}`,
+    )
+    .action((name: string, count: string, flags: ExpectFlags) =>
+      expect(name, wholeNumberOf(count, 'COUNT', 0), flags, io),
+    );
+}
+
+async function expect(name: string, count: number, flags: ExpectFlags, io: CommandIo): Promise<void> {
+  const environment = checkedEnvironment(flags.environment ?? assumedEnvironment, '--environment');
+  const client = await clientFor(flags);
+  const result = await client.expect({ name, count, environment });
+  io.write((await renderData(result, flags.output)) ?? `${printable(resultText(result))}\n`);
+}
+
+function resultText({ name, environment, count, serving }: ExpectationResult): string {
+  if (count === 0 && serving === 0) return `retired ${name} in ${environment}`;
+  const stated = `expecting ${count} ${count === 1 ? 'instance' : 'instances'} of ${name} in ${environment}`;
+  const surplus = serving > count ? '; instances that still serve in ten minutes count as usual again' : '';
+  return `${stated}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}${surplus}`;
+}

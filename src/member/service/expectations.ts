@@ -1,0 +1,81 @@
+/** Serves `expect`. No result of a command may depend on a roster, so the member checks the request before it writes. */
+
+import { nearestName } from '../../base/text/nearest-name.ts';
+import { outsideNode } from '../../model/access/node-limits.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { ExpectationResult } from '../../model/expectation.ts';
+import type { ExpectCommand } from '../../model/machine.ts';
+import { standsForNodes } from '../../model/nodes/nodes.ts';
+import { assumedEnvironment, type Environment } from '../../model/records.ts';
+import type { ServedOptions } from '../../model/service.ts';
+import { parseExpectation } from '../../model/validation/expectation-request.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
+import { maxExpectedPlaces } from '../../roster/next.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import { instanceRequestId } from './writes/request-ids.ts';
+import type { Writes } from './writes/writes.ts';
+
+/** The search for a similar name cannot pause, so a registry with more services suggests none. */
+const maxComparedNames = 500;
+
+export async function setExpectation(
+  context: MemberContext,
+  writes: Writes,
+  input: unknown,
+  options: ServedOptions,
+): Promise<ExpectationResult> {
+  const { name, count, environment = assumedEnvironment } = parseExpectation(input);
+  const write = { type: 'expect', name, environment, count } as const;
+  checkRight(write, options);
+  await writes.prepare(write, options, 'The cluster cannot store an expected number of instances yet.');
+  await writes.readiness.catchUp(options);
+  checkService(write, context.state);
+  checkCount(write, context.state);
+  await writes.send({ ...write, actor: options.actor }, ['expected'], options, instanceRequestId(write, options));
+  const roster = context.state.rosters.of(name).find((each) => each.environment === environment);
+  return { name, environment, count, serving: roster?.serving ?? 0 };
+}
+
+function checkRight({ name, environment }: ExpectCommand, { environments, onNode }: ServedOptions): void {
+  if (onNode?.isOfToken) throw outsideNode(onNode, { subject: 'node', node: null });
+  if (!environments || environments.includes(environment)) return;
+  const message = `This token may change ${name} only in ${environments.join(' or ') || 'no environment'}. Name that environment, or use a token for ${environment}.`;
+  throw new RegistryError('forbidden', message, { field: 'environment' });
+}
+
+/** A mistyped name or a forgotten environment would raise a new alarm, and leave the intended one as it is. */
+function checkService({ name, environment }: ExpectCommand, state: RegistryState): void {
+  if (standsForNodes(name)) {
+    const message = `${name} stands for the nodes, which have no expected number. See "chora-manifest nodes --help" to remove a node.`;
+    throw new RegistryError('validation_error', message, { field: 'name' });
+  }
+  const known = knownEnvironmentsOf(name, state);
+  if (known.has(environment)) return;
+  if (known.size > 0) {
+    const message = `The registry knows ${name} only in ${[...known].sort().join(' and ')}, and not in ${environment}. Name the environment that you mean.`;
+    throw new RegistryError('service_not_found', message, { field: 'environment' });
+  }
+  const similar = similarNameTo(name, state);
+  const fix = similar ? `Did you mean ${similar}?` : 'Check the name, or register an instance first.';
+  const message = `No instance of service '${name}' is registered or missed. ${fix}`;
+  throw new RegistryError('service_not_found', message, { field: 'name' });
+}
+
+/** A retired service stays known through its event, so that a caller can repeat or undo the retirement. */
+function knownEnvironmentsOf(name: string, state: RegistryState): ReadonlySet<Environment> {
+  const stated = state.clusterEvents().filter(({ service }) => service === name);
+  return new Set([...state.rosters.of(name), ...stated].flatMap(({ environment }) => environment ?? []));
+}
+
+function similarNameTo(name: string, { catalog, rosters }: RegistryState): string | null {
+  if (catalog.services > maxComparedNames) return null;
+  const names = [...Array.from(catalog.allServices(), (service) => service.name), ...rosters.unsettledServices()];
+  return nearestName(name, names.filter((each) => each !== name).slice(0, maxComparedNames));
+}
+
+function checkCount({ name, count }: ExpectCommand, { catalog }: RegistryState): void {
+  const greatest = (catalog.service(name)?.size ?? 0) + maxExpectedPlaces;
+  if (count <= greatest) return;
+  const message = `count can be at most ${greatest}, which is ${maxExpectedPlaces} more than the registered instances of ${name}. Check the number, or start instances first.`;
+  throw new RegistryError('validation_error', message, { field: 'count', value: count });
+}
