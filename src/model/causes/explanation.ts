@@ -78,6 +78,8 @@ export interface Explanation {
   readonly ended_at?: string | undefined;
   /** Absent if there was no outage, or if the history has no cause. A later release can add causes. */
   readonly cause?: Cause | undefined;
+  /** The guesses that no fact speaks against. The first one is the `cause`. The field is absent, and never empty, without any. */
+  readonly likely_causes?: readonly Cause[] | undefined;
   /** The facts, oldest first. */
   readonly facts: readonly Fact[];
   /** The services that depend on this service, directly or not, and that failed during its outage. */

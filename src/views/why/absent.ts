@@ -17,11 +17,7 @@ const maxReasons = 4;
  * Returns a loss for each instance that does not serve now, and is listed or counts as failed. It omits the listed
  * instances that drain, which `drains.ts` describes.
  */
-export function* findingAbsent(
-  listed: ListedService | undefined,
-  timeline: Timeline,
-  failed: Iterable<string>,
-): Sliced<readonly Loss[]> {
+export function* findingAbsent(listed: ListedService | undefined, timeline: Timeline): Sliced<readonly Loss[]> {
   const absent: Loss[] = [];
   for (const instance of listed?.sorted() ?? []) {
     if (slice.isOver()) yield;
@@ -37,9 +33,9 @@ export function* findingAbsent(
       isStart,
     });
   }
-  for (const id of failed) {
+  for (const { of } of timeline.census.alarming) {
     if (slice.isOver()) yield;
-    const loss = listed?.find(id) ? undefined : timeline.lastLossOf(id);
+    const loss = listed?.find(of.id) ? undefined : timeline.lastLossOf(of.id);
     if (loss) absent.push(loss);
   }
   return absent;

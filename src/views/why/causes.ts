@@ -3,13 +3,11 @@ import type { Cause } from '../../model/causes/explanation.ts';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import type { Refusals, RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { isFailureKind, type Loss, type LossKind } from './losses.ts';
+import type { Loss, LossKind } from './losses.ts';
 import { nodeClauseOf } from './node-cause.ts';
 import type { Outage } from './outages.ts';
-import { clauseOf, labelOf, refusalClauseOf, releaseClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
+import { clauseOf, labelOf, refusalClauseOf, silenceClauseOf, timeOf } from './sentences.ts';
 import { massSilenceAround } from './shared-silence.ts';
-import { shortlyMs } from './timeline.ts';
-import { changesVersion, switchingMs } from './version-changes.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
   crash: 'crash',
@@ -27,8 +25,8 @@ export interface OwnCause {
   readonly cause: Cause | undefined;
   /** What was recorded, as a clause that can follow "because". */
   readonly clause: string;
-  /** A cause that follows only from the order in time, as a clause. It must be called likely. */
-  readonly guess?: string;
+  /** The period in which the heartbeats stopped, if the registry could not accept them then. */
+  readonly gap?: ClusterEvent | undefined;
   /** Heartbeats that were refused while the instance seemed silent. */
   readonly refusal?: RefusedHeartbeats;
 }
@@ -39,10 +37,9 @@ export interface RegistryFacts {
   readonly refusals: Refusals;
 }
 
-/** Names the cause of an outage without regard to the dependencies of the service. */
-export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: RegistryFacts): OwnCause {
-  const { loss, losses } = outage;
-  const { kind, release, instance } = loss;
+/** Names the recorded cause of an outage. `contrast.ts` judges the guesses. */
+export function ownCauseOf({ loss }: Outage, { clusterEvents, refusals }: RegistryFacts): OwnCause {
+  const { kind, instance } = loss;
   const refusal = refusalOf(loss, refusals);
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   // A registry that is starting or has no leader refuses all heartbeats, which says nothing about this instance.
@@ -50,39 +47,9 @@ export function ownCauseOf(outage: Outage, { clusterEvents, refusals }: Registry
     return { cause: 'heartbeats', clause: silenceClauseOf(instance), refusal };
   if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
   if (kind === 'stop' && instance.registration.source) return { cause: 'source', clause: clauseOf(loss) };
-  if (gap && !outlastedGrace(loss, gap, clusterEvents))
-    return { cause: 'registry', clause: clauseOf(loss), guess: gapClauseOf(gap) };
   const ofNode = nodeClauseOf(loss);
-  if (ofNode) return { cause: 'node', clause: ofNode };
-  // The new version is not the cause if instances of another version failed in the same way, after its release
-  // or shortly before it.
-  const failsToo = (other: Loss) =>
-    isFailureKind(other.kind) &&
-    other.kind === kind &&
-    other.instance.registration.version !== instance.registration.version &&
-    other.instance.lastHeartbeatMs > (release?.event.atMs ?? 0);
-  const failedBefore = ({ kind: otherKind, instance: other, event, release: otherRelease }: Loss) =>
-    kind !== 'heartbeats' &&
-    otherKind === kind &&
-    !otherRelease &&
-    other.registration.version === release?.previousVersion &&
-    event !== undefined &&
-    event.reason === loss.event?.reason &&
-    Math.abs(release.event.atMs - event.atMs) <= shortlyMs;
-  if (
-    release &&
-    !losses.some(failsToo) &&
-    !outage.timeline.losses.some((each) => failedBefore(each) && !isSwitch(each))
-  ) {
-    const guess = `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}`;
-    return { cause: 'release', clause: clauseOf(loss), guess };
-  }
-  return { cause: causeOfKind[kind], clause: clauseOf(loss) };
-}
-
-/** Returns whether a check failed only because the old process had stopped to make way for another version. */
-function isSwitch({ kind, event, end }: Loss): boolean {
-  return kind === 'check' && !!event && !!end && changesVersion(end) && end.atMs - event.atMs <= switchingMs;
+  const suspect = gap && !outlastedGrace(loss, gap, clusterEvents) ? gap : undefined;
+  return { cause: ofNode ? 'node' : causeOfKind[kind], clause: ofNode ?? clauseOf(loss), gap: suspect };
 }
 
 /** Describes what was recorded about one instance and its node, without a guess. */

@@ -6,7 +6,7 @@ import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
 import { isFailureKind, kindOfState, type Loss } from './losses.ts';
 import { maintenanceClauseOf, nodeClauseOf } from './node-cause.ts';
-import { clauseOf, labelOf, sentence, subjectOf, timeOf } from './sentences.ts';
+import { clauseOf, drainDetailsOf, labelOf, subjectOf, timeOf } from './sentences.ts';
 import type { Timeline } from './timeline.ts';
 
 const maxSentences = 3;
@@ -41,23 +41,22 @@ function hasFailed({ kind }: Loss): boolean {
   return isFailureKind(kind);
 }
 
-/** Says who drained the instances. The instances that drain with one node share a sentence. */
+/** Says who drained the instances. The drains of one node, or with one actor and reason, share a sentence. */
 export function* describingDrains(catalog: ReadonlyCatalog, drained: readonly Loss[]): Sliced<readonly string[]> {
-  const groups = new Map<string | Loss, string[]>();
-  const rest: string[] = [];
+  const groups = new Map<string, Loss[]>();
   for (const loss of drained) {
     if (slice.isOver()) yield;
-    const key = maintenanceClauseOf(catalog, loss.instance) ?? loss;
-    if (!groups.has(key) && groups.size < maxSentences) groups.set(key, []);
-    if (!groups.get(key)?.push(labelOf(loss.instance))) rest.push(labelOf(loss.instance));
+    const ofNode = maintenanceClauseOf(catalog, loss.instance);
+    const details = ofNode ? `, because ${ofNode}` : drainDetailsOf(loss);
+    const key = groups.has(details) || groups.size < maxSentences ? details : ' too';
+    if (!groups.get(key)?.push(loss)) groups.set(key, [loss]);
   }
-  const sentences = [...groups].map(([key, labels]) =>
-    typeof key === 'string'
-      ? `${subjectOf(labels)} ${labels.length > 1 ? 'were' : 'was'} drained, because ${key}.`
-      : `${sentence(clauseOf({ ...key, kind: 'drain' }))}${key.event ? ` That was at ${timeOf(key.event.atMs)}.` : ''}`,
-  );
-  if (rest.length > 0) sentences.push(`${subjectOf(rest)} ${rest.length === 1 ? 'drains' : 'drain'} too.`);
-  return sentences;
+  return [...groups].map(([details, losses]) => {
+    const lastMs = losses.reduce((last, { event }) => Math.max(last, event?.atMs ?? 0), 0);
+    const [verb, at] = losses.length > 1 ? ['were', 'most recently at'] : ['was', 'at'];
+    const subject = subjectOf(losses.map(({ instance }) => labelOf(instance)));
+    return `${subject} ${verb} drained${details}${lastMs ? ` (${at} ${timeOf(lastMs)})` : ''}.`;
+  });
 }
 
 /** Says why drained instances are not up. The instances that have failed with one node share a sentence. */

@@ -37,7 +37,7 @@ export interface Findings {
   readonly refusal: RefusedHeartbeats | undefined;
 }
 
-/** Selects the facts that explain an outage, oldest first. */
+/** Selects the facts that explain an outage. */
 export function* collectingFacts({
   outage,
   events,
@@ -66,7 +66,7 @@ export function* collectingFacts({
   if (loop) addLoss('effect', loop.latest);
   if (outage.laterFailure) addLoss('effect', outage.laterFailure);
   if (loss.removal) add('effect', loss.removal, removalClauseOf(loss.removal));
-  if (end) add('effect', end, endClauseOf(end));
+  if (end && 'instance' in end) add('effect', end, endClauseOf(end));
 
   const lastRevision = Math.max(outage.begin?.revision ?? 0, loss.event?.revision ?? 0);
   const beganMs = outage.begin?.atMs ?? Number.NaN;
@@ -82,13 +82,9 @@ export function* collectingFacts({
       yield* findingLast(timeline.losses, (each) => isPlanned(each) && !losses.slice(-maxOfSort).includes(each))
     ];
   if (planned) addLoss('change', { ...planned, event: yield* findingBeginning(planned, events) });
-  if (
-    planned?.kind === 'drain' &&
-    planned.end &&
-    !isRemoval(planned.end) &&
-    !planned.end.instance.maintenance?.draining
-  )
-    add('change', planned.end, endClauseOf(planned.end));
+  const undone = planned?.kind === 'drain' && !planned.removal ? planned.end : undefined;
+  if (undone && 'instance' in undone && !isRemoval(undone) && !undone.instance.maintenance?.draining)
+    add('change', undone, endClauseOf(undone));
   for (
     let at = (yield* findingLast(events, isBefore)) + 1, updates = 0;
     updates < maxOfSort && isBefore(events[--at]);
@@ -121,9 +117,7 @@ export function* collectingFacts({
         },
       ]
     : [];
-  return [...factsOfRegistry(ofRegistry), ...refused, ...ofServices].sort(
-    (one, other) => Date.parse(one.at) - Date.parse(other.at),
-  );
+  return [...factsOfRegistry(ofRegistry), ...refused, ...ofServices];
 }
 
 /** A failure during a drain splits the drain into several losses, so the event of a loss need not have begun the drain. */

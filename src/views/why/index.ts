@@ -1,8 +1,8 @@
 /*
  * Explains an outage in four steps. `investigation.ts` reads the events of the service, and finds the outage with
  * `timeline.ts` and `outages.ts`. `dependencies.ts` does the same for its dependencies. `surroundings.ts` finds the other
- * services that failed. `summary.ts` and `facts.ts` put the result into words. For a service with candidates,
- * `leaders.ts` adds which instance leads. The state of the present is the verdict, whose evidence `present.ts` describes.
+ * services that failed, with which `contrast.ts` judges the guesses. `summary.ts`, `facts.ts` and `remarks.ts` put the
+ * result into words. `leaders.ts` adds which instance leads, and `present.ts` describes the evidence of the verdict.
  */
 
 import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
@@ -22,8 +22,9 @@ import { type Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { type Tallies, tallying } from '../verdict/tally.ts';
 import { describingAbsent } from './absent.ts';
-import { type OwnCause, ownCauseOf, registryClauseOf } from './causes.ts';
-import { describingDependencies, findFailedDependencies } from './dependencies.ts';
+import { ownCauseOf, type RegistryFacts, registryClauseOf } from './causes.ts';
+import { contrasting, ofDependency, ofRegistry, ofRelease, type Suspect } from './contrast.ts';
+import { describingDependencies, findFailedDependencies, type Search } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts } from './facts.ts';
 import { type Inquiry, type Investigation, investigate } from './investigation.ts';
@@ -33,10 +34,11 @@ import { explainingNoOutage } from './no-outage.ts';
 import { findNodeCause, nodeClauseOf, summaryOfNodes } from './node-cause.ts';
 import { isPassing, type Outage } from './outages.ts';
 import { describingPresent, isStateOf } from './present.ts';
+import { remarking } from './remarks.ts';
 import { timeOf } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
 import { summaryOf } from './summary.ts';
-import { findSurroundings } from './surroundings.ts';
+import { findingDependents, findSurroundings } from './surroundings.ts';
 
 /** How much each step may read from the archive. `Budget` explains the unit. */
 const budgets = { service: 120, dependencies: 150, surroundings: 100, node: 50, leaders: 50 } as const;
@@ -47,10 +49,8 @@ const clockLagMs = 60_000;
 /** The explanations of a member run one at a time, because each keeps pages of the archive in memory. */
 const queues = new WeakMap<History, OneAtATime>();
 
-type State = Pick<RegistryState, 'catalog' | 'position' | 'clusterEvents' | 'copies' | 'rosters' | 'drainedTombstones'>;
-
 interface Means {
-  readonly state: State;
+  readonly state: RegistryState;
   readonly history: History;
   readonly refusals: Refusals;
   readonly reader: EventReader;
@@ -58,7 +58,7 @@ interface Means {
 
 /** Explains the current or latest outage of a service, or its outage at `query.at`, from the recorded history. */
 export function explain(
-  state: State,
+  state: RegistryState,
   history: History,
   scheduler: Scheduler,
   requester: Requester,
@@ -91,6 +91,7 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
     environment: query.environment as Environment | undefined,
     revision: atMs === undefined || isFuture ? reader.lastRevision : await reader.revisionAt(atMs),
     budget: { left: budgets.service },
+    expectations: state.clusterEvents().filter((each) => each.type === 'expected' && each.service === service),
   };
   const { catalog, copies } = state;
   const records = { catalog, copies, rosters: state.rosters, refusals, history: history.recent, nowMs };
@@ -100,15 +101,17 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
     const summary = summaryOfNodes(await reader.run(findingNodeProblems(catalog, refusals, nowMs)));
     return { service, summary, ...(present && { verdict: present.verdict }), facts: [], affected: [] };
   }
-  const focused = present ? focusedOn(present, inquiry) : inquiry;
+  const focused = present ? { ...focusedOn(present, inquiry), rosters: state.rosters.of(service) } : inquiry;
   const investigation = await investigate({ catalog, reader }, focused);
   const outage = await explainOutage(means, focused, investigation, present);
   const budget = { left: budgets.leaders };
   const leaders = await findLeaders(reader, inquiry, investigation.past, state, budget);
   const refused = present ? await reader.run(describingRefusals(catalog, service)) : [];
+  const remarks = await reader.run(remarking(state.claims, focused, investigation, present?.verdict, outage.summary));
   const explanation = {
     ...outage,
-    summary: [outage.summary, ...refused].join(' '),
+    summary: [outage.summary, ...refused, ...remarks.sentences].join(' '),
+    facts: [...outage.facts, ...remarks.facts].sort((one, other) => Date.parse(one.at) - Date.parse(other.at)),
     ...(present && { verdict: present.verdict }),
     ...(leaders.length > 0 && { leaders }),
   };
@@ -122,36 +125,23 @@ interface Present {
   readonly verdicts: Verdicts;
   readonly verdict: Verdict;
   readonly tallies: Tallies;
-  /** The ids of the instances that count as failed, in all environments. */
-  readonly failed: ReadonlySet<string>;
 }
 
 function* findingPresent(records: Records, { service, environment }: Inquiry): Sliced<Present> {
   const verdicts = new Verdicts(records);
-  const failed = new Set(
-    records.rosters
-      .of(service)
-      .flatMap((roster) => roster.vacancies.all().flatMap(({ kind, of }) => (kind === 'planned' ? [] : of.id))),
-  );
   const listed = records.catalog.service(service);
   const tallies: Tallies = listed ? yield* tallying(listed) : new Map();
-  return {
-    verdicts,
-    failed,
-    tallies,
-    verdict: verdictIn(yield* verdicts.judging(service), environment),
-  };
+  return { verdicts, tallies, verdict: verdictIn(yield* verdicts.judging(service), environment) };
 }
 
 /** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
-function focusedOn({ verdict, failed, tallies }: Present, inquiry: Inquiry): Inquiry {
+function focusedOn({ verdict, tallies }: Present, inquiry: Inquiry): Inquiry {
   const { needs_attention, others, environment, environment_assumed } = verdict;
   const isChosen = needs_attention && others !== undefined;
   const isOfOne = isChosen || (inquiry.environment !== undefined && verdict.serving + verdict.failed > 0);
   return {
     ...inquiry,
     ...(isChosen && { environment }),
-    ...(needs_attention && { failed }),
     covers: isOfOne
       ? scopesOf(new Set([environment_assumed ? undefined : environment]), tallies)[0]?.covers
       : undefined,
@@ -169,9 +159,8 @@ async function explainOutage(
   const sources = { catalog, reader, copies, servedAbroad: new Map<string, string>() };
   const registry = { clusterEvents: state.clusterEvents(), refusals };
   const { clusterEvents } = registry;
-  const { timeline, past, searchedMs, hasLater } = investigation;
+  const { outage, timeline, past, searchedMs, hasLater } = investigation;
   const verdict = present?.verdict;
-  const outage = investigation.outage && endedBy(verdict, investigation.outage);
   const lasts = outage?.isCurrent === true && !outage.end && !hasLater;
   const warnings = present ? await reader.run(describingDependencies(catalog, present.verdicts, timeline.latest)) : [];
   const describePresent = async (named: ReadonlySet<string> = new Set()) =>
@@ -181,39 +170,19 @@ async function explainOutage(
     const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents, verdict));
     return { ...calm, summary: [calm.summary, ...(await describePresent()), ...warnings].join(' ') };
   }
-  const recorded = ownCauseOf(outage, registry);
-  const { refusal } = recorded;
-  const mayBeNode = recorded.cause === 'node' || recorded.cause === 'drain';
-  const node = mayBeNode ? await findNodeCause(sources, outage.loss, { left: budgets.node }) : undefined;
-  const { affected, region, ...around } = await findSurroundings(sources, outage, { left: budgets.surroundings });
-  const silence = refusal || recorded.cause === 'registry' || isCrash(outage.loss.removal) ? undefined : around.silence;
-  const own: OwnCause = node
-    ? { ...recorded, clause: node.clause }
-    : silence
-      ? { cause: 'heartbeats', clause: recorded.clause }
-      : recorded;
-  // Evidence about the instance and its host comes first. A dependency that failed at the same time shared their fate.
-  const failedFirst =
-    refusal || nodeClauseOf(outage.loss) || silence?.host
-      ? []
-      : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
-  const root = failedFirst.at(-1);
-  const sharesFate =
-    root && (silence?.others.includes(root.service) || sharesMassSilence(outage.loss, root.outage.loss, clusterEvents));
-  const chain = sharesFate ? [] : failedFirst;
+  const { own, affected, ...found } = await findCauses(sources, outage, registry, nowMs);
+  const [{ chain }, { refusal }] = [found, own];
+  const likely = found.suspects.flatMap(({ cause, against }) => (against ? [] : cause));
   const { begin, end } = outage;
   const words = lasts ? wordsFor(outage, verdict, inquiry) : undefined;
-  const shared = { node, region: node ? undefined : region, silence: chain.length > 0 ? undefined : silence };
   const { cause, sentences, named } = summaryOf(
-    { service, outage, lasts, words, searchedMs, chain, ...shared, ...registry },
+    { service, outage, lasts, words, searchedMs, ...found, ...registry },
     own,
   );
   const evidence = await describePresent(lasts ? named : undefined);
-  const isOmitted = ({
-    instance: {
-      registration: { id },
-    },
-  }: Loss) => !named.has(id) && !(lasts && verdict && (inquiry.failed?.has(id) || catalog.find(service, id)));
+  const failed = new Set(timeline.census.alarming.map(({ of }) => of.id));
+  const isKnown = (id: string) => named.has(id) || (lasts && verdict && (failed.has(id) || catalog.find(service, id)));
+  const isOmitted = ({ instance }: Loss) => !isKnown(instance.registration.id);
   const others = await reader.run(describingAbsent(outage.losses.filter(isOmitted), 'past', registry));
   const latest = timeline.downtimes.at(-1);
   const isOver = verdict !== undefined && !lasts;
@@ -236,15 +205,43 @@ async function explainOutage(
     ...(begin && { began_at: formatTimestamp(begin.atMs) }),
     ...(end && { ended_at: formatTimestamp(end.atMs) }),
     ...(cause && { cause }),
+    ...(likely.length > 0 && { likely_causes: likely }),
     facts: await reader.run(collectingFacts({ outage, events: past.events, chain, affected, clusterEvents, refusal })),
     affected: affected.map(({ instance }) => instance.registration.name).sort(),
   };
 }
 
-/** The verdict decides whether a lost instance is still missed. If it is not, the outage ended with its removal. */
-function endedBy(verdict: Verdict | undefined, outage: Outage): Outage {
-  if (!verdict || verdict.needs_attention || !outage.isPartial || outage.end) return outage;
-  return { ...outage, isCurrent: false, end: outage.loss.removal ?? outage.loss.event };
+/** Finds what was recorded about an outage, and judges each suspect. */
+async function findCauses(sources: Search, outage: Outage, registry: RegistryFacts, nowMs: number) {
+  const [{ reader, catalog }, { loss }] = [sources, outage];
+  const recorded = ownCauseOf(outage, registry);
+  const around = await findSurroundings(sources, outage, { left: budgets.surroundings });
+  const { affected, together, dependents } = around;
+  const judge = (theory: Parameters<typeof contrasting>[0]) => reader.run(contrasting(theory, outage, together));
+  const gap = recorded.gap && (await judge(ofRegistry(recorded.gap, dependents)));
+  const isExplained = recorded.refusal || (gap && !gap.against);
+  const mayBeNode = !isExplained && (recorded.cause === 'node' || recorded.cause === 'drain');
+  const node = mayBeNode ? await findNodeCause(sources, loss, { left: budgets.node }) : undefined;
+  const silence = isExplained || isCrash(loss.removal) ? undefined : around.silence;
+  // Evidence about the instance and its host comes first. A dependency that failed at the same time shared their fate.
+  const isOwn = recorded.refusal || nodeClauseOf(loss) || silence?.host;
+  const failedFirst = isOwn ? [] : await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });
+  const root = failedFirst.at(-1);
+  const suspects: Suspect[] = [];
+  if (
+    root &&
+    !silence?.others.includes(root.service) &&
+    !sharesMassSilence(loss, root.outage.loss, registry.clusterEvents)
+  ) {
+    const reached = await reader.run(findingDependents(catalog, root.service, around.failures));
+    suspects.push(await judge(ofDependency(loss, root, reached)));
+  }
+  const chain = suspects.some(({ against }) => !against) ? failedFirst : [];
+  if (gap) suspects.push(gap);
+  if (loss.release && !isOwn && !silence) suspects.push(await judge(ofRelease(loss, loss.release, dependents)));
+  const own = { ...recorded, clause: node?.clause ?? recorded.clause };
+  const region = node ? undefined : around.region;
+  return { own, affected, together, suspects, chain, node, region, silence: chain.length > 0 ? undefined : silence };
 }
 
 /** Returns the words for a lasting outage, or `undefined` if the verdict needs a sentence of its own. */

@@ -1,14 +1,20 @@
 import { type Sliced, slice } from '../../base/slices.ts';
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { agentService } from '../../model/nodes/nodes.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { lapseMs } from '../../roster/roster.ts';
+import { bootedHostsOf } from '../../roster/sightings.ts';
 import type { Budget, EventReader } from './event-reader.ts';
 import { earliestMsOf } from './losses.ts';
 import { type Finding, findingOutage, isPassing, type Question } from './outages.ts';
-import { type ServicePast, shortlyMs } from './timeline.ts';
+import type { ServicePast } from './past-rosters.ts';
+import { shortlyMs } from './timeline.ts';
 
 /** The most events of one service that are replayed, in each direction from the time of the question. */
 const maxEvents = 5_000;
 const firstEvents = 16;
+const bootsBudget = 10;
 
 /** Missing heartbeats are normally noticed within this time. */
 export const noticeMs = 120_000;
@@ -23,6 +29,8 @@ export interface Inquiry extends Question {
   /** The revision at `atMs`, or the last revision. */
   readonly revision: number;
   readonly budget: Budget;
+  /** The uses of `expect` for the service. */
+  readonly expectations?: readonly ClusterEvent[];
   /** Events outside these times are not needed. */
   readonly fromMs?: number | undefined;
   readonly untilMs?: number | undefined;
@@ -82,15 +90,17 @@ class Cursor {
 
 /** Reads the events of a service outwards from the time of the question, until they show the whole outage. */
 export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry): Promise<Investigation> {
-  const { service, revision, budget, atMs, nowMs } = inquiry;
+  const { service, revision, budget, atMs, nowMs, expectations = [] } = inquiry;
   const listed = catalog.service(service)?.sorted() ?? [];
   const earlier = new Cursor(reader.walk({ service, budget, from: revision, direction: -1, limitMs: inquiry.fromMs }));
   const later = new Cursor(
     reader.walk({ service, budget, from: revision + 1, direction: 1, limitMs: inquiry.untilMs }),
   );
   const askedMs = atMs ?? nowMs;
+  // A vacancy lasts an hour, and the hour before that shows the usual number. A dependency matters only if it is down.
+  const leadMs = 2 * (inquiry.isForDependent ? shortlyMs : lapseMs);
   // The events between these times are needed. Each replay corrects both times.
-  let [fromMs, untilMs] = [askedMs - 2 * shortlyMs, askedMs + noticeMs];
+  let [fromMs, untilMs] = [askedMs - leadMs, askedMs + noticeMs];
   const needsEarlier = (reachedMs = askedMs) => reachedMs >= fromMs;
   const needsLater = (reachedMs = askedMs) => reachedMs <= untilMs;
   for (;;) {
@@ -99,7 +109,14 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
       await later.readMore((reachedMs) => !needsLater(reachedMs));
     }
     const events = earlier.events.toReversed().concat(later.events);
-    const past = await reader.run(reconstructing(events, listed, revision));
+    const searchedMs = (earlier.isComplete ? undefined : earlier.reachedMs) ?? reader.start.startMs;
+    const known = { service, events, untilMs: later.isComplete ? nowMs : Math.max(askedMs, later.reachedMs ?? 0) };
+    const past: ServicePast = {
+      ...known,
+      ...(await reader.run(reconstructing(events, listed, revision))),
+      boots: inquiry.isForDependent ? [] : await readBoots(reader, events, known.untilMs),
+      expectations: expectations.filter(({ at }) => searchedMs <= Date.parse(at) && Date.parse(at) <= known.untilMs),
+    };
     const finding = await reader.run(findingOutage(past, inquiry));
     const { outage, timeline } = finding;
     // The latest outage can be of any age, so the search for it goes on until it finds a real one. A service that had
@@ -107,13 +124,24 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
     const isKnown = past.initial.length > 0 || earlier.events.length > 0;
     const isFound = atMs === undefined ? outage && (outage.isCurrent || !isPassing(outage.loss)) : isKnown;
     const signsMs = outage ? Math.min(outage.begin?.atMs ?? -Infinity, earliestMsOf(outage.loss)) : askedMs;
-    fromMs = isFound && past.unseen === 0 ? signsMs - 2 * shortlyMs : -Infinity;
+    fromMs = isFound && past.unseen === 0 ? signsMs - leadMs : -Infinity;
     untilMs = (outage ? (outage.end?.atMs ?? Infinity) : askedMs) + noticeMs;
     if (earlier.canContinue && needsEarlier(earlier.reachedMs)) continue;
     if (later.canContinue && needsLater(later.reachedMs)) continue;
-    const searchedMs = (earlier.isComplete ? undefined : earlier.reachedMs) ?? reader.start.startMs;
     return { outage, timeline, past, searchedMs, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
   }
+}
+
+/** Reads the boots of nodes that can have followed a stop among the events. */
+async function readBoots(reader: EventReader, events: readonly RegistryEvent[], untilMs: number) {
+  const stops = events.filter(({ type }) => type === 'deregistered');
+  if (!stops[0]) return [];
+  const limitMs = Math.min(untilMs, (stops.at(-1)?.atMs ?? 0) + shortlyMs);
+  const walk = { service: agentService, from: stops[0].revision, limitMs, budget: { left: bootsBudget } };
+  const boots: RegistryEvent[] = [];
+  for await (const batch of reader.walk({ ...walk, direction: 1 }))
+    boots.push(...batch.events.filter((event) => event.atMs <= limitMs && bootedHostsOf(event).length > 0));
+  return boots;
 }
 
 /**
@@ -124,7 +152,7 @@ function* reconstructing(
   events: readonly RegistryEvent[],
   listed: readonly Instance[],
   revision: number,
-): Sliced<ServicePast> {
+): Sliced<Pick<ServicePast, 'initial' | 'unseen'>> {
   const seen = new Set<string>();
   const initial: Instance[] = [];
   for (const { instance, previous } of events) {
@@ -137,7 +165,7 @@ function* reconstructing(
     if (instance.revision <= revision && !seen.has(instance.registration.id)) initial.push(instance);
   }
   const [first] = events;
-  if (first?.serviceSize === undefined) return { events, initial, unseen: 0 };
+  if (first?.serviceSize === undefined) return { initial, unseen: 0 };
   const growth = { registered: 1, deregistered: -1, expired: -1, status: 0, updated: 0 }[first.type];
-  return { events, initial, unseen: Math.max(0, first.serviceSize - growth - initial.length) };
+  return { initial, unseen: Math.max(0, first.serviceSize - growth - initial.length) };
 }

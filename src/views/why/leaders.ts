@@ -16,8 +16,9 @@ import { isRemoval } from '../../roster/sightings.ts';
 import type { Budget, EventReader } from './event-reader.ts';
 import type { Inquiry } from './investigation.ts';
 import { kindOfChange } from './losses.ts';
+import type { ServicePast } from './past-rosters.ts';
 import { clauseOf, labelOf, listOf, sentence, timeOf } from './sentences.ts';
-import { type ServicePast, shortlyMs } from './timeline.ts';
+import { shortlyMs } from './timeline.ts';
 
 /** The search for the last change of a leader reads at most this many events beyond those of the outage. */
 const maxEvents = 5_000;

@@ -1,11 +1,9 @@
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
-import { minUpOf } from '../../model/drains/min-up.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { standingOf } from '../../model/traffic.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { patienceMs } from '../../roster/roster.ts';
 import { isTerminating } from '../../roster/sightings.ts';
-import { isRebooting } from '../nodes.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:
@@ -41,19 +39,18 @@ export interface Loss {
   readonly event: RegistryEvent | undefined;
   /** The release of the instance's version, if the instance failed soon after it. */
   readonly release: Release | undefined;
-  /** True if the instance was new and had not been ready yet, or if a safe restart or a planned reboot had stopped it. */
+  /** True if the roster still waited for the instance, which was new, or in a restart. */
   readonly isStart?: boolean;
-  /** True if the service never lacked the instance, because it was an extra one or its successor served already. */
-  isSpare?: boolean;
-  /** True if the instance had never been ready. */
-  readonly isNew?: boolean;
-  /** When the instance first stopped during its current drain. */
-  readonly stoppedMs?: number | undefined;
   /** The removal of the instance, if it came later than `event`. */
   removal?: RegistryEvent;
-  /** The change with which the instance served again or was replaced, or with which another loss took over. */
-  end?: RegistryEvent;
+  /** When the instance served again, the roster forgot it, or another loss took over. */
+  end?: Moment;
 }
+
+/** An event of the service, or a time at which its roster changed without one. */
+export type Moment = RegistryEvent | Pick<RegistryEvent, 'atMs' | 'revision'>;
+
+export const nameOf = ({ instance }: Loss): string => instance.registration.name;
 
 export function isCrash(event: RegistryEvent | undefined): boolean {
   return event?.type === 'deregistered' && isCrashReason(readReason(event.reason));
@@ -104,9 +101,9 @@ export function kindOfChange(event: RegistryEvent): LossKind | null {
 }
 
 /** Returns whether a new instance was only not ready yet, up to a time. Such an instance has not failed. */
-export function isOnlyStarting({ isStart, stoppedMs, event, removal, end }: Loss, atMs: number): boolean {
+export function isOnlyStarting({ isStart, event, removal, end }: Loss, atMs: number): boolean {
   if (!isStart || isCrash(removal) || removal?.type === 'expired') return false;
-  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (stoppedMs ?? event?.atMs ?? 0) < patienceMs;
+  return Math.min(atMs, (removal ?? end)?.atMs ?? atMs) - (event?.atMs ?? 0) < patienceMs;
 }
 
 type Failure = Pick<Loss, 'kind' | 'instance' | 'event'>;
@@ -130,15 +127,12 @@ export function cameFirst(one: Failure, other: Failure): boolean {
   return (earliestMsOf(one) - otherMs || (one.event?.revision ?? 0) - (other.event?.revision ?? 0)) < 0;
 }
 
-/** Returns whether an instance may be stopped for `patienceMs`, because it drains under a minimum, or its node reboots. */
-export function mayRestart(instance: Instance): boolean {
-  return (
-    (instance.maintenance?.draining === true && !!minUpOf(instance.registration.metadata)) || isRebooting(instance)
-  );
+export function changesVersion({ instance, previous }: RegistryEvent): boolean {
+  return previous !== null && previous.registration.version !== instance.registration.version;
 }
 
-/** Returns whether an instance became unhealthy during its drain, or returned unhealthy to the drain of its restart. */
-export function stopsInDrain({ instance, previous }: RegistryEvent): boolean {
-  const stops = standingOf(instance).hasFailed && !(previous && standingOf(previous).hasFailed);
-  return stops && !!instance.maintenance?.draining && (previous === null || !!previous.maintenance?.draining);
+/** Returns whether a running instance has failed. A check also fails while a process starts, or makes way for another version. */
+export function isUnplanned({ kind, instance, event, isStart, end }: Loss): boolean {
+  if (!event || !isFailureKind(kind) || isStart || instance.maintenance?.draining) return false;
+  return !(kind === 'check' && end && 'instance' in end && changesVersion(end));
 }

@@ -73,6 +73,7 @@ export function* explainingNoOutage(
   const { downtimes } = timeline;
   const position = yield* findingLast(downtimes, ({ end }) => end !== undefined && end.atMs <= atMs);
   const [before, after] = [downtimes[position]?.begin, downtimes[position + 1]?.begin];
+  if (timeline.census.alarming.length > 0) return answer(`${service} lacked instances${where} at ${timeOf(atMs)}.`);
   const sentences = [
     hadInstance
       ? `The history shows no outage of ${service}${where} at ${timeOf(atMs)}.`

@@ -2,10 +2,10 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { isReached } from '../../model/selector/reach.ts';
-import { lapseMs } from '../../roster/roster.ts';
-import { earliestMsOf, isCrash, isFailureKind, isOnlyStarting, isUnknownKind, type Loss } from './losses.ts';
-import { findingStalled } from './stalled.ts';
-import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
+import type { Roster } from '../../roster/roster.ts';
+import { earliestMsOf, isCrash, isFailureKind, isUnknownKind, type Loss, type Moment } from './losses.ts';
+import { type Covers, counting, type ServicePast } from './past-rosters.ts';
+import { type Downtime, hasLeft, shortlyMs, Timeline } from './timeline.ts';
 
 /** Failures belong to one crash loop if the service was up for at most this long between them. */
 const loopGapMs = 60_000;
@@ -25,7 +25,7 @@ export interface Outage {
   readonly losses: readonly Loss[];
   /** It is absent if the outage began before the events that were read. */
   readonly begin: RegistryEvent | undefined;
-  readonly end: RegistryEvent | undefined;
+  readonly end: Moment | undefined;
   /** True if the outage lasted at the time that was asked for. */
   readonly isCurrent: boolean;
   /** The number of failures in a crash loop, and the latest of them. */
@@ -40,11 +40,11 @@ export interface Question {
   readonly nowMs: number;
   readonly environment: Environment | undefined;
   /** Selects the environments of the verdict that the question is about. It is absent if the verdict does not narrow the question. */
-  readonly covers?: ((environment: Environment | undefined) => boolean) | undefined;
+  readonly covers?: Covers | undefined;
   /** If true, a question without an environment is about all instances together, because such a caller reaches them all. */
   readonly isForDependent?: boolean | undefined;
-  /** The ids of the instances for which the verdict asks for attention. Only a question about the present has them. */
-  readonly failed?: ReadonlySet<string> | undefined;
+  /** The present rosters of the service. Only a question about the present has them. */
+  readonly rosters?: readonly Roster[] | undefined;
 }
 
 export interface Finding {
@@ -66,10 +66,7 @@ export function* findingOutage(past: ServicePast, question: Question): Sliced<Fi
   const { environment, isForDependent, covers } = question;
   const namesNone = environments.size === 1 && environments.has(undefined);
   const findingFor = (caller: Environment | undefined) =>
-    findingIn(past, question, caller, (instance) => {
-      const own = environmentOf(instance);
-      return covers ? covers(own) : !caller || isReached(own, caller, environments.has(caller));
-    });
+    findingIn(past, question, caller, covers ?? ((own) => !caller || isReached(own, caller, environments.has(caller))));
   const whole = yield* findingFor(namesNone ? undefined : environment);
   if (environment !== undefined || isForDependent || covers || environments.size < 2) return whole;
   let best = whole;
@@ -100,78 +97,44 @@ function* findingIn(
   past: ServicePast,
   question: Question,
   environment: Environment | undefined,
-  isIncluded: (instance: Instance) => boolean,
+  covers: Covers,
 ): Sliced<Finding> {
-  const timeline = yield* new Timeline(isIncluded).replaying(past);
-  const { atMs } = question;
-  const found = yield* atMs === undefined ? findingLatest(timeline, question) : findingAt(timeline, atMs);
+  const { atMs, nowMs, rosters } = question;
+  const timeline = yield* new Timeline(past, covers).replaying((atMs ?? nowMs) + roundingMs);
+  if (rosters) timeline.census = yield* counting(rosters, covers, timeline.serving);
+  const found = yield* atMs === undefined ? findingLatest(timeline) : findingAt(timeline, atMs);
   return { timeline, outage: found && { ...found, environment, timeline } };
 }
 
 type Found = Omit<Outage, 'environment' | 'timeline'>;
 
 function* findingAt(timeline: Timeline, atMs: number): Sliced<Found | undefined> {
-  const { downtimes, losses } = timeline;
+  const { downtimes, alarms } = timeline;
   const lasts = ({ end }: Downtime | Loss) => !end || end.atMs > atMs;
   const begun = yield* findingLast(downtimes, (each) => beginMsOf(each) <= atMs && lasts(each));
   if (begun >= 0) return yield* describingDowntime(timeline, begun, true);
   const signsMs = (each: Downtime) => Math.min(beginMsOf(each) - roundingMs, earliestMsOf(each.loss));
   const near = yield* findingLast(downtimes, (each) => signsMs(each) <= atMs && lasts(each));
   if (near >= 0) return yield* describingDowntime(timeline, near, true);
-  const lost = yield* findingLast(losses, (loss) => lacksAt(loss, atMs + roundingMs) && lasts(loss));
-  return (
-    (yield* describingPartial(timeline, losses[lost], true, atMs)) ??
-    (yield* describingStalled(timeline, atMs + roundingMs, true))
-  );
+  const open = alarms.filter((each) => beginMsOf(each) <= atMs + roundingMs && lasts(each));
+  return yield* describingPartial(alarms, open, true);
 }
 
-function* describingStalled(timeline: Timeline, atMs: number, isCurrent: boolean): Sliced<Found | undefined> {
-  const losses = yield* findingStalled(timeline, atMs);
-  const [loss] = losses;
-  return loss && { isPartial: true, loss, losses, begin: loss.event, end: losses.at(-1)?.end, isCurrent };
-}
-
-/** A new instance that is only not ready is no outage by itself. `stalled.ts` decides whether the service lacked it. */
-function isUnready(loss: Loss, atMs: number): boolean {
-  return (
-    isOnlyStarting(loss, atMs) || (loss.isNew === true && !isCrash(loss.removal) && loss.removal?.type !== 'expired')
-  );
-}
-
-function* findingLatest(timeline: Timeline, { nowMs, failed }: Question): Sliced<Found | undefined> {
-  const { downtimes, losses } = timeline;
+function* findingLatest(timeline: Timeline): Sliced<Found | undefined> {
+  const { downtimes, alarms, census } = timeline;
   if (downtimes.length > 0 && !downtimes.at(-1)?.end)
     return yield* describingDowntime(timeline, downtimes.length - 1, true);
-  const open = failed && (yield* describingFailed(timeline, failed));
-  if (open) return open;
+  const open = census.alarming.flatMap(({ of }) => timeline.alarmOf(of.id) ?? []);
+  if (open.length > 0) return yield* describingPartial(alarms, open, true);
   const real = yield* findingLast(downtimes, ({ loss }) => !isPassing(loss));
-  const endRevision = downtimes[real]?.end?.revision ?? -1;
-  const isLater = ({ event }: Loss) => (event?.revision ?? 0) > endRevision;
-  const isLacking = (loss: Loss) => !loss.end && lacksAt(loss, nowMs);
-  const isTelling = (loss: Loss) =>
-    isFailureKind(loss.kind) ? !loss.isSpare && !isUnready(loss, nowMs) : isLacking(loss) && !isPassing(loss);
-  const latest = losses[yield* findingLast(losses, (loss) => isLater(loss) && isTelling(loss))];
-  const start = losses[yield* findingLast(losses, (loss) => loss.isNew === true && isLater(loss))]?.event;
-  const isNewer = start && start.revision > (latest?.event?.revision ?? 0);
-  const stalled = isNewer ? yield* describingStalled(timeline, start.atMs, false) : undefined;
-  if (stalled?.end) return stalled;
-  if (latest) return yield* describingPartial(timeline, latest, isLacking(latest), latest.event?.atMs ?? nowMs);
+  const ended = alarms.filter(
+    ({ begin, end }) => end && (begin?.revision ?? 0) > (downtimes[real]?.end?.revision ?? -1),
+  );
+  const latest = ended.filter(({ end }) => end && end.revision >= (ended.at(-1)?.begin?.revision ?? 0));
+  if (latest.length > 0) return yield* describingPartial(alarms, latest, false);
   return downtimes.length > 0
     ? yield* describingDowntime(timeline, real >= 0 ? real : downtimes.length - 1, false)
     : undefined;
-}
-
-/** Describes the present partial outage. Its first failure dates and explains it, and an instance that starts comes last. */
-function* describingFailed(timeline: Timeline, failed: ReadonlySet<string>): Sliced<Found | undefined> {
-  const losses: Loss[] = [];
-  for (const loss of timeline.losses) {
-    if (slice.isOver()) yield;
-    const { id } = loss.instance.registration;
-    if (failed.has(id) && timeline.lastLossOf(id) === loss) losses.push(loss);
-  }
-  const missed = losses.filter(({ isSpare, end }) => !isSpare && !end);
-  const loss = missed.find(({ kind, isStart }) => isFailureKind(kind) && !isStart) ?? missed[0] ?? losses[0];
-  return loss && { isPartial: true, loss, losses, begin: loss.event, end: undefined, isCurrent: true };
 }
 
 /** Returns whether the status of an instance was only unknown for a while, as after each restart of the registry. */
@@ -179,32 +142,22 @@ export function isPassing(loss: Loss): boolean {
   return isUnknownKind(loss.kind) && !hasLeft(loss);
 }
 
-/**
- * Returns whether a service that has other instances misses this one. It does not miss an instance that starts, drains or
- * stopped. A removed instance is missed for an hour, as in the verdict. After that, the service counts as scaled down.
- */
-function lacksAt(loss: Loss, atMs: number): boolean {
-  const isPlanned = loss.kind === 'stop' || loss.kind === 'drain' || isUnready(loss, atMs);
-  if (isPlanned || loss.isSpare || (loss.event?.atMs ?? 0) > atMs) return false;
-  return !hasLeft(loss) || atMs - ((loss.removal ?? loss.event)?.atMs ?? 0) < lapseMs;
-}
-
 function beginMsOf({ begin }: Downtime): number {
   return begin?.atMs ?? Number.NEGATIVE_INFINITY;
 }
 
-function* describingDowntime(timeline: Timeline, position: number, isCurrent: boolean): Sliced<Found | undefined> {
-  const { downtimes } = timeline;
-  const continuesAt = (at: number) => {
-    const [earlier, later] = [downtimes[at - 1], downtimes[at]];
-    return earlier?.end && later && failsAgain(earlier.loss, earlier.end, later.loss);
-  };
-  let [from, to] = [position, position];
-  for (; continuesAt(from); from--) if (slice.isOver()) yield;
-  for (; continuesAt(to + 1); to++) if (slice.isOver()) yield;
-  if (to - from + 1 < leastLoopFailures) [from, to] = [position, position];
-  const [first, last] = [downtimes[from], downtimes[to]];
-  if (!first || !last) return undefined;
+/** Widens one period to the crash loop that it belongs to. */
+function* findingLoop(periods: readonly Downtime[], own: Downtime) {
+  let from = periods.lastIndexOf(own);
+  let to = from;
+  for (; failsAgain(periods[from - 1], periods[from]); from--) if (slice.isOver()) yield;
+  for (; failsAgain(periods[to], periods[to + 1]); to++) if (slice.isOver()) yield;
+  const [first = own, last = own] = to - from + 1 < leastLoopFailures ? [] : [periods[from], periods[to]];
+  return { first, last, loop: first === last ? undefined : { failures: to - from + 1, latest: last.loss } };
+}
+
+function* describingDowntime(timeline: Timeline, position: number, isCurrent: boolean): Sliced<Found> {
+  const { first, last, loop } = yield* findingLoop(timeline.downtimes, timeline.downtimes[position] as Downtime);
   const { begin } = first;
   const revision = begin?.revision ?? 0;
   const losses: Loss[] = [];
@@ -223,54 +176,42 @@ function* describingDowntime(timeline: Timeline, position: number, isCurrent: bo
   const failedRelease = (each: Loss) =>
     each.release && each.instance.registration.version !== first.loss.instance.registration.version;
   const loss = (isPlanned && losses.find(failedRelease)) || first.loss;
-  const loop = to > from ? { failures: to - from + 1, latest: last.loss } : undefined;
   return { isPartial: false, loss, losses, begin, end: last.end, isCurrent, loop, laterFailure: last.laterFailure };
 }
 
-/** Describes the partial outage that consists of a loss and of the other losses that were open at the same time. */
+/** Describes alarms that overlap. The first failure dates and explains them, and an instance that starts comes last. */
 function* describingPartial(
-  timeline: Timeline,
-  chosen: Loss | undefined,
+  all: readonly Downtime[],
+  alarms: Downtime[],
   isCurrent: boolean,
-  atMs: number,
 ): Sliced<Found | undefined> {
-  if (!chosen) return undefined;
-  const losses: Loss[] = [];
-  let { end } = chosen;
-  for (const loss of timeline.losses) {
-    if (slice.isOver()) yield;
-    const isOpen = lacksAt(loss, atMs) && (!loss.end || loss.end.atMs > atMs);
-    if (loss !== chosen && !isOpen) continue;
-    losses.push(loss);
-    if (loss.kind === chosen.kind) end = end && loss.end && (loss.end.revision > end.revision ? loss.end : end);
-  }
-  const loss = losses.find(({ kind }) => kind === chosen.kind) ?? chosen;
-  const failures = end ? yield* findingLoop(timeline, loss) : [];
-  const first = failures.at(-1) ?? loss;
-  const loop = first === loss ? undefined : { failures: failures.length, latest: loss };
-  const all = loop ? [first, ...losses.filter((each) => each !== loss)] : losses;
-  return { isPartial: true, loss: first, losses: all, begin: first.event, end, isCurrent, loop };
-}
-
-/** Returns the failures of one process in the crash loop that has led to a loss, with the latest first. */
-function* findingLoop({ losses }: Timeline, latest: Loss): Sliced<readonly Loss[]> {
-  const names = namesOf(latest.instance);
-  const failures = [latest];
-  for (let at = losses.lastIndexOf(latest) - 1; at >= 0; at--) {
-    if (slice.isOver()) yield;
-    const [earlier, later] = [losses[at] as Loss, failures.at(-1) as Loss];
-    if (earlier.isStart || !earlier.end || earlier.end.revision > (later.event?.revision ?? 0)) continue;
-    if (failsAgain(earlier, earlier.end, later) && namesOf(earlier.instance).some((name) => names.includes(name)))
-      failures.push(earlier);
-  }
-  return failures.length < leastLoopFailures ? [] : failures;
+  alarms.sort((one, other) => (one.begin?.revision ?? 0) - (other.begin?.revision ?? 0));
+  const failures = alarms.filter(({ loss }) => isFailureKind(loss.kind));
+  const own = failures.find(({ loss }) => !loss.isStart) ?? failures[0] ?? alarms[0];
+  if (!own) return undefined;
+  const { first, last, loop } = yield* findingLoop(own.end ? all : [], own);
+  let { end } = last;
+  for (const each of alarms) end = end && each.end && (each.end.atMs >= end.atMs ? each.end : end);
+  const { loss, begin } = first;
+  const losses = alarms.map((each) => (each === own ? loss : each.loss));
+  return {
+    isPartial: true,
+    loss,
+    losses,
+    begin,
+    end,
+    isCurrent,
+    loop,
+    laterFailure: end ? undefined : own.laterFailure,
+  };
 }
 
 /** Returns whether the same version has failed in the same way soon after its recovery. */
-function failsAgain(earlier: Loss, recovery: RegistryEvent, later: Loss): boolean {
-  if (!isFailureKind(later.kind) || earlier.kind !== later.kind) return false;
-  const isSameVersion = earlier.instance.registration.version === later.instance.registration.version;
-  return isSameVersion && earliestMsOf(later) - recovery.atMs <= loopGapMs;
+function failsAgain(earlier: Downtime | undefined, later: Downtime | undefined): boolean {
+  if (!earlier?.end || !later?.begin || earlier.end.revision > later.begin.revision) return false;
+  const [one, next] = [earlier.loss, later.loss];
+  const isSame = one.kind === next.kind && one.instance.registration.version === next.instance.registration.version;
+  return isSame && isFailureKind(next.kind) && earliestMsOf(next) - earlier.end.atMs <= loopGapMs;
 }
 
 /** Works like `findLastIndex`, in slices. */
@@ -278,13 +219,4 @@ export function* findingLast<T>(items: readonly T[], isWanted: (item: T) => bool
   let at = items.length - 1;
   for (; at >= 0 && !isWanted(items[at] as T); at--) if (slice.isOver()) yield;
   return at;
-}
-
-/**
- * Returns the id and the network addresses by which a restarted process is recognised. Commands are omitted, because
- * all instances of a service can have the same command.
- */
-function namesOf({ registration: { id, interfaces } }: Instance): readonly string[] {
-  const addresses = Object.values(interfaces).slice(0, 8);
-  return [id, ...addresses.filter((each) => each.includes(':'))];
 }

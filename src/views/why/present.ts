@@ -5,7 +5,7 @@ import { shortLine } from '../../base/text/printable.ts';
 import { latestSilenceIn } from '../../model/causes/cluster-events.ts';
 import { maxReasonCharacters } from '../../model/causes/reasons.ts';
 import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
 import { containerStarting } from '../../model/nodes/engine-check.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import type { Unserved } from '../../model/overview.ts';
@@ -24,11 +24,10 @@ import { describingAbsent, findingAbsent } from './absent.ts';
 import { isGap, ownClauseOf } from './causes.ts';
 import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import type { Loss } from './losses.ts';
+import { changesVersion, type Loss } from './losses.ts';
 import type { Outage } from './outages.ts';
-import { counted, labelOf, listOf, quoted, subjectOf, timeOf } from './sentences.ts';
+import { counted, labelOf, listOf, subjectOf, timeOf } from './sentences.ts';
 import type { Timeline } from './timeline.ts';
-import { findingUnreadyVersions } from './version-changes.ts';
 
 /** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
 export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage): boolean {
@@ -45,7 +44,7 @@ export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage):
 export function* describingPresent(
   registry: Pick<RegistryState, 'catalog' | 'copies' | 'drainedTombstones' | 'clusterEvents'>,
   refusals: Refusals,
-  { service, nowMs, failed }: Inquiry,
+  { service, nowMs }: Inquiry,
   { past, timeline }: Investigation,
   verdict: Verdict,
   named: ReadonlySet<string>,
@@ -54,28 +53,19 @@ export function* describingPresent(
   const { state, region, failure, unserved } = verdict;
   const sentences: string[] = [];
   const isOmitted = ({ instance }: Loss) => !named.has(instance.registration.id);
-  const absent = yield* findingAbsent(catalog.service(service), timeline, failed ?? []);
+  const absent = yield* findingAbsent(catalog.service(service), timeline);
   const drained = yield* findingDrained(catalog.service(service), timeline, past.events);
   const out = absent.length + drained.length;
   const changed = [...absent, ...(verdict.serving > 0 ? drained : [])].find(
     (loss) => !isOmitted(loss) && hasNewOutput(loss, timeline),
   );
   if (changed) sentences.push(`The latest result is that ${ownClauseOf(changed, { refusals })}.`);
-  if (state === 'degraded') sentences.push(`It lacks ${out} of its ${out + verdict.serving} instances.`);
   sentences.push(...(yield* describingAbsent(absent.filter(isOmitted), 'present', { refusals })));
   if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, timeline, nowMs));
-  else if (failure && (failure.kind === 'restart' || out + named.size === 0))
+  else if (failure && (['restart', 'reboot'].includes(failure.kind) || out + named.size === 0))
     sentences.push(`Instance ${shortLine(failureText(failure), 3 * maxReasonCharacters)}.`);
   if (unserved && (state === 'unserved' || state === 'draining')) sentences.push(unservedSentenceOf(unserved));
   if (region !== undefined) sentences.push(yield* describingRegions(copies, service, verdict));
-  const events = registry.clusterEvents();
-  const silence = latestSilenceIn(events);
-  if (silence && !silence.end) sentences.push(silence.begin.text);
-  const isAfterSilence = silence && silence.begin.number > (events.findLast(isGap)?.number ?? 0);
-  if (verdict.serving > 0 && (yield* findingPresumed(catalog, service)))
-    sentences.push(
-      `The instances that have not been observed since ${isAfterSilence ? 'the mass silence began' : 'the registry restarted'} are presumed to be up, and keep their traffic.`,
-    );
   const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
   if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
   // Below the minimum, the sentences on the minimum name the drains, but only while an instance serves.
@@ -84,7 +74,7 @@ export function* describingPresent(
     sentences.push(...(yield* describingDrains(catalog, verdict.serving > 0 ? drained : drained.filter(isOmitted))));
   }
   sentences.push(...sentencesOnFailures(verdict.serving > 0 ? drained.filter(isOmitted) : drained));
-  sentences.push(...(yield* describingNewVersion([...absent, ...drained], past.events)));
+  sentences.push(...sentencesOnNewVersion([...absent, ...drained], timeline));
   const overdue = verdict.drained?.filter((each) => each.overdue).map(({ label }) => label) ?? [];
   if (overdue.length > 0)
     sentences.push(
@@ -98,6 +88,14 @@ export function* describingPresent(
         `${other.environment ? `In ${other.environment}` : 'Without an environment'}, it is ${verdictText(other)}.`,
       );
   }
+  const events = registry.clusterEvents();
+  const silence = latestSilenceIn(events);
+  if (silence && !silence.end) sentences.push(silence.begin.text);
+  const isAfterSilence = silence && silence.begin.number > (events.findLast(isGap)?.number ?? 0);
+  if (verdict.serving > 0 && (yield* findingPresumed(catalog, service)))
+    sentences.push(
+      `The instances that have not been observed since ${isAfterSilence ? 'the mass silence began' : 'the registry restarted'} are presumed to be up, and keep their traffic.`,
+    );
   return sentences;
 }
 
@@ -110,14 +108,16 @@ function hasNewOutput({ instance }: Loss, timeline: Timeline): boolean {
 }
 
 /** Names the latest version that instances got in place, if it has not worked for them. */
-function* describingNewVersion(losses: readonly Loss[], events: readonly RegistryEvent[]): Sliced<readonly string[]> {
-  const ids = losses.map(({ instance }) => instance.registration.id);
-  const instances = (yield* findingUnreadyVersions(ids, events.toReversed())).map(({ instance }) => instance);
+function sentencesOnNewVersion(losses: readonly Loss[], timeline: Timeline): readonly string[] {
+  const instances = losses.flatMap(({ kind, instance }) => {
+    const { release } = timeline.lastLossOf(instance.registration.id) ?? {};
+    return kind === 'check' && release && changesVersion(release.event) ? instance : [];
+  });
   const version = instances[0] && statedVersion(instances[0].registration.version);
   if (!version) return [];
   const labels = instances.filter(({ registration }) => registration.version === version).map(labelOf);
-  const verb = labels.length > 1 ? 'have' : 'has';
-  return [`${subjectOf(labels.sort())} changed to version ${version}, and ${verb} not become ready.`];
+  const verb = labels.length > 1 ? 'are' : 'is';
+  return [`${subjectOf(labels.sort())} changed to version ${version}, and ${verb} not ready.`];
 }
 
 function* findingPresumed(catalog: ReadonlyCatalog, service: string): Sliced<boolean> {
@@ -156,14 +156,8 @@ function unservedSentenceOf({ interfaces, states }: Unserved): string {
   return `No instance is returned by ${listOf(names)}, because the instances are in the ${states.length > 1 ? 'states' : 'state'} ${listOf(states)}.`;
 }
 
-function addressOf({ registration }: Instance): string {
-  return Object.values(registration.interfaces).join(' ');
-}
-
-/** Names the id whose address keeps changing back and forth, or else counts the starts. */
 function* describingFlapping(events: readonly RegistryEvent[], timeline: Timeline, nowMs: number): Sliced<string> {
-  const left = new Map<string, Set<string>>();
-  let [starts, failures, conflict] = [0, 0, ''];
+  let [starts, failures] = [0, 0];
   const sinceMs = nowMs - flappingMs;
   for (const event of events) {
     if (slice.isOver(longStep / 4)) yield;
@@ -171,17 +165,7 @@ function* describingFlapping(events: readonly RegistryEvent[], timeline: Timelin
     if (atMs < sinceMs || !timeline.includes(instance)) continue;
     if (previous?.maintenance?.draining) continue;
     if (isServing(previous) && (isRemoval(event) || standingOf(instance).hasFailed)) failures++;
-    if (instance.leaseId === previous?.leaseId) continue;
-    starts++;
-    const { id } = instance.registration;
-    const [address, before] = [addressOf(instance), addressOf(previous ?? instance)];
-    if (address === before) continue;
-    left.set(id, (left.get(id) ?? new Set<string>()).add(before));
-    if (left.get(id)?.has(address))
-      conflict = `The addresses ${quoted(before)} and ${quoted(address)} registered in turn with the id ${id}. It is likely that two processes use this id, so give each of them its own.`;
+    if (instance.leaseId !== previous?.leaseId) starts++;
   }
-  return (
-    conflict ||
-    `Since ${timeOf(sinceMs)}, its instances registered ${counted(starts, 'time')}, and stopped or became unhealthy ${counted(failures, 'time')}.`
-  );
+  return `Since ${timeOf(sinceMs)}, its instances registered ${counted(starts, 'time')}, and stopped or became unhealthy ${counted(failures, 'time')}.`;
 }

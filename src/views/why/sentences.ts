@@ -59,6 +59,10 @@ export function forcedIn(event: RegistryEvent | undefined): string {
   return reason?.kind === 'forced-drain' ? `, and that drain was forced below the minimum of ${reason.minimum}` : '';
 }
 
+export function drainDetailsOf({ instance, event }: Pick<Loss, 'instance' | 'event'>): string {
+  return `${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
+}
+
 /** Describes why an instance stopped serving, as a clause that begins in lower case. */
 export function clauseOf({ kind, instance, event }: Loss): string {
   const subject = `instance ${labelOf(instance)}`;
@@ -85,7 +89,7 @@ export function clauseOf({ kind, instance, event }: Loss): string {
     case 'heartbeats':
       return `${subject} sent no heartbeat after ${timeOf(instance.lastHeartbeatMs)}`;
     case 'drain':
-      return `${subject} was drained${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
+      return `${subject} was drained${drainDetailsOf({ instance, event })}`;
     case 'stop':
       return event ? removalClauseOf(event) : `${subject} was removed`;
     case 'restart':

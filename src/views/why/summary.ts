@@ -3,8 +3,9 @@ import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { verdictStates } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
+import type { Suspect } from './contrast.ts';
 import type { FailedDependency } from './dependencies.ts';
-import { earliestMsOf, isCrash, isFailureKind, type Loss } from './losses.ts';
+import { earliestMsOf, isCrash, isFailureKind, type Loss, nameOf } from './losses.ts';
 import type { NodeCause } from './node-cause.ts';
 import { isPassing, type Outage } from './outages.ts';
 import {
@@ -14,6 +15,7 @@ import {
   listOf,
   quoted,
   refusalClauseOf,
+  releaseClauseOf,
   removalClauseOf,
   sentence,
   timeOf,
@@ -32,6 +34,8 @@ export interface Story extends RegistryFacts {
   readonly searchedMs: number;
   readonly chain: readonly FailedDependency[];
   readonly region: OutageSurroundings['region'];
+  readonly suspects: readonly Suspect[];
+  readonly together: readonly Loss[];
   readonly node: NodeCause | undefined;
   readonly silence: OutageSurroundings['silence'];
 }
@@ -49,7 +53,8 @@ export function summaryOf(
   const { refusal } = own;
   const root = chain.at(-1);
   const sentences: string[] = [];
-  let cause = own.cause;
+  const likely = story.suspects.filter(({ against }) => !against);
+  let cause = likely[0]?.cause ?? own.cause;
   if (refusal) {
     sentences.push(
       `${periodOf(story)}, and ${refusalClauseOf(refusal, loss.instance)}.`,
@@ -57,18 +62,20 @@ export function summaryOf(
       `If the instance sends from that address, check its ${refusal.error ? 'log for that error' : 'token'}.`,
     );
   } else if (root) {
-    cause = 'dependency';
     sentences.push(`${periodOf(story)}, because ${own.clause}.`, ...sentencesOnDependency(story, root));
-    if (own.cause === 'release') sentences.push(`A release of ${story.service} can also be the cause: ${own.guess}.`);
   } else if (!begin || cause === undefined) {
     if (!loss.event) cause = undefined;
     const state = loss.event ? own.clause : clauseOf(loss);
     const reach = begin ? 'has no cause' : 'that was searched does not reach back to the start of this outage';
     sentences.push(`${periodOf(story)}.`, `The history ${reach}, and shows only that ${state}.`);
-    if (own.guess) sentences.push(likely(own.guess));
   } else {
     sentences.push(`${periodOf(story)}, because ${own.clause}.`);
-    if (own.guess) sentences.push(likely(own.guess));
+  }
+  const [guess, ...further] = likely;
+  if (guess && !root) sentences.push(sentence(`${guess.clause}, which is the likely cause`));
+  for (const each of further) {
+    const subject = each.cause === 'release' ? `A release of ${story.service}` : 'The registry';
+    sentences.push(`${subject} can also be the cause: ${each.clause}.`);
   }
   if (cause === 'deregistration' && !loss.event?.reason) sentences.push('The history has no reason for that.');
   const crash = isCrash(loss.removal) ? loss.removal : undefined;
@@ -116,11 +123,21 @@ export function summaryOf(
     sentences.push(
       `In the region ${quoted(region.name)}, instances of ${listOf(region.others)} failed at the same time.`,
     );
-  return { cause, sentences, named };
+  return { cause, sentences: [...sentences, ...sentencesOnWitnesses(story)], named };
 }
 
-function likely(guess: string): string {
-  return sentence(`${guess}, which is the likely cause`);
+function sentencesOnWitnesses({ together, suspects, chain, region, silence, node }: Story): readonly string[] {
+  const known = new Set([
+    ...chain.map(({ service }) => service),
+    ...((region ?? (node ? undefined : silence))?.others ?? []),
+  ]);
+  const others = together.map(nameOf).filter((name) => !known.has(name));
+  return [
+    ...(others.length > 0 ? [`Instances of ${listOf(others.sort())} failed at about the same time.`] : []),
+    ...suspects.flatMap(({ clause, against }) =>
+      against ? sentence(`${clause}, but that may not be the cause, because ${against}`) : [],
+    ),
+  ];
 }
 
 function sentencesOnDependency(story: Story, root: FailedDependency): readonly string[] {
@@ -129,14 +146,16 @@ function sentencesOnDependency(story: Story, root: FailedDependency): readonly s
   const shownPath = path.length > 2 ? ` (${path.join(' → ')})` : '';
   // The heartbeats stopped at some time in the interval after the last one, which can be before the dependency failed.
   const isUnordered = outage.loss.kind === 'heartbeats' && earliestMsOf(root.outage.loss) > earliestMsOf(outage.loss);
-  const { clause, guess, refusal } = ownCauseOf(root.outage, story);
+  const { clause, gap, refusal } = ownCauseOf(root.outage, story);
+  const { release } = root.outage.loss;
+  const before = gap ? gapClauseOf(gap) : release && `its ${releaseClauseOf(release)}`;
   return [
     isUnordered
       ? `Its dependency ${root.service} went down at about the same time${shownPath}, and the history cannot show which failed first.`
       : `The likely cause is that its dependency ${root.service} had gone down${shownPath}.`,
     `${root.service} went down because ${clause}.`,
     ...(refusal ? [sentence(refusalClauseOf(refusal, root.outage.loss.instance))] : []),
-    ...(guess ? [sentence(`${guess}, which is the likely cause of that`)] : []),
+    ...(before ? [`Shortly before that, ${before}.`] : []),
   ];
 }
 

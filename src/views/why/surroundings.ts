@@ -6,7 +6,7 @@ import { standingOf } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { Budget, Walk } from './event-reader.ts';
 import { noticeMs, type Sources } from './investigation.ts';
-import { cameFirst, isFailureKind, kindOfChange, type Loss, latestMsOf } from './losses.ts';
+import { cameFirst, isFailureKind, isServing, kindOfChange, type Loss, latestMsOf, nameOf } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { findingSharedSilence, type SharedSilence } from './shared-silence.ts';
 
@@ -19,11 +19,11 @@ const maxDependents = 1_000;
 /** The most dependents whose own events are read, if the outage spans too many events to read them all. */
 const maxReadDependents = 30;
 
-/** The events of such a dependent are read for this long after the start of the outage. */
+/** The events of such a dependent are read for this long after the start of the outage, and all events as long before. */
 const spreadMs = 3_600_000;
 
 /** Failures within this time of each other count as simultaneous. */
-const togetherMs = 60_000;
+export const togetherMs = 60_000;
 
 /** A region is named only if this many services failed there together, as in the overview. */
 const leastServicesOfRegion = 3;
@@ -34,6 +34,11 @@ export interface OutageSurroundings {
   readonly affected: readonly Loss[];
   /** It is set if the instances of several services failed together, and mostly in the region of the outage. */
   readonly region: { readonly name: string; readonly others: readonly string[] } | undefined;
+  /** The failures of all services that were read, and the services that need this one, directly or not. */
+  readonly failures: readonly Loss[];
+  readonly dependents: ReadonlySet<string>;
+  /** The first failure of each other service that was too close to this one to be chance. */
+  readonly together: readonly Loss[];
   readonly silence?: SharedSilence | undefined;
 }
 
@@ -41,14 +46,14 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
   const { reader, catalog } = sources;
   const { loss } = outage;
   const event = outage.begin ?? loss.event;
-  if (!event) return { affected: [], region: undefined };
+  if (!event) return { affected: [], region: undefined, failures: [], dependents: new Set(), together: [] };
   const endMs = outage.end?.atMs ?? Number.POSITIVE_INFINITY;
   const share = (part: number) => ({ left: budget.left * part });
   const from = event.revision;
   const before = await readFailures(sources, {
     from,
     direction: -1,
-    limitMs: event.atMs - noticeMs,
+    limitMs: event.atMs - spreadMs,
     budget: share(0.2),
   });
   const onward = { from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
@@ -79,12 +84,25 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
   return {
     affected: [...affected.values()],
     silence,
+    failures,
+    dependents,
+    together: await reader.run(findingTogether(loss, failures)),
     region: await reader.run(findingRegion(loss, failures, affected)),
   };
 }
 
-function nameOf({ instance }: Loss): string {
-  return instance.registration.name;
+/** In a large fleet, something fails in every minute. So the window shrinks until chance fills it once in twenty times. */
+function* findingTogether(loss: Loss, failures: readonly Loss[]): Sliced<readonly Loss[]> {
+  const failedMs = latestMsOf(loss);
+  const earlier = failures.map((each) => failedMs - latestMsOf(each)).filter((ms) => ms > togetherMs && ms <= spreadMs);
+  const windowMs = Math.min(togetherMs, spreadMs / (40 * earlier.length));
+  const own = loss.instance.registration.metadata.environment;
+  const isTogether = (other: Loss) =>
+    nameOf(other) !== nameOf(loss) &&
+    Math.abs(latestMsOf(other) - failedMs) <= windowMs &&
+    isServing(other.event?.previous ?? null) &&
+    (!own || isReached(other.instance.registration.metadata.environment, own, false));
+  return isFailureKind(loss.kind) ? [...(yield* findingFirstOfEach(failures, isTogether)).values()] : [];
 }
 
 /** @param isEnough ends the walk at the first failure that it accepts */
@@ -122,7 +140,7 @@ function failureOf(event: RegistryEvent): Loss[] {
 }
 
 /** A dependent that is gone has left the catalog, so its dependencies are taken from the event of its failure. */
-function* findingDependents(
+export function* findingDependents(
   catalog: ReadonlyCatalog,
   service: string,
   failures: readonly Loss[],

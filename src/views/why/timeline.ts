@@ -1,10 +1,13 @@
+import semver from 'semver';
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { holdersOf } from '../../model/maintenance.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import { isLoss, isRemoval } from '../../roster/sightings.ts';
+import { Replay } from '../../roster/replay.ts';
+import type { Roster } from '../../roster/roster.ts';
+import { isRemoval } from '../../roster/sightings.ts';
 import {
+  changesVersion,
   isFailureKind,
   isOnlyStarting,
   isServing,
@@ -13,33 +16,34 @@ import {
   kindOfState,
   type Loss,
   type LossKind,
-  mayRestart,
+  type Moment,
   type Release,
-  stopsInDrain,
 } from './losses.ts';
+import { type Census, type Covers, counting, type ServicePast, stepsOf } from './past-rosters.ts';
 
 /** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
 export const shortlyMs = 600_000;
 
-/** The known past of one service. */
-export interface ServicePast {
-  /** Consecutive events of the service, oldest first. */
-  readonly events: readonly RegistryEvent[];
-  /** The instances that were listed before the first of the events. */
-  readonly initial: readonly Instance[];
-  /** The number of further instances that were listed then. They have no event here, and count as serving. */
-  readonly unseen: number;
+/** A roster with more vacancies is read once for each second of a mass change, and not after each event. */
+const manyVacancies = 100;
+
+/** A time in which an instance served with one version. An open span lasts to the end of the known past. */
+export interface Span {
+  instance: Instance;
+  readonly fromMs: number;
+  untilMs: number;
+  isOpen: boolean;
 }
 
-/** A period in which no instance served. */
+/** A period in which no instance served, or in which one vacancy raised an alarm. */
 export interface Downtime {
-  /** The loss of the last instance that served, or a later loss that says more about the cause. */
+  /** The first loss, or a later loss that says more about the cause. */
   loss: Loss;
   /** The loss with which the downtime began. */
   readonly first: Loss;
   /** It is absent if the downtime began before the events that were read. */
   readonly begin: RegistryEvent | undefined;
-  end?: RegistryEvent;
+  end?: Moment;
   /** The latest failure of an instance that started during the downtime, or that failed again. */
   laterFailure?: Loss | undefined;
 }
@@ -48,33 +52,38 @@ export interface Downtime {
 export class Timeline {
   readonly losses: Loss[] = [];
   readonly downtimes: Downtime[] = [];
+  readonly alarms: Downtime[] = [];
+  readonly spans: Span[] = [];
+  /** What the rosters said at the time of the question. */
+  census: Census = { serving: 0, usual: 0, vacancies: [], alarming: [] };
   readonly releases: Release[] = [];
   /** The latest known instance, whose registration names the dependencies even if the service is gone. */
   latest: Instance | undefined;
-  /** Returns whether the question is about an instance. */
-  readonly includes: (instance: Instance) => boolean;
-  events: readonly RegistryEvent[] = [];
+  readonly covers: Covers;
   /** The number of instances that serve after the events that were replayed. */
   serving = 0;
   readonly #open = new Map<string, Loss>();
   readonly #last = new Map<string, Loss>();
-  /** The removed instances that had stopped normally or had never served. They are missed only until a new instance serves. */
-  readonly #withdrawn: Loss[] = [];
-  /** The ids of new instances that have not served yet. */
-  readonly #starting = new Set<string>();
-  /** When each draining instance first stopped during its drain. */
-  readonly #stoppedMs = new Map<string, number>();
+  readonly #openAlarms = new Map<string, Downtime>();
+  readonly #openSpans = new Map<string, Span>();
+  readonly #replay = new Replay();
+  readonly #past: ServicePast;
   readonly #instancesOfVersion = new Map<string, number>();
   /** A release stays suspect while its instances keep failing. */
   readonly #suspects = new Map<string, { readonly release: Release; untilMs: number }>();
   #version: string | undefined;
 
-  constructor(isIncluded: (instance: Instance) => boolean) {
-    this.includes = isIncluded;
+  constructor(past: ServicePast, covers: Covers) {
+    this.#past = past;
+    this.covers = covers;
   }
 
-  *replaying({ events, initial, unseen }: ServicePast): Sliced<this> {
-    this.events = events;
+  /** Returns whether the question is about an instance. */
+  readonly includes = ({ registration }: Instance): boolean => this.covers(registration.metadata.environment);
+
+  *replaying(askedMs: number): Sliced<this> {
+    const { service, events, initial, unseen, untilMs } = this.#past;
+    yield* this.#replay.beginning(service, initial, events[0]?.atMs ?? untilMs);
     this.serving = unseen;
     for (const instance of initial) {
       if (slice.isOver()) yield;
@@ -84,14 +93,65 @@ export class Timeline {
       this.#count(instance, 1);
       const kind = kindOfState(instance);
       if (kind) this.#begin(kind, instance, undefined);
+      else this.#noteSpan(instance, true, instance.registeredAtMs);
     }
     const loss = this.losses.at(-1);
     if (loss && this.serving === 0) this.downtimes.push({ loss, first: loss, begin: undefined });
-    for (const event of events) {
+    this.census = yield* this.#readingRosters({ atMs: 0, revision: 0 });
+    let taken = 0;
+    for (const step of stepsOf(this.#replay, this.#past)) {
       if (slice.isOver()) yield;
-      this.#apply(event);
+      if ('instance' in step) {
+        this.#apply(step);
+        const isInBurst = Math.floor((events[++taken]?.atMs ?? 0) / 1_000) === Math.floor(step.atMs / 1_000);
+        if (isInBurst && this.#open.size > manyVacancies) continue;
+      }
+      const census = yield* this.#readingRosters(step);
+      if (step.atMs <= askedMs) this.census = census;
     }
     return this;
+  }
+
+  get #rosters(): readonly Roster[] {
+    return this.#replay.rosters.of(this.#past.service);
+  }
+
+  *#readingRosters(now: Moment): Sliced<Census> {
+    const census = yield* counting(this.#rosters, this.covers, this.serving, this.#past.unseen);
+    const alarming = new Set(census.alarming.map(({ of }) => of.id));
+    for (const [id, alarm] of this.#openAlarms) if (!alarming.has(id) && this.#openAlarms.delete(id)) alarm.end = now;
+    for (const [id, loss] of this.#open) {
+      if (slice.isOver()) yield;
+      if (alarming.has(id)) this.#noteAlarm(id, loss);
+      else if (hasLeft(loss) && !this.#rosters.some(({ vacancies, notes }) => vacancies.get(id) ?? notes.get(id)))
+        this.#end(loss, now);
+    }
+    return census;
+  }
+
+  #noteAlarm(id: string, loss: Loss): void {
+    const alarm = this.#openAlarms.get(id) ?? { loss, first: loss, begin: loss.event };
+    if (!this.#openAlarms.has(id)) this.alarms.push(alarm);
+    this.#openAlarms.set(id, alarm);
+    if (loss !== alarm.loss) prolong(alarm, loss);
+  }
+
+  #noteSpan(instance: Instance, serves: boolean, atMs: number): void {
+    const { id, version } = instance.registration;
+    const open = this.#openSpans.get(id);
+    const continues = serves && open?.instance.registration.version === version;
+    if (open) Object.assign(open, continues ? { instance } : { untilMs: atMs, isOpen: false });
+    if (!serves) this.#openSpans.delete(id);
+    if (!serves || continues) return;
+    const span = { instance, fromMs: atMs, untilMs: this.#past.untilMs, isOpen: true };
+    this.spans.push(span);
+    this.#openSpans.set(id, span);
+  }
+
+  /** Returns the alarm of an instance's vacancy. The replay can lack it, because it knows only a part of the past. */
+  alarmOf(id: string): Downtime | undefined {
+    const loss = this.#last.get(id);
+    return this.#openAlarms.get(id) ?? (loss && { loss, first: loss, begin: loss.event });
   }
 
   lastLossOf(id: string): Loss | undefined {
@@ -99,7 +159,7 @@ export class Timeline {
   }
 
   isStarting(id: string): boolean {
-    return this.#starting.has(id);
+    return this.#rosters.some((each) => (each.vacancies.get(id) ?? each.starters.get(id))?.of.fate === 'starting');
   }
 
   #apply(event: RegistryEvent): void {
@@ -112,17 +172,13 @@ export class Timeline {
     if (after && after.registration.version !== before?.registration.version) this.#noteVersion(event);
     if (before) this.#count(before, -1);
     if (after) this.#count(after, 1);
-    if (!before) this.#starting.add(instance.registration.id);
-    const { id } = instance.registration;
-    if (!instance.maintenance?.draining) this.#stoppedMs.delete(id);
-    else if (stopsInDrain(event) && !this.#stoppedMs.has(id)) this.#stoppedMs.set(id, event.atMs);
     // An instance that moves to another environment has left this one.
     const kind = isIncluded ? kindOfChange(event) : 'stop';
-    const loss = kind ? this.#lose(kind, event, isServing(before)) : this.#serve(event);
-    // As in the verdict, a repair ends a partial outage when it is ready, although its restart still keeps it drained.
-    if (loss?.kind === 'drain' && isTakenAsUp(instance) && this.#starting.has(id) && this.serving > 0)
-      this.#endWithdrawn(event);
-    if (!after) this.#remove(event);
+    const loss = kind ? this.#lose(kind, event, isServing(before)) : undefined;
+    const open = this.#open.get(instance.registration.id);
+    if (open && !kind) this.#end(open, event);
+    if (open && !after && open.event !== event) open.removal = event;
+    this.#noteSpan(instance, !kind, event.atMs);
     this.#noteDowntime(event, loss);
   }
 
@@ -141,31 +197,22 @@ export class Timeline {
     if (previousVersion === undefined || previousVersion === version || !statedVersion(version)) return;
     const release = { event, previousVersion };
     this.releases.push(release);
-    const isRollback = instances === 0 && version.localeCompare(previousVersion, 'en', { numeric: true }) < 0;
+    const isRollback =
+      instances === 0 && semver.valid(previousVersion) && semver.parse(version)?.compare(previousVersion) === -1;
     if (isRollback) this.#suspects.delete(version);
     else this.#suspects.set(version, { release, untilMs: event.atMs + shortlyMs });
   }
 
-  #serve(event: RegistryEvent): undefined {
-    const { id } = event.instance.registration;
-    const isNew = this.#starting.delete(id);
-    const own = this.#open.get(id);
-    if (own) this.#end(own, event);
-    if (isNew) this.#endWithdrawn(event);
-  }
-
-  #endWithdrawn(event: RegistryEvent): void {
-    for (const loss of this.#withdrawn.splice(0)) if (!loss.end) this.#end(loss, event);
-  }
-
   /** Returns the loss that the event begins, or `undefined` if the event only continues an earlier loss. */
   #lose(kind: LossKind, event: RegistryEvent, hasServed: boolean): Loss | undefined {
-    const { instance, previous } = event;
+    const { instance } = event;
     const open = this.#open.get(instance.registration.id);
-    // A new instance that waits for its first check has not failed.
-    if (!open) return hasServed || kind !== 'unchecked' ? this.#begin(kind, instance, event) : undefined;
+    if (!open) {
+      const loss = this.#begin(kind, instance, event);
+      // A new instance that waits for its first check has not failed.
+      return hasServed || kind !== 'unchecked' ? loss : undefined;
+    }
     if (isUnknownKind(kind)) return undefined;
-    const isNewProcess = previous === null || previous.registration.version !== instance.registration.version;
     // After a boot, the drain only waits for the checks, so their failure is the cause.
     const failsAfterBoot = isFailureKind(kind) && instance.maintenance?.nodeRun?.hasBooted;
     const isUndrained = open.kind === 'drain' && (!instance.maintenance?.draining || failsAfterBoot);
@@ -175,9 +222,10 @@ export class Timeline {
     const isSequel =
       (open.kind === 'restart' && kind === 'heartbeats') || (open.kind === 'unconfirmed' && kind === 'stop');
     const saysMore = isUnknownKind(open.kind) && !isSequel;
-    // The drain of the last instance stays the cause of the downtime. Beside other instances, only the failure matters.
-    const failsInDrain = open.kind === 'drain' && isFailureKind(kind) && this.serving > 0;
-    if (!isNewProcess && !isUndrained && !isDrainLeft && !saysMore && !failsInDrain && !hasLeft(open)) return undefined;
+    // The drain of the last instance stays the cause of the downtime, unless the next process fails.
+    const failsInDrain = open.kind === 'drain' && isFailureKind(kind) && (this.serving > 0 || isNewProcess(open.event));
+    if (!isNewProcess(event) && !isUndrained && !isDrainLeft && !saysMore && !failsInDrain && !hasLeft(open))
+      return undefined;
     this.#end(open, event);
     return this.#begin(kind, instance, event);
   }
@@ -186,33 +234,19 @@ export class Timeline {
     const suspect = this.#suspects.get(instance.registration.version);
     const isSuspect = event && suspect && isFailureKind(kind) && event.atMs <= suspect.untilMs;
     if (isSuspect) suspect.untilMs = event.atMs + shortlyMs;
-    const isNew = (kind === 'check' || kind === 'reported') && this.#starting.has(instance.registration.id);
-    const stoppedMs = this.#stoppedMs.get(instance.registration.id);
-    const restarts = isFailureKind(kind) && this.serving > 0 && stoppedMs !== undefined && mayRestart(instance);
-    // After a boot, the checks fail until the services have started.
-    const reboots = isFailureKind(kind) && holdersOf(event?.previous?.maintenance).includes('node-restart');
-    const isStart = (isNew || restarts || reboots) && !(event && isRemoval(event));
-    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart, isNew, stoppedMs };
+    const { id } = instance.registration;
+    const isAwaited = this.isStarting(id) || this.#rosters.some((each) => each.vacancies.get(id)?.kind === 'awaited');
+    const isStart = isAwaited && kind !== 'drain' && !(event && isRemoval(event));
+    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined, isStart };
     this.losses.push(loss);
     this.#last.set(instance.registration.id, loss);
     this.#open.set(instance.registration.id, loss);
     return loss;
   }
 
-  #end(loss: Loss, event: RegistryEvent): void {
+  #end(loss: Loss, event: Moment): void {
     loss.end = event;
     this.#open.delete(loss.instance.registration.id);
-  }
-
-  #remove(event: RegistryEvent): void {
-    const { instance } = event;
-    const loss = this.#open.get(instance.registration.id);
-    const isNew = this.#starting.delete(instance.registration.id);
-    if (!loss) return;
-    if (loss.event !== event) loss.removal = event;
-    const isPlanned = !isLoss(event) || loss.kind === 'drain';
-    if (this.serving > 0 && isPlanned) this.#end(loss, event);
-    else if (isPlanned || isNew) this.#withdrawn.push(loss);
   }
 
   #noteDowntime(event: RegistryEvent, loss: Loss | undefined): void {
@@ -220,8 +254,7 @@ export class Timeline {
     if (!last || last.end) {
       if (loss && this.serving === 0) this.downtimes.push({ loss, first: loss, begin: event });
     } else if (this.serving > 0) this.#endDowntime(last, event);
-    else if (loss && explainsBetter(loss, last)) last.loss = loss;
-    else if (loss && isFailureKind(loss.kind)) last.laterFailure = loss;
+    else if (loss) prolong(last, loss);
   }
 
   /** When a new instance becomes ready, it turns out that the instances of its version were only starting. */
@@ -238,6 +271,15 @@ export class Timeline {
 /** Returns whether the instance of a loss has been removed. */
 export function hasLeft({ removal, event }: Loss): boolean {
   return removal !== undefined || (event !== undefined && isRemoval(event));
+}
+
+function isNewProcess(event: RegistryEvent | undefined): boolean {
+  return event !== undefined && (event.previous === null || changesVersion(event));
+}
+
+function prolong(downtime: Downtime, loss: Loss): void {
+  if (explainsBetter(loss, downtime)) downtime.loss = loss;
+  else if (isFailureKind(loss.kind)) downtime.laterFailure = loss;
 }
 
 /** Returns whether a loss during a downtime is its real cause, such as a replacement that fails after a planned stop. */

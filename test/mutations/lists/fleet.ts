@@ -33,7 +33,7 @@ export const fleetMutations: readonly Mutation[] = [
     problem: null,
     title: 'A fleet is partly down, and the explanation ignores the failures that the verdict counts',
     file: 'src/views/why/outages.ts',
-    search: '  if (open) return open;\n',
+    search: '  if (open.length > 0) return yield* describingPartial(alarms, open, true);\n',
     replacement: '',
     caughtBy: [stories],
   },

@@ -138,6 +138,8 @@ class Explanation(_ExplanationBase, total=False):
 
     #: The cause is absent if there was no outage, or if the history has no cause.
     cause: str
+    #: The guesses that no fact speaks against. The first one is the cause. The key is absent without any.
+    likely_causes: List[str]
     #: This time is absent if there was no outage, or if the outage began before the history.
     began_at: str
     #: This time is absent while the outage lasts.

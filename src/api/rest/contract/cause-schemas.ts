@@ -40,6 +40,10 @@ export const causeSchemas = {
       .enum(causes)
       .optional()
       .describe('Absent without an outage, or if the history has no cause. A later release can add causes.'),
+    likely_causes: z
+      .array(z.enum(causes))
+      .optional()
+      .describe('The guesses that no fact speaks against. The first one is the cause. Absent without any.'),
     facts: z.array(fact).describe('The recorded facts, oldest first.'),
     affected: z.array(serviceName).describe('Services that depend on this service and failed during its outage.'),
     leaders,
