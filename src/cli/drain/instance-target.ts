@@ -1,4 +1,5 @@
 import { sleep } from '../../client/calls/facilities.ts';
+import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
@@ -98,6 +99,7 @@ export class InstanceTarget implements RestartTarget {
   /** The id whose drain the registry has confirmed. The registry keeps that drain while the id is not registered. */
   #drainedId: string | undefined;
   /** False while the registry does not know this run, because the instance was not registered when the run began. */
+  #drainRevision = Number.POSITIVE_INFINITY;
   #hasBegun = false;
 
   constructor(key: InstanceKey, restart: TargetContext) {
@@ -185,6 +187,7 @@ export class InstanceTarget implements RestartTarget {
     );
     this.#drainedId = this.#key.id;
     this.#hasBegun = true;
+    this.#drainRevision = revision;
     return revision;
   }
 
@@ -284,6 +287,13 @@ export class InstanceTarget implements RestartTarget {
     }
     this.#recovery.reset();
     return `${this.label} is not registered${this.#newIdText(instances)}`;
+  }
+
+  async latestCrash(): Promise<string | undefined> {
+    const removals = await removalsOf(this.#restart.client, this.#key.name, this.#restart.stopped);
+    const { reason } =
+      removals.find(({ record, revision }) => record.id === this.#key.id && revision > this.#drainRevision) ?? {};
+    return reason && isCrashReason(readReason(reason)) ? reason : undefined;
   }
 
   /** An instance that was not registered has no drain to inherit. It must not give others their turn before its proof. */

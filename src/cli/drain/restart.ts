@@ -1,6 +1,7 @@
 /** The steps of `drain -- COMMAND`: take a turn, let clients notice, run the command, and wait for the target's return. */
 
 import { errorText } from '../../base/text/error-text.ts';
+import { printable } from '../../base/text/printable.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { sleep } from '../../client/calls/facilities.ts';
@@ -189,5 +190,8 @@ async function returnToUse(steps: Restart): Promise<Finished> {
   } finally {
     deadline.release();
   }
-  throw new CommandError(`not up again after ${limit}: ${cause.text}`, exitCodes.notUpAgain);
+  // The timeout is the error to report, also if the history cannot be read.
+  const crash = await target.latestCrash?.().catch(() => undefined);
+  const detail = crash ? `. It has crashed during this restart (${printable(crash)})` : '';
+  throw new CommandError(`not up again after ${limit}: ${cause.text}${detail}`, exitCodes.notUpAgain);
 }

@@ -54,6 +54,8 @@ export interface RestartTarget {
   readonly leastReturnMs: number;
   /** Tries once to drain the target. A target that is not registered needs no drain before its repair. */
   drain(): Promise<'draining' | 'unregistered'>;
+  /** Returns the reason of the target's latest crash since its drain, if it had one. */
+  latestCrash?(): Promise<string | undefined>;
   /** Whether the target is still out of use. */
   isOutOfUse(): Promise<boolean>;
   /**

@@ -66,7 +66,7 @@ export function* collectingFacts({
   if (loop) addLoss('effect', loop.latest);
   if (outage.laterFailure) addLoss('effect', outage.laterFailure);
   if (loss.removal) add('effect', loss.removal, removalClauseOf(loss.removal));
-  if (end && 'instance' in end) add('effect', end, endClauseOf(end));
+  if (end?.instance) add('effect', end, endClauseOf(end));
 
   const lastRevision = Math.max(outage.begin?.revision ?? 0, loss.event?.revision ?? 0);
   const beganMs = outage.begin?.atMs ?? Number.NaN;
@@ -83,7 +83,7 @@ export function* collectingFacts({
     ];
   if (planned) addLoss('change', { ...planned, event: yield* findingBeginning(planned, events) });
   const undone = planned?.kind === 'drain' && !planned.removal ? planned.end : undefined;
-  if (undone && 'instance' in undone && !isRemoval(undone) && !undone.instance.maintenance?.draining)
+  if (undone?.instance && !isRemoval(undone) && !undone.instance.maintenance?.draining)
     add('change', undone, endClauseOf(undone));
   for (
     let at = (yield* findingLast(events, isBefore)) + 1, updates = 0;

@@ -48,7 +48,9 @@ export interface Loss {
 }
 
 /** An event of the service, or a time at which its roster changed without one. */
-export type Moment = RegistryEvent | Pick<RegistryEvent, 'atMs' | 'revision'>;
+export type Moment =
+  | RegistryEvent
+  | { readonly atMs: number; readonly revision: number; readonly instance?: undefined };
 
 export const nameOf = ({ instance }: Loss): string => instance.registration.name;
 
@@ -134,5 +136,5 @@ export function changesVersion({ instance, previous }: RegistryEvent): boolean {
 /** Returns whether a running instance has failed. A check also fails while a process starts, or makes way for another version. */
 export function isUnplanned({ kind, instance, event, isStart, end }: Loss): boolean {
   if (!event || !isFailureKind(kind) || isStart || instance.maintenance?.draining) return false;
-  return !(kind === 'check' && end && 'instance' in end && changesVersion(end));
+  return !(kind === 'check' && end?.instance && changesVersion(end));
 }

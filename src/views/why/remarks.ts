@@ -10,7 +10,7 @@ import { productionFirst } from '../verdict/needs.ts';
 import { grouping } from '../verdict/shortage.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { isCrash, isServing, isUnplanned, type Loss } from './losses.ts';
-import { clauseOf, counted, listOf, quoted, timeOf } from './sentences.ts';
+import { clauseOf, counted, listOf, quoted, releaseClauseOf, timeOf } from './sentences.ts';
 
 const maxOfSort = 3;
 
@@ -39,7 +39,10 @@ export function* remarking(
   const shown = failures.slice(-maxOfSort).filter((loss) => !said.includes(clauseOf(loss)));
   const sentences = [
     yield* describingCount(investigation, verdict),
-    ...shown.map((loss) => `At ${timeOf(loss.event?.atMs ?? 0)}, ${clauseOf(loss)}.`),
+    ...shown.map(
+      (loss) =>
+        `At ${timeOf(loss.event?.atMs ?? 0)}, ${clauseOf(loss)}${loss.release ? `, after ${releaseClauseOf(loss.release)}` : ''}.`,
+    ),
     failures.length > maxOfSort && `The same hour had ${counted(failures.length - maxOfSort, 'earlier failure')}.`,
     ...(yield* describingSharedIds(investigation, isRecent)),
     ...(verdict ? [...sentencesOnLocks(claims, service), expectAdvice(service, verdict)] : []),

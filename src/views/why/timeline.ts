@@ -101,7 +101,7 @@ export class Timeline {
     let taken = 0;
     for (const step of stepsOf(this.#replay, this.#past)) {
       if (slice.isOver()) yield;
-      if ('instance' in step) {
+      if (step.instance) {
         this.#apply(step);
         const isInBurst = Math.floor((events[++taken]?.atMs ?? 0) / 1_000) === Math.floor(step.atMs / 1_000);
         if (isInBurst && this.#open.size > manyVacancies) continue;

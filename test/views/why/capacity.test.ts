@@ -47,7 +47,7 @@ describe('instances that do not serve', () => {
     }
     stage.wait(10);
     const { cause, summary } = await stage.why('shop');
-    expect(summary).toMatch(/partly down.*HTTP 503.*Version 2.0.0.*It lacks 3 of its 4 instances/);
+    expect(summary).toMatch(/partly down.*HTTP 503.*Version 2.0.0.*1 of usually 4 instances/);
     expect(cause).toBe('release');
     const at = stage.now;
     stage.wait(60);

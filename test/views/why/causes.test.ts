@@ -128,7 +128,7 @@ describe('releases', () => {
   test('blames a version that failed before the old version was stopped', async () => {
     stage.start('api/new', { version: '2.0.0' });
     stage.crash('api/new');
-    await expectWhy('api', 'release', 'partly down');
+    await expectWhy('api', undefined, 'instance new crashed with exit code 7, after version 2.0.0 was registered');
     stage.stop('api/old');
     await expectWhy('api', 'release', 'has been down');
   });

@@ -112,7 +112,7 @@ describe('a node in the reports', () => {
     hosts.killWeb4();
     const { summary } = await hosts.why('shop');
     expect(summary).toContain('the agent of web-4 stopped');
-    expect(summary).toContain('It lacks 3 of its 4 instances.');
+    expect(summary).toContain('1 of usually 4 instances serves');
     expect(summary).toContain('shop-2 on web-2 failed with "pool exhausted"');
     expect(summary).toContain('shop-3 on web-3 was drained');
   });

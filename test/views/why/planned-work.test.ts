@@ -242,7 +242,7 @@ describe('a drained node', () => {
     stage.wait(601);
     expect(status()).toContain('partly down; s1 on n1 failed with its node');
     expect(status()).toContain('nodes remove');
-    expect(await summaryOf('shop')).toMatch(/It lacks 2 of its 3 instances/);
+    expect(await summaryOf('shop')).toMatch(/1 of usually 3 instances/);
     expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');
   });
 });

@@ -94,6 +94,7 @@ test('names who deleted a source', async () => {
 
 test('the overview dates a problem to the report of the source, and announces no removal', () => {
   put({}, 'prod-2');
+  stage.pass(601_000);
   put({ status: 'unhealthy' });
   const since = stage.now;
   stage.pass(120_000);

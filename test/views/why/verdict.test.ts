@@ -16,7 +16,7 @@ test('states the recorded failure first, and calls the release likely', async ()
   stage.start('api', { version: '1.1.0' });
   stage.stop('api', 'signal SIGKILL');
   expect(await summaryOf('api')).toMatch(
-    /^api has been down since \S+, because instance a crashed with signal SIGKILL\. Version 1\.1\.0 .* likely cause\.$/,
+    /^api has been down since \S+, because instance a crashed with signal SIGKILL\. Version 1\.1\.0 .* likely cause\. Now 0 of/,
   );
 });
 
@@ -26,7 +26,7 @@ test('says that two addresses use one id', async () => {
     stage.apply({ type: 'register', registration: record, validateDependencies: false });
     stage.wait(5);
   }
-  expect(await summaryOf('basket')).toMatch(/^basket is flapping\. .*10\.0\.0\.2.*10\.0\.0\.1.* with the id one\./);
+  expect(await summaryOf('basket')).toMatch(/^basket is flapping\. .*10\.0\.0\.1.*10\.0\.0\.2.* with the id one\./);
 });
 
 test('lists a drain together with its end', async () => {
