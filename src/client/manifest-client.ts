@@ -62,7 +62,7 @@ export type MemberAddresses = string | URL | readonly (string | URL)[];
 
 export interface ClientSettings extends Omit<CallSettings, 'environment'> {
   /**
-   * The environment in which lookups, views and waits stay, and in which `serve` registers. It applies neither to other
+   * The environment in which lookups, views and waits stay, and which `serve` and `expect` use. It applies neither to other
    * registrations nor to locks. The default is the variable `MANIFEST_ENVIRONMENT`, and `''` means all environments.
    * Tests can pass an object with a clock instead.
    */
@@ -215,7 +215,10 @@ export class ManifestClient {
    */
   async expect(expectation: Expectation, options?: RequestOptions): Promise<ExpectationResult> {
     checkObject('expectation', expectation);
-    return this.calls.expect({ ...expectation, environment: expectation.environment ?? this.#environment }, options);
+    return this.calls.expect(
+      { ...expectation, environment: expectation.environment ?? this.#finder.environment },
+      options,
+    );
   }
 
   #keptAs(target: Partial<HeartbeatTarget>): KeptRegistration | undefined {

@@ -157,7 +157,8 @@ export class Parts implements StateMachine {
     this.#noticeLocks();
     // The first entry sets the revision at which the cluster was founded.
     if (entry.index === 1) this.#resetHistory();
-    if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster') this.watches.clusterChanged();
+    if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster' || result.type === 'expected')
+      this.watches.clusterChanged();
     if (decoded.command.type === 'transact-keys') this.keys.applied(decoded.command);
     return requestId === null ? null : { requestId, command: decoded.command, result };
   }
