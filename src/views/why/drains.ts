@@ -55,7 +55,7 @@ export function* describingDrains(catalog: ReadonlyCatalog, drained: readonly Lo
     const lastMs = losses.reduce((last, { event }) => Math.max(last, event?.atMs ?? 0), 0);
     const [verb, at] = losses.length > 1 ? ['were', 'most recently at'] : ['was', 'at'];
     const subject = subjectOf(losses.map(({ instance }) => labelOf(instance)));
-    return `${subject} ${verb} drained${details}${lastMs ? ` (${at} ${timeOf(lastMs)})` : ''}.`;
+    return `${subject} ${verb} drained${details}${lastMs ? `, ${at} ${timeOf(lastMs)}` : ''}.`;
   });
 }
 

@@ -133,8 +133,15 @@ export function changesVersion({ instance, previous }: RegistryEvent): boolean {
   return previous !== null && previous.registration.version !== instance.registration.version;
 }
 
-/** Returns whether a running instance has failed. A check also fails while a process starts, or makes way for another version. */
-export function isUnplanned({ kind, instance, event, isStart, end }: Loss): boolean {
-  if (!event || !isFailureKind(kind) || isStart || instance.maintenance?.draining) return false;
-  return !(kind === 'check' && end?.instance && changesVersion(end));
+/** A check keeps its result through a change of the version. This close to the change, a result can be about either process. */
+const switchingMs = 30_000;
+
+/** Returns whether a check failed only because the old process had stopped to make way for another version. */
+export function isSwitch({ kind, event, end }: Loss): boolean {
+  return kind === 'check' && !!event && !!end?.instance && changesVersion(end) && end.atMs - event.atMs <= switchingMs;
+}
+
+/** Returns whether an instance has failed while it was meant to serve. */
+export function isUnplanned(loss: Loss): boolean {
+  return isFailureKind(loss.kind) && !loss.isStart && !loss.instance.maintenance?.draining && !isSwitch(loss);
 }

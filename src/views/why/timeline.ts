@@ -11,6 +11,7 @@ import {
   isFailureKind,
   isOnlyStarting,
   isServing,
+  isSwitch,
   isUnknownKind,
   kindOfChange,
   kindOfState,
@@ -284,7 +285,7 @@ function prolong(downtime: Downtime, loss: Loss): void {
 
 /** Returns whether a loss during a downtime is its real cause, such as a replacement that fails after a planned stop. */
 function explainsBetter(later: Loss, { loss, begin }: Downtime): boolean {
-  if (loss.kind === 'unchecked') return true;
+  if (loss.kind === 'unchecked' || (later.release && isSwitch(loss))) return true;
   if (loss.kind === 'restart' || loss.kind === 'unconfirmed') return loss.end === later.event;
   const isSoon = begin !== undefined && (later.event?.atMs ?? 0) - begin.atMs <= shortlyMs;
   return !isFailureKind(loss.kind) && isFailureKind(later.kind) && isSoon;

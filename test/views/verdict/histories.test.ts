@@ -49,6 +49,7 @@ test.each(seeds)(
     const world = new World();
     const places = services.flatMap((service) => environments.map((environment) => ({ service, environment })));
     for (const place of places) await world.launch(place, '1.0.0');
+    const grownAtMs = new Map<string, number>();
     const taken: string[] = [];
     while (taken.length < stepsOfSeed) {
       const name = pick(names);
@@ -74,11 +75,16 @@ test.each(seeds)(
           await expectTrueCause(world, each, name, story);
         }
       };
+      const [before, startMs] = [world.servingAt(place).length, world.wallMs];
       await step.take(world, place, `${place.service}/${target}`, check);
       await check();
       const verdict = verdictAt(world, place.service, place.environment);
       expect(verdict.serving, story).toBe(world.servingAt(place).length);
-      if (step.fails) expect(verdict.needs_attention, story).toBe(true);
+      if (verdict.serving > before) grownAtMs.set(JSON.stringify(place), world.wallMs);
+      if (!step.fails || verdict.needs_attention) continue;
+      // Only within ten minutes of a scale-out is it enough to mention a failure.
+      expect(startMs - (grownAtMs.get(JSON.stringify(place)) ?? 0), story).toBeLessThan(600_000);
+      expect((await whyOf(world, place.service, place.environment)).summary, story).toContain(`instance ${target}`);
     }
   },
   120_000,

@@ -130,7 +130,7 @@ describe('releases', () => {
     stage.crash('api/new');
     await expectWhy('api', undefined, 'instance new crashed with exit code 7, after version 2.0.0 was registered');
     stage.stop('api/old');
-    await expectWhy('api', 'release', 'has been down');
+    await expectWhy('api', 'release', 'No local instance has served');
   });
 
   test('does not blame a release for a drain, or if the old version fails too', async () => {

@@ -161,7 +161,7 @@ describe('a node in the reports', () => {
     );
     expect(why).toMatchObject({ cause: 'node', verdict: { state: 'degraded', failure: { node: 'web-4' } } });
     expect((await hosts.why('db')).summary).toBe(
-      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
+      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too. Instances of mail and shop failed at about the same time. Now 0 of usually 1 instance serves: db-4 on web-4 is unhealthy.`,
     );
     const status = renderOverview(hosts.overview, false);
     expect(status).toContain(
@@ -254,10 +254,13 @@ describe('a version that changes in place', () => {
     hosts.upgradeShop1(status);
     hosts.wait(3);
     hosts.set('shop/shop-1', 'own', 'critical', 'HTTP 404');
-    hosts.wait(90);
+    // A drained instance has ten minutes to become ready.
+    hosts.wait(isDrained ? 601 : 90);
     const { summary, cause } = await hosts.why('shop');
-    expect.soft(renderOverview(hosts.overview, false)).toContain('version 3.0.0');
-    expect.soft(summary).toContain('shop-1 on web-1 changed to version 3.0.0, and has not become ready');
+    // For the roster, a version that registers with a passing check has served, and is no longer starting.
+    const named = status === 'critical' ? 'version 3.0.0' : 'shop-1 on web-1 failed a check';
+    expect.soft(renderOverview(hosts.overview, false)).toContain(named);
+    expect.soft(summary).toContain('shop-1 on web-1 changed to version 3.0.0, and is not ready');
     expect.soft(cause).toBe('release');
   });
 

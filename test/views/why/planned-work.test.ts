@@ -160,7 +160,7 @@ describe('a drained node', () => {
     stage.apply({ type: 'set-node-maintenance', node: 'n1', draining, restart, note: 'kernel', services });
   };
 
-  test('is explained with all its instances, and without a copy that was removed before', async () => {
+  test('is explained with all its instances, and does not count a copy that was removed before', async () => {
     host();
     for (const status of ['up', 'unhealthy'] as const)
       stage.put('k8s', { service: 'front', environment: 'production' }, 'copy', { status });
@@ -171,7 +171,9 @@ describe('a drained node', () => {
       .soft(await summaryOf('shop'))
       .toContain('Instances s1 on n1 and s2 on n1 were drained, because the node n1 was drained');
     expect.soft(await summaryOf('front')).toContain('The drain took out the instances f1 on n1 and f2 on n1.');
-    expect(JSON.stringify(await stage.why('front'))).not.toMatch(/copy|did not serve either/);
+    const { facts, summary } = await stage.why('front');
+    expect(JSON.stringify(facts)).not.toContain('copy');
+    expect(summary).not.toMatch(/first sign|Also|did not serve/);
   });
 
   test('has a line in the status until the drain is undone', () => {
@@ -240,7 +242,7 @@ describe('a drained node', () => {
     expect(await summaryOf('shop')).toMatch(/^shop is up.*the agent of n1 stopped sending heartbeats/);
     expect(await stage.why('front')).toMatchObject({ cause: 'drain', verdict: { state: 'down', failed: 0 } });
     stage.wait(601);
-    expect(status()).toContain('partly down; s1 on n1 failed with its node');
+    expect(status()).toContain('partly down; s2 on n1 failed with its node');
     expect(status()).toContain('nodes remove');
     expect(await summaryOf('shop')).toMatch(/1 of usually 3 instances/);
     expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');

@@ -56,7 +56,13 @@ test('ends an outage when its vacancy lapses', async () => {
 test('explains an instance that a reboot has lost, also after its return', async () => {
   const boot = (id: string) => {
     const node = { name: 'c', address: '10.0.0.3', meta: {}, version: '0.4.0' };
-    const { body, own } = toHostedRegistration({ node, service: null, checks: [], maintenance: null, claim: { id } });
+    const { body, own } = toHostedRegistration({
+      node,
+      service: null,
+      checks: [],
+      maintenance: null,
+      claim: { id, previous: 'first' },
+    });
     const hosted = { ...registration(agentService, 'c', body.metadata), ...own };
     stage.apply({ type: 'register', registration: hosted, validateDependencies: false });
   };
@@ -105,13 +111,13 @@ test('has one sentence for several drains', async () => {
     stage.drain(`web/${id}`);
     stage.wait(5);
   }
-  expect(await summaryOf()).toContain('Instances a and b were drained by ops (10.0.0.8) (most recently at');
+  expect(await summaryOf()).toContain('Instances a and b were drained by ops (10.0.0.8), most recently at');
 });
 
 test('names a shared id and a lock of that name beside the cause', async () => {
   stage.start('web/b', { host: 'clone' });
   for (const owner of ['one', 'two'])
-    stage.apply({ type: 'claim-lock', name: 'web', claimId: owner, owner, ttl: 300, queue: true });
+    stage.apply({ type: 'claim-lock', name: 'web', claimId: owner, owner, ttl: 300, queue: true, maxBytes: 1e6 });
   stage.crash('web/a');
   expect(await summaryOf()).toMatch(
     /a crashed.*"b:80" and "clone:80" .* id b.*lock web is held by "one", with 1 waiting/,
