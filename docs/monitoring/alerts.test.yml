@@ -512,3 +512,26 @@ tests:
             value: 1
           - labels: '{alertname="ManifestServiceNeedsAttention", service="shop"}'
             value: 1
+
+  # A service with a minimum loses its last instance after 5 minutes, and somebody retires it after 90 minutes.
+  - interval: 1m
+    input_series:
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", instance="a"}'
+        values: "0x110"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="web", environment="production", state="below_minimum"}'
+        values: "1x4 stale"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="web", environment="production", state="down"}'
+        values: "_x5 1x84 stale"
+      - series: 'manifest_service_instances{job="manifest-services", instance="a", service="web", environment="production", state="serving"}'
+        values: "1x4 0x84 stale"
+      - series: 'manifest_service_min_up{job="manifest-services", instance="a", service="web", environment="production"}'
+        values: "2x89 stale"
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", service="web"})
+        eval_time: 80m
+        exp_samples:
+          - labels: '{alertname="ManifestServiceDown"}'
+            value: 1
+      - expr: ALERTS{service="web"}
+        eval_time: 100m
+        exp_samples: []

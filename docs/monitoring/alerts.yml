@@ -68,7 +68,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The lease clock is slow since {{ $value | humanizeTimestamp }}"
+          summary: "Failure detection is slow since {{ $value | humanizeTimestamp }}"
           description: A member is overloaded, so failed instances are detected late. "chora-manifest status" names it. See docs/overload.md.
 
       - alert: ManifestExpiryHeld
@@ -248,7 +248,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.service }} is down in {{ $labels.environment }}"
-          description: No instance serves. "chora-manifest why {{ $labels.service }}" names the cause.
+          description: No instance serves. "chora-manifest why {{ $labels.service }}" names the cause. If the service is retired, run "chora-manifest expect {{ $labels.service }} 0 --environment {{ $labels.environment }}".
 
       # Unknown instances count, or a restart of the registry or a stale source would raise this alert for all services.
       - alert: ManifestServiceBelowMinimum
@@ -280,7 +280,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.service }} is partly down in {{ $labels.environment }}"
-          description: Fewer instances serve than before. "chora-manifest why {{ $labels.service }}" names the instance and its failure.
+          description: Fewer instances serve than before. "chora-manifest why {{ $labels.service }}" names the instance and its failure. If the remaining instances are enough, run "chora-manifest expect {{ $labels.service }} COUNT --environment {{ $labels.environment }}".
 
       # This rule covers the other verdicts, and a service whose verdict changes too often for the rules above. Its
       # expression waits for 2 minutes of trouble, except for "flapping", which already means repeated failures.
@@ -301,7 +301,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.service }} needs attention in {{ $labels.environment }}"
-          description: It may be flapping, lack a leader, or be stuck in a restart. "chora-manifest status" shows the problem and its cause.
+          description: It may be flapping, lack a leader, or be stuck in a restart. "chora-manifest status" shows the problem and its cause. After you have repaired a flapping service, "chora-manifest expect {{ $labels.service }} COUNT --environment {{ $labels.environment }}" ends the alert.
 
       - alert: ManifestNodeDown
         expr: >

@@ -3,6 +3,8 @@
  * every report shows it with the words of this file. No report compares the statuses of instances for itself.
  */
 
+import { membersService } from './members-service.ts';
+import { standsForNodes } from './nodes/nodes.ts';
 import type { Unserved } from './overview.ts';
 import { assumedEnvironment, type Environment } from './records.ts';
 import { reachedAmong } from './selector/reach.ts';
@@ -249,8 +251,8 @@ export function startingText({ starting, starting_version, served_before }: Envi
 }
 
 /** Returns a phrase such as "1 of usually 6 instances serves: 4 were stopped, and web-2 crashed", or `null` if none lacks. */
-export function countText({ serving, served_before, vacancies = [] }: EnvironmentVerdict): string | null {
-  if (!served_before || vacancies.length === 0) return null;
+export function countText({ serving, served_before, vacancies }: EnvironmentVerdict): string | null {
+  if (!served_before || !vacancies) return null;
   const parts = [...new Set(vacancies.map(({ fate }) => fate))].map((fate) => {
     const groups = vacancies.filter((group) => group.fate === fate);
     const count = groups.reduce((sum, group) => sum + group.count, 0);
@@ -259,7 +261,14 @@ export function countText({ serving, served_before, vacancies = [] }: Environmen
   });
   const last = parts.length > 1 ? `, and ${parts.pop()}` : '';
   const usual = `${served_before} ${served_before === 1 ? 'instance' : 'instances'}`;
-  return `${serving} of usually ${usual} ${serving === 1 || served_before === 1 ? 'serves' : 'serve'}: ${parts.join(', ')}${last}`;
+  return `${serving} of usually ${usual} ${serving === 1 || served_before === 1 ? 'serves' : 'serve'}${parts.length > 0 ? ': ' : ''}${parts.join(', ')}${last}`;
+}
+
+/** Returns `countText` and `startingText` for a report that shows both, so that neither repeats the other. */
+export function shortageTexts(verdict: EnvironmentVerdict): { count: string | null; starting: string | null } {
+  const vacancies = verdict.vacancies?.filter(({ fate }) => !verdict.starting || fate !== 'starting');
+  const count = countText({ ...verdict, vacancies });
+  return { count, starting: startingText(count ? { ...verdict, served_before: undefined } : verdict) };
 }
 
 /** Returns the sentence that says how a person can settle an alarm or a vanished service, or `null` if `expect` cannot. */
@@ -268,10 +277,16 @@ export function expectAdvice(
   { state, ends_with_expect, vanished, needs_attention, serving, environment }: EnvironmentVerdict,
 ): string | null {
   if (needs_attention ? !ends_with_expect : !vanished) return null;
+  if (service === membersService || standsForNodes(service)) return null;
   const flag = environment && environment !== assumedEnvironment ? ` --environment ${environment}` : '';
   const condition =
     serving === 0 ? `${service} is retired` : `${serving === 1 ? '1 instance is' : `${serving} instances are`} enough`;
   return `If ${state === 'flapping' && serving > 0 ? 'you have repaired the cause' : condition}, run "chora-manifest expect ${service} ${serving}${flag}".`;
+}
+
+/** Returns how many instances usually serve in all environments of a verdict. */
+export function usualOf(verdict: Verdict): number {
+  return verdictsOf(verdict).reduce((sum, { serving, served_before = serving }) => sum + served_before, 0);
 }
 
 /** Returns the number of serving instances in all environments of a verdict. */

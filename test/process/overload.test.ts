@@ -27,7 +27,7 @@ test('all members say since when a slow follower delays the lease clock, and sto
     }
   })();
   try {
-    const warning = new RegExp(`The lease clock is slow since (\\S+), because heartbeats wait at node-${slow + 1}`);
+    const warning = new RegExp(`Failure detection is slow since (\\S+), because heartbeats wait at node-${slow + 1}`);
     await expect.poll(() => reason(other)).toMatch(warning);
     const [, since = ''] = warning.exec((await cluster.status(leader)).advice ?? '') ?? [];
     expect(await metric('lease_clock_slow_since_seconds')).toBe(Date.parse(since) / 1_000);
@@ -36,5 +36,5 @@ test('all members say since when a slow follower delays the lease clock, and sto
     isSlow = false;
     await slowing;
   }
-  await expect.poll(() => reason(other)).not.toContain('lease clock');
+  await expect.poll(() => reason(other)).not.toContain('Failure detection is slow');
 });

@@ -16,6 +16,16 @@ describeInBrowser('the causes in the web UI', () => {
     expect(page.errors).toEqual([]);
   });
 
+  it('let the user retire a crashed service', async () => {
+    await using registry = await startWith(instancesOf('billing', 1));
+    await registry.deregister({ name: 'billing', id: 'billing-1', reason: 'exit code 7' });
+    await using page = await openUi(registry.url, { path: '/services/billing' });
+    await page.getByRole('button', { name: 'Set expected number' }).click();
+    await page.getByRole('button', { name: 'Retire' }).click();
+    await headline(page, 'billing is not running.').waitFor();
+    expect(page.errors).toEqual([]);
+  });
+
   it("show a long reason whole, and the registry's own events in the timeline", async () => {
     await using member = await startMemberWith(instancesOf('billing', 1));
     const reason = 'the disk of this machine must be replaced, '.repeat(4).trim();

@@ -58,7 +58,7 @@ describeInBrowser('an instance with checks', () => {
     expect(await problems.textContent()).not.toContain('removed');
 
     await client.register({ ...web, id: 'web-1', checks: [{ ...check, remove_after: 1 }] });
-    await problems.getByText('removed after a failure').waitFor();
+    await problems.getByText(/of usually .* expired/).waitFor();
     await problems.getByText('web-1 failed a check (HTTP 503)').waitFor();
     await page.getByText(`removed, check ${id} failed: HTTP 503`).waitFor();
     await problems.getByRole('link', { name: 'web-1' }).click();

@@ -40,7 +40,7 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...billing, ...silent.map((each) => ({ ...each, ttl }))]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
-    await page.getByText('database down: no instances registered, 2 removed after a failure').waitFor();
+    await page.getByText(/^0 of usually \d instances serve: .*2 expired/).waitFor();
   });
 
   it('says in the headline of a service that it is broken, as the overview does', async () => {

@@ -160,16 +160,16 @@ describeInBrowser('the overview', () => {
     await client.register({ name: 'web', id: 'web-2', version: '1.0.0', interfaces, ttl: short });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 1 serving').waitFor();
+    await page.getByText('1 of usually 2 instances serves').waitFor();
     expect(await page.locator('.strip a').getAttribute('title')).toBe('web: partly down, 1 of 2 serving');
     expect(await page.locator('.strip .missing').count()).toBe(1);
     await page.getByRole('link', { name: 'Services' }).click();
     await page.locator('table.services').getByRole('img', { name: 'partly down' }).waitFor();
     await page.locator('table.services').getByRole('link', { name: 'web' }).click();
-    await headline(page, 'web is partly down. 1 instance removed after a failure, 1 serving.').waitFor();
+    await headline(page, 'web is partly down. 1 of usually 2 instances serves:').waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
-    await headline(page, 'web is down. 0 of 2 serving, 1 instance removed after a failure').waitFor();
+    await headline(page, 'web is down. 0 of usually 2 instances serve:').waitFor();
   });
 
   it('still marks services of a large registry after their failed instances are removed', async () => {
@@ -180,7 +180,7 @@ describeInBrowser('the overview', () => {
     ]);
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 201 serving').waitFor();
+    await page.getByText('201 of usually 202 instances serve').waitFor();
     expect(await page.locator('.strip span.warn').allTextContents()).toEqual(['web']);
   });
 
@@ -254,7 +254,7 @@ describeInBrowser('the overview', () => {
     await row.getByText('down').waitFor();
     expect(await row.count()).toBe(1);
     await row.getByRole('link', { name: 'web' }).click();
-    await headline(page, /^web is down\. It is not registered\.$/).waitFor();
+    await headline(page, /^web is down\. It is not registered\. 0 of usually .* expired\.$/).waitFor();
     expect(page.errors).toEqual([]);
   });
 
@@ -263,7 +263,7 @@ describeInBrowser('the overview', () => {
     await using registry = await startWith(instancesOf('web', 2).map((web, i) => ({ ...web, ttl: i ? ttl : patient })));
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 1 serving').waitFor();
+    await page.getByText('1 of usually 2 instances serves').waitFor();
     for (let i = 0; i < 2; i++) {
       await registry.advance(2_000_000);
       await registry.heartbeat({ name: 'web', id: 'web-1' });
@@ -285,7 +285,7 @@ describeInBrowser('the overview', () => {
       await registry.advance(10_000);
     }
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed after a failure, 1 serving').waitFor();
+    await page.getByText('1 of usually 2 instances serves').waitFor();
     await page.getByText('The next one is removed in 50 min.').waitFor();
   });
 
@@ -328,7 +328,7 @@ describeInBrowser('the overview', () => {
     });
     await page.goto(`${registry.url}/ui/#/`);
     await page.reload();
-    await page.getByText('removed after a failure, 0 serving').first().waitFor();
+    await page.getByText('0 of usually').first().waitFor();
     await page.getByText('At risk: web.').waitFor();
   });
 
@@ -409,7 +409,7 @@ describeInBrowser('the overview', () => {
     await page.getByText('Breaks gateway.').waitFor();
     await page.getByText('Breaks accounts.').waitFor();
     await page.locator('.problems').getByRole('link', { name: 'vault', exact: true }).click();
-    await headline(page, 'vault is down. It is not registered. Needed by 1 service.').waitFor();
+    await headline(page, 'vault is down. It is not registered.', 'Needed by 1 service.').waitFor();
     await page.locator('.related').getByRole('link', { name: 'accounts' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).last().click();
     await headline(page, 'vault and accounts are down.').waitFor();

@@ -67,8 +67,8 @@ describeInBrowser('the action of a problem', () => {
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
     expect((await run(await open(page, 'Find out why', 'billing'))).stdout).toContain('unhealthy');
-    expect(await open(page, 'How to restart', 'mail')).toContain('chora-manifest wait mail');
-    expect(await open(page, 'How to replace', 'web')).toContain('chora-manifest watch web');
+    expect(await open(page, 'Find out why', 'mail')).toContain('chora-manifest wait mail');
+    expect(await open(page, 'Find out why', 'web')).toContain('chora-manifest watch web');
     await page.getByText('If they are in another region').waitFor();
     const waiting = await open(page, 'How to start', 'pdf');
     await expectAccessible(page);

@@ -96,6 +96,15 @@ class Requests(Base):
             self.client_of(server.url).set_maintenance("billing", "a", draining=True, min_up=2, force=True, reason="fire")
         self.assertEqual(json.loads(server.received[-1].body), {"draining": True})
 
+    def test_expect_stays_in_the_environment_of_the_client(self) -> None:
+        with ScriptedServer(Respond(200, {"count": 0, "serving": 0})) as server:
+            with ManifestClient(server.url, discover=False, environment="staging") as client:
+                asyncio.run(client.expect_async("billing", 0))
+        self.assertEqual(
+            [(each.path, json.loads(each.body)) for each in server.received],
+            [("/v1/expectations/billing", {"count": 0, "environment": "staging"})],
+        )
+
     def test_an_older_member_cannot_drain_a_node(self) -> None:
         with ScriptedServer(refuse(404, "not_found", field="path")) as server:
             with self.assertRaisesRegex(ManifestError, "Upgrade the members"):

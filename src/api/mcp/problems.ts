@@ -1,6 +1,6 @@
 import type { Problem } from '../../model/overview.ts';
 import type { Consistency } from '../../model/service.ts';
-import { servingOf } from '../../model/verdict.ts';
+import { expectAdvice, servingOf } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { Reader } from './reader.ts';
@@ -32,6 +32,9 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
     ...(regions.length > 0 && { failed_regions: regions }),
     ...(value.node_problems && { node_problems: value.node_problems }),
     ...(value.drained_nodes && { drained_nodes: value.drained_nodes }),
+    ...(value.vanished_services && {
+      vanished_services: value.vanished_services.map(({ text }) => cut(text, maxNoteCharacters)),
+    }),
     ...(value.silences && { silences: value.silences.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),
@@ -41,6 +44,7 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
 function problemOf(problem: Problem, owner: string | undefined): Result {
   const { service, kind, since, instances, instances_up, dependents, dependents_total } = problem;
   const omitted = dependents_total - dependents.length;
+  const advice = problem.verdict && expectAdvice(service, problem.verdict);
   return {
     service,
     kind,
@@ -51,5 +55,6 @@ function problemOf(problem: Problem, owner: string | undefined): Result {
     instances_up: problem.verdict ? servingOf(problem.verdict) : instances_up,
     dependents,
     ...(omitted > 0 && { dependents_omitted: omitted }),
+    ...(advice && { advice_for_operator: advice }),
   };
 }

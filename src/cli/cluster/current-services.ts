@@ -1,11 +1,14 @@
 import { upToDateMs } from '../../member/log/replicated-log.ts';
+import { membersService } from '../../model/members-service.ts';
 import type { Overview } from '../../model/overview.ts';
+import type { ServiceSummary } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
+import { servingOf } from '../../model/verdict.ts';
 import { isFromMemberFarBehind, type View } from './member-views.ts';
 
 /** What `status` shows besides the members. */
 export interface Services {
-  /** It is `null` if the member does not respond or its release has no overview. */
+  /** It is `null` if the member does not respond or its release has no overview. Its counts omit the members. */
   readonly overview: Overview | null;
   readonly sources: readonly SourceRecord[];
   /** How old the data can be; 0 if the member is up to date, and infinite if it is too far behind to respond. */
@@ -28,10 +31,35 @@ async function servicesAt({ member, options, status }: View): Promise<Services> 
     return { ...noServices, ageMs: Number.POSITIVE_INFINITY };
   }
   const stale = { ...options, consistency: 'stale' } as const;
-  const [overview, sources] = await Promise.all([
+  const [overview, sources, members] = await Promise.all([
     member.overview(stale).catch(() => null),
     member.sources.list(stale).catch(() => null),
+    member
+      .catalog({ services: [membersService] }, stale)
+      .then(({ value }) => value.services[0])
+      .catch(() => undefined),
   ]);
   const ageMs = overview?.staleness_ms ?? 0;
-  return { overview: overview?.value ?? null, sources: sources?.value ?? [], ageMs: ageMs > upToDateMs ? ageMs : 0 };
+  return {
+    overview: overview && withoutMembers(overview.value, members),
+    sources: sources?.value ?? [],
+    ageMs: ageMs > upToDateMs ? ageMs : 0,
+  };
+}
+
+/** The two reads can see different revisions, so no count may fall below 0. */
+function withoutMembers(overview: Overview, members: ServiceSummary | undefined): Overview {
+  if (!members) return overview;
+  const { instances, instances_up, instances_unknown, instances_serving = instances_up, instances_lost = 0 } = overview;
+  const lost = overview.problems.find(({ service }) => service === membersService)?.instances_expired ?? 0;
+  return {
+    ...overview,
+    instances: Math.max(0, instances - members.instances),
+    instances_serving: Math.max(
+      0,
+      instances_serving - (members.verdict ? servingOf(members.verdict) : members.instances_up),
+    ),
+    instances_unknown: Math.max(0, instances_unknown - members.instances_unknown),
+    instances_lost: Math.max(0, instances_lost - lost),
+  };
 }

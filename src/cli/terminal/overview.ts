@@ -1,15 +1,52 @@
 /** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
 
+import { membersService } from '../../model/members-service.ts';
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
-import { type DrainedInstance, namedEnvironmentOf, namesEnvironment, servingOf } from '../../model/verdict.ts';
+import {
+  type DrainedInstance,
+  namedEnvironmentOf,
+  namesEnvironment,
+  servingOf,
+  usualOf,
+  verdictText,
+} from '../../model/verdict.ts';
 import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
-import { colourOfState, problemsIn, problemText } from './verdicts.ts';
+import { colourOfState, notesIn, problemsIn, problemText, shortageLines } from './verdicts.ts';
 
 /** The command prints at most this many problems, although the overview can contain more. */
 const maxProblems = 10;
 
 const maxDependents = 3;
+
+/** The first sentence of `status` names at most this many services. */
+const maxInHeadline = 3;
+
+/** Returns a sentence that names the services in trouble, the worst first, or `null` without any. */
+export function troubleText(whole: Overview, environment?: string): string | null {
+  const {
+    problems,
+    problems_total,
+    vanished_services = [],
+    vanished_services_total = 0,
+  } = problemsIn(whole, environment);
+  const clauses = [
+    // The report on the cluster says more about its members.
+    ...problems
+      .filter(({ service }) => service !== membersService)
+      .map(({ service, verdict }) => `${service} ${verdict ? `is ${verdictText(verdict)}` : 'needs attention'}`),
+    ...notesIn(vanished_services, environment).map(
+      (note) => `${note.service} is no longer running${note.environment ? ` in ${note.environment}` : ''}`,
+    ),
+  ];
+  if (clauses.length === 0) return null;
+  const shown = clauses.slice(0, maxInHeadline);
+  const unlisted = problems_total - problems.length + vanished_services_total - vanished_services.length;
+  const more = clauses.length - shown.length + unlisted;
+  if (more > 0) shown.push(`${more} more ${more === 1 ? 'service is' : 'services are'} in trouble`);
+  const last = shown.length > 1 ? `, and ${shown.pop()}` : '';
+  return `${shown.join(', ')}${last}.`;
+}
 
 export function renderOverview(whole: Overview, colour: boolean, environment?: string): string {
   const overview = problemsIn(whole, environment);
@@ -24,10 +61,11 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
     problems,
     problems_total,
   } = overview;
-  const up = `${instances_serving} of ${instances} instances up`;
+  const up = `${instances_serving} of ${instances + (whole.instances_lost ?? 0)} instances up`;
   const nodes = renderSilences(whole, colour) + renderNodeProblems(whole, colour) + renderDrainedNodes(whole, colour);
   const notes = renderNotes(whole, environment);
-  if (problems_total === 0) return `${up}${renderUnknown(whole)}, no service needs attention${where}\n${nodes}${notes}`;
+  const none = notesIn(whole.vanished_services, environment).length > 0 ? 'no other service' : 'no service';
+  if (problems_total === 0) return `${up}${renderUnknown(whole)}, ${none} needs attention${where}\n${nodes}${notes}`;
   const shown = problems.slice(0, maxProblems);
   const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
   const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
@@ -35,7 +73,11 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
     const state = left === 0 ? 'no instance up' : `${instances} of ${instances + left} instances failed`;
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
-  return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${notes}`;
+  const counts = shown
+    .flatMap(shortageLines)
+    .map((line) => `${printable(line)}\n`)
+    .join('');
+  return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${counts && `\n${counts}`}${notes}`;
 }
 
 function renderSilences({ silences = [] }: Overview, colour: boolean): string {
@@ -71,14 +113,18 @@ function renderDrainedNodes(
 }
 
 function renderNotes(overview: Overview, environment: string | undefined): string {
-  const linesOf = (subject: string, notes: readonly ServiceNote[] = [], total = 0): string[] => [
-    ...notes
-      .filter((note) => environment === undefined || environment === (note.environment ?? environment))
-      .map(({ text }) => `${printable(text)}\n`),
-    ...(total > notes.length ? [`and ${total - notes.length} more ${subject}; run "chora-manifest services"\n`] : []),
+  const linesOf = (subject: string, notes: readonly ServiceNote[] = [], total = 0, command = 'services'): string[] => [
+    ...notesIn(notes, environment).map(({ text }) => `${printable(text)}\n`),
+    ...(total > notes.length ? [`and ${total - notes.length} more ${subject}; run "chora-manifest ${command}"\n`] : []),
   ];
   const drains = overview.drained_instances?.map((each) => ({ ...each, text: drainText(each, overview.at) }));
   const lines = [
+    ...linesOf(
+      'services that are no longer running',
+      overview.vanished_services,
+      overview.vanished_services_total,
+      'history',
+    ),
     ...linesOf('minimums', overview.minimum_notes, overview.minimum_notes_total),
     ...linesOf('drained instances', drains, overview.drained_instances_total),
     ...linesOf('services with starting or failed instances', overview.service_notes, overview.service_notes_total),
@@ -134,7 +180,7 @@ function problemColumns({ at }: Overview): readonly Column<Problem>[] {
 }
 
 /**
- * Counts the instances that the words of the verdict are about. The total includes crashed and expired instances: they
+ * Counts the instances that the words of the verdict are about. The total includes lost and stopped instances: they
  * are no longer registered, but nothing has replaced them.
  */
 function servingText(problem: Problem): string {
@@ -142,10 +188,10 @@ function servingText(problem: Problem): string {
   const totalOf = (counts: Pick<Problem, 'instances' | 'instances_expired'>) =>
     counts.instances + counts.instances_expired;
   if (!verdict || !namesEnvironment(verdict))
-    return `${verdict ? servingOf(verdict) : instances_up} of ${totalOf(problem)}`;
+    return `${verdict ? servingOf(verdict) : instances_up} of ${Math.max(totalOf(problem), verdict ? usualOf(verdict) : 0)}`;
   const own = environments.find(({ environment }) => environment === namedEnvironmentOf(verdict));
   const withoutOne = environments.reduce((rest, each) => rest - totalOf(each), totalOf(problem));
-  return `${verdict.serving} of ${own ? totalOf(own) : withoutOne}`;
+  return `${verdict.serving} of ${Math.max(own ? totalOf(own) : withoutOne, verdict.served_before ?? 0)}`;
 }
 
 function dependentsOf({ dependents, dependents_total }: Problem): string {

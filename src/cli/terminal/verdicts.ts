@@ -3,8 +3,17 @@
 import { unservedText } from '../../model/advice/unserved.ts';
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
-import type { Overview, Problem } from '../../model/overview.ts';
-import { failureText, serves, startingText, type Verdict, verdictIn, verdictText } from '../../model/verdict.ts';
+import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
+import {
+  expectAdvice,
+  failureText,
+  serves,
+  shortageTexts,
+  type Verdict,
+  verdictIn,
+  verdictsOf,
+  verdictText,
+} from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
 import { colourOfStatus, serviceState } from './records.ts';
 
@@ -30,12 +39,27 @@ export function problemText({ kind, verdict, unserved }: Problem): string {
   const failure = verdict?.failure;
   const parts = [
     verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
-    verdict && startingText(verdict),
+    verdict && shortageTexts(verdict).starting,
     failure && failureText(failure),
     unserved && unservedText(unserved),
     verdict && belowMinimumText(verdict),
   ];
   return parts.filter(Boolean).join('; ');
+}
+
+/** Returns a line for each environment in trouble, with what became of its instances, and how to end its alarm. */
+export function shortageLines({ service, verdict }: Problem): readonly string[] {
+  return (verdict ? verdictsOf(verdict) : []).flatMap((each) => {
+    const { count } = shortageTexts(each);
+    const text = [count && `${count}.`, expectAdvice(service, each)].filter(Boolean).join(' ');
+    const where = verdict?.others && each.environment ? ` in ${each.environment}` : '';
+    return text && each.needs_attention ? `${service}${where}: ${text}` : [];
+  });
+}
+
+/** A note without an environment holds in every environment. */
+export function notesIn(notes: readonly ServiceNote[] = [], environment?: string): readonly ServiceNote[] {
+  return notes.filter((note) => environment === undefined || environment === (note.environment ?? environment));
 }
 
 /** Keeps the problems of one environment, with the verdicts and the counts of that environment. */

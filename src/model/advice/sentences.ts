@@ -260,7 +260,7 @@ const describe = {
   'process-slow': ([id], ms: number, leads: boolean) =>
     `The process of ${id} is slow: it is delayed by more than ${ms} ms. Check the load of its machine and its CPU limit.${leads ? whileItLeads(id) : ''}`,
   'lease-clock-slow': ([id], since: string, client = '') =>
-    `The lease clock is slow since ${since}, because heartbeats wait${id ? ` at ${id}` : ''}${client ? `, where most of the waiting requests come from ${client}` : ''}. Failed instances are detected late. ${reduceLoad}`,
+    `Failure detection is slow since ${since}, because heartbeats wait${id ? ` at ${id}` : ''}${client ? `, where most of the waiting requests come from ${client}` : ''}. Failed instances are detected late. ${reduceLoad}`,
   'expiry-held': (_, since: string) =>
     `Expiry is held since ${since}, because an overloaded member may have lost heartbeats. Failed instances stay listed. ${reduceLoad}`,
   'frequent-restarts': (ids, times: number) =>

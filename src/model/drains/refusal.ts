@@ -33,7 +33,7 @@ function fixOf({ service, instances, impossible, running, failing, retry_in }: S
   if (running) return `Try again when that run has ended. If it has died, a new run can take over in ${retry_in} s.`;
   if (failing) return `If it stays down, try again in ${retry_in} s.`;
   if (!impossible) return 'Try again when more instances are up.';
-  return `${service} has only ${instances} ${instances === 1 ? 'instance' : 'instances'}, so this drain cannot succeed until another one registers. If an instance is restarting, wait for it or repair it. Otherwise add an instance or lower min_up.`;
+  return `${service} has only ${instances} registered ${instances === 1 ? 'instance' : 'instances'} at the moment. If another instance is restarting, try again when it is back. Otherwise start one first.`;
 }
 
 /** Returns the details of the error `too_few_instances`, or `null` for any other error. */

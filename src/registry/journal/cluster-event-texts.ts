@@ -24,7 +24,7 @@ const sentences: Readonly<Record<ClusterEventType, (event: StoredClusterEvent) =
   member_changed: (event) =>
     `${event.member} ${event.isRebuilt ? 'came back with a new data directory as' : 'became'} ${roleOf(event)}.`,
   lease_clock_slow: (event) =>
-    `The lease clock was slow for ${lengthOf(event)}${event.member ? `, mostly because of ${event.member}` : ''}, so missing heartbeats were noticed late.`,
+    `Failure detection was slow for ${lengthOf(event)}${event.member ? `, mostly because of ${event.member}` : ''}, so missing heartbeats were noticed late.`,
   mass_silence: ({ hosts, silentHosts, graceMs }) =>
     `A mass silence began: ${silentHosts} of ${hosts} hosts stopped sending heartbeats together. Check the network to the registry, a proxy or a certificate.${graceMs ? ` Their instances keep their traffic for up to ${durationOf(graceMs)}.` : ''}`,
   mass_silence_ended: (event) => {

@@ -272,9 +272,8 @@ export class Feed {
         const longPoll = { after: this.#revision, waitMs: pollMs };
         const { revision } = await this.#calls.catalog({ limit: 1 }, { longPoll, signal });
         if (revision !== this.#revision) this.#changed(revision);
-        // Refresh the overview even without a change, because some problems end with time alone. An expired instance,
-        // for example, stops being a problem after an hour.
-        else if (revision === longPoll.after) this.#readAgain(({ view }) => view.method === 'overview');
+        // A verdict changes without a new revision: with time, and through `expect`, which also ends the long poll.
+        else if (revision === longPoll.after) this.#readAgain(({ view }) => changesWithoutRevision(view));
         await sleep(systemFacilities, refreshEveryMs);
       } catch {
         // The status monitor reports the failure to the pages, and detects changes until the long poll works again.
@@ -414,4 +413,9 @@ export class Feed {
       return { update, revision: leastRevision };
     }
   }
+}
+
+function changesWithoutRevision({ method, args }: View): boolean {
+  if (method === 'history') return Object(args[0]).cluster_events === true;
+  return ['overview', 'catalog', 'dependencies', 'why'].includes(method);
 }

@@ -1,15 +1,43 @@
 import { unservedText } from '../../model/advice/unserved.ts';
 import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import type { Problem } from '../../model/overview.ts';
-import { startingText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
+import {
+  type EnvironmentVerdict,
+  type Fate,
+  shortageTexts,
+  type Verdict,
+  verdictsOf,
+  verdictText,
+} from '../../model/verdict.ts';
 import { breaksCallers, isDownInProduction, servingCount, verdictOfProblem } from '../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../parts/words.ts';
 
 /** Returns the verdict on a service and its details, as a phrase that follows the name of the service. */
 export function summaryOf(problem: Problem): string {
   const text = verdictText(verdictOfProblem(problem));
+  if (isToldByCount(problem)) return text;
   // The counts cover all environments, so they would contradict an outage of production alone.
   return isDownInProduction(problem) && !problem.unserved ? text : `${text}: ${detailsOf(problem)}`;
+}
+
+const fatesOfListed: readonly Fate[] = ['unhealthy', 'drained', 'unknown', 'starting'];
+
+/** While all instances are registered, a phrase such as "2 of 3 serving" already has the usual number. */
+function lacksUnlisted({ served_before, vacancies = [] }: EnvironmentVerdict): boolean {
+  return !!served_before && vacancies.some(({ fate }) => !fatesOfListed.includes(fate));
+}
+
+/** Returns whether `countSentencesOf` says everything that `detailsOf` would. */
+export function isToldByCount({ verdict, kind, unserved }: Problem): boolean {
+  return !!verdict && lacksUnlisted(verdict) && kind !== 'flapping' && !unserved;
+}
+
+/** Returns a sentence for each environment that lacks instances which are not registered. */
+export function countSentencesOf(verdict: Verdict): readonly string[] {
+  return verdictsOf(verdict).flatMap((each) => {
+    const text = lacksUnlisted(each) && shortageTexts(each).count;
+    return text ? `${verdict.others && each.environment ? `In ${each.environment}, ` : ''}${text}.` : [];
+  });
 }
 
 /** Returns which instances of a service have the problem, and which interfaces have no instance to return. */
@@ -41,7 +69,7 @@ function countsOf(problem: Problem): string {
 export function remarksOf(verdict: Verdict): readonly string[] {
   return verdictsOf(verdict).flatMap((each) => {
     const where = verdict.others && each.environment ? ` in ${each.environment}` : '';
-    const [below, starting] = [belowMinimumText(each), startingText(each)];
+    const [below, starting] = [belowMinimumText(each), shortageTexts(each).starting];
     return [below && `Below its minimum${where}: ${below}.`, starting && `${capitalised(starting)}${where}.`].flatMap(
       (sentence) => sentence ?? [],
     );

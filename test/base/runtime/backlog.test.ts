@@ -200,7 +200,9 @@ describe('a leader', () => {
     follow(59_000, 0.5);
     expect(world.statusOf('one')).toBe('up');
     expect(world.keeper.report?.speed).toBe(0.5);
-    expect(advice()).toContain('The lease clock is slow since 2023-11-14T22:13:21.000Z, because heartbeats wait at b.');
+    expect(advice()).toContain(
+      'Failure detection is slow since 2023-11-14T22:13:21.000Z, because heartbeats wait at b.',
+    );
     follow(4_000, 1);
     expect(world.statusOf('one')).toBe('unhealthy');
     expect(advice()).toBeNull();

@@ -64,7 +64,7 @@ it('applies --min-up, --wait and --force', async () => {
   await register('shop', {});
   expect(await drain(['shop/shop-1', '--min-up', '3'])).toMatchObject({
     code: 9,
-    err: expect.stringMatching(/cannot succeed until .*\nhint: Add --wait 10m if .* --force to drain it anyway\.\n$/),
+    err: expect.stringMatching(/at the moment\. .*\nhint: Add --wait 10m if .* --force to drain it anyway\.\n$/),
   });
   await drain(['shop/shop-1']);
   expect((await drain(['shop/shop-2', '--min-up', '2', '--wait', '100ms'])).code).toBe(6);

@@ -93,7 +93,7 @@ test('a pause of the leader is recorded as a slow lease clock', async () => {
   await register('one');
   clock.pause(10_000);
   await clock.pass(4_000);
-  expect((await events()).at(-1)?.text).toMatch(/^The lease clock was slow for 10 s, mostly because of a,/);
+  expect((await events()).at(-1)?.text).toMatch(/^Failure detection was slow for 10 s, mostly because of a,/);
 });
 
 test('a member that joins and is removed leaves both events', async () => {

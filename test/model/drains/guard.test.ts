@@ -84,9 +84,9 @@ test('a refusal names a warning', () => {
   expect(refusalOf([instance('a'), warned('b')], ['a'], 1)?.message).toContain('b has a warning.');
 });
 
-test('a refusal says if the drain can never succeed, also for two instances that leave together', () => {
+test('a refusal says if too few instances are registered, also for two instances that leave together', () => {
   expect(refusalOf([instance('a'), instance('b'), instance('c')], ['a', 'b'], 2)?.message).toContain(
-    'billing has only 3 instances, so this drain cannot succeed until',
+    'billing has only 3 registered instances at the moment. If another instance is restarting, try again when it is back.',
   );
 });
 

@@ -121,7 +121,7 @@ describe('an instance that left while it was drained', () => {
     const lists = { counting: ['b'], counting_total: 1, not_counting: [], not_counting_total: 0 };
     const size = { min_up: 2, instances: 2, impossible: true };
     const { message } = tooFewInstances({ service: 'api', environment: 'production', ...size, ...lists });
-    expect(message).toMatch(/If an instance is restarting, .* Otherwise add an instance or lower min_up\.$/);
+    expect(message).toMatch(/If another instance is restarting, .* Otherwise start one first\.$/);
   });
 });
 

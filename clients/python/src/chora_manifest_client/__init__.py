@@ -6,7 +6,7 @@
 
 from ._version import __version__
 from .cached_registry import CachedRegistry
-from .causes import ClusterEvent, Explanation, Fact, Leadership
+from .causes import ClusterEvent, Expectation, Explanation, Fact, Leadership
 from .client import ManifestClient
 from .drain_records import NodeMaintenance, RestartRun, Shortfall, UncountedInstance
 from .errors import (
@@ -81,6 +81,7 @@ __all__ = [
     "DependenciesNotReadyError",
     "DependencyGraph",
     "DependencyNotFoundError",
+    "Expectation",
     "Explanation",
     "Fact",
     "FailedRegion",

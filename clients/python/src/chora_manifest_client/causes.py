@@ -33,6 +33,14 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     starting_version: str
     #: Number of instances that usually serve, if fewer serve now.
     served_before: int
+    #: What became of the instances that lack. Each group has a ``kind``, a ``fate``, a ``count`` and ``since``.
+    vacancies: List[Dict[str, Any]]
+    #: The latest crash or expiry that has cost nothing, because an additional instance served.
+    spare_failure: Dict[str, str]
+    #: True if the service had served for an hour or more, and now has no instance.
+    vanished: bool
+    #: True if ``expect`` with the number ``serving`` would end the alarm.
+    ends_with_expect: bool
     #: At most 10 drained instances, with restarts first.
     drained: List[Dict[str, Any]]
     #: The ``kind`` of a failure and its ``instance``, and possibly its ``label``, ``reason``, ``refused_from`` or ``node``.
@@ -55,6 +63,15 @@ class Judged(TypedDict, total=False):
     verdict: Verdict
 
 
+class Expectation(TypedDict):
+    """How many instances of a service should serve in an environment, and how many do."""
+
+    name: str
+    environment: str
+    count: int
+    serving: int
+
+
 class _ClusterEventBase(TypedDict):
     #: The position among the cluster's events. It grows by one with each event, and is the same on all members.
     number: int
@@ -71,7 +88,7 @@ class ClusterEvent(_ClusterEventBase, total=False):
     """An event of the registry itself.
 
     ``type`` is ``leader_changed``, ``no_leader``, ``restarted``, ``restored``, ``member_added``, ``member_removed``,
-    ``member_changed``, ``lease_clock_slow``, ``drain_dropped``, ``mass_silence`` or ``mass_silence_ended``.
+    ``member_changed``, ``lease_clock_slow``, ``drain_dropped``, ``mass_silence``, ``mass_silence_ended`` or ``expected``.
     A later release can add types.
     """
 
@@ -79,6 +96,11 @@ class ClusterEvent(_ClusterEventBase, total=False):
     since: str
     #: The member that the event is about, such as the new leader.
     member: str
+    #: Only an ``expected`` event has a service, an environment, a count, and the caller who stated that count.
+    service: str
+    environment: str
+    count: int
+    actor: str
 
 
 class _FactBase(TypedDict):

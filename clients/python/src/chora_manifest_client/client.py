@@ -25,7 +25,7 @@ from typing import (
 from . import arguments
 from .ca_file import FilePath
 from .call_threads import CallThreads
-from .causes import Explanation
+from .causes import Expectation, Explanation
 from .drain_records import NodeMaintenance, RestartRun
 from .environment import Environment
 from .filters import ChoiceFilters, Filters, InstanceFilters
@@ -237,6 +237,10 @@ class ManifestClient(SyncManifestClient):
                 name, instance_id, draining=draining, weight=weight, reason=reason, min_up=min_up, force=force
             )
         )
+
+    async def expect_async(self, name: str, count: int, *, environment: Optional[str] = None) -> Expectation:
+        """See ``expect``."""
+        return await self._in_thread(lambda: self.expect(name, count, environment=environment))
 
     async def set_node_maintenance_async(
         self,

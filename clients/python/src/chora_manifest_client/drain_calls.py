@@ -1,10 +1,11 @@
-"""The calls that drain instances and nodes."""
+"""The calls that drain instances and nodes, and that state how many instances should serve."""
 
 from __future__ import annotations
 
 from typing import Any, Dict, Optional, cast
 
 from . import arguments
+from .causes import Expectation
 from .drain_records import NodeMaintenance, RestartRun
 from .errors import ManifestError, ValidationError
 from .member import Request
@@ -18,12 +19,14 @@ _CANNOT_GUARD = (
 _CANNOT_DRAIN_NODES = (
     "The registry runs an older release, which cannot drain a node. Upgrade the members and gateways, or drain each instance."
 )
+_CANNOT_EXPECT = "The registry runs an older release, which cannot store an expected number. Upgrade the members and gateways."
 
 
 class DrainCalls:
     """A part of ``ManifestClient``."""
 
     _calls: RegistryCalls
+    _environment: Optional[str]
 
     def set_maintenance(
         self,
@@ -109,6 +112,29 @@ class DrainCalls:
             if error.error_code != "not_found" or "url" in error.details:
                 raise
             raise _reworded(error, _CANNOT_DRAIN_NODES) from None
+
+    def expect(self, name: str, count: int, *, environment: Optional[str] = None) -> Expectation:
+        """States how many instances of a service should serve, which ends the alarm for the others.
+
+        Args:
+            count: 0 retires the service.
+            environment: the default is the environment of the client, or else production.
+
+        Raises:
+            ServiceNotFoundError: the registry does not know the service in that environment.
+            ForbiddenError: the token may not change the service in that environment.
+            ValidationError: ``field`` names what is wrong.
+            UnavailableError: no member could be reached.
+        """
+        path = f"/v1/expectations/{arguments.service_name(name)}"
+        place = (self._environment or "production") if environment is None else environment
+        body = arguments.json_body({"count": arguments.whole_number(count, "count", 0), "environment": place})
+        try:
+            return cast(Expectation, self._calls.call(Request("PUT", path, body=body, returns=("count", "serving"))).content)
+        except ManifestError as error:
+            if error.error_code != "not_found" or "url" in error.details:
+                raise
+            raise _reworded(error, _CANNOT_EXPECT) from None
 
 
 def _body(fields: Dict[str, Any], reason: Optional[str], min_up: Optional[int], force: bool) -> bytes:

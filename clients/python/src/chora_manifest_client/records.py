@@ -249,6 +249,12 @@ class _OptionalOfOverview(TypedDict, total=False):
     service_notes: List[Dict[str, Any]]
     #: Number of all such notes. Absent if there is none.
     service_notes_total: int
+    #: At most 10 long-running services whose instances have all stopped cleanly.
+    vanished_services: List[Dict[str, Any]]
+    #: Number of all such services. Absent if there is none.
+    vanished_services_total: int
+    #: Number of instances that the problems and the vanished services lack, and that are no longer registered.
+    instances_lost: int
 
 
 class Overview(_OptionalOfOverview):

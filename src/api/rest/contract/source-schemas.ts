@@ -31,7 +31,11 @@ const source = fieldsOf<SourceRecord>()({
     .optional()
     .describe('How many instances of the origin the source lacks, and why one was refused. Absent if it lacks none.'),
   synced_at: timestamp.nullable().describe('When the source was last in sync. null before its first sync.'),
-  age: z.number().describe('Seconds on the lease clock since the source was last in sync, or since it was created.'),
+  age: z
+    .number()
+    .describe(
+      'Seconds since the source was last in sync, or since it was created. Outages of the registry do not count.',
+    ),
   takeover_after: count.describe('Seconds without a change after which a standby can take over.'),
   unknown_after: count.describe('Age in seconds at which the instances that are up become unknown.'),
   remove_after: count.describe('Age in seconds at which the source and its instances are removed.'),

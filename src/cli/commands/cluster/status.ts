@@ -30,7 +30,7 @@ import {
   renderDuration,
   renderTable,
 } from '../../terminal/output.ts';
-import { renderGap, renderOverview } from '../../terminal/overview.ts';
+import { renderGap, renderOverview, troubleText } from '../../terminal/overview.ts';
 
 export { renderOverview };
 
@@ -90,7 +90,7 @@ const sourceColumns: readonly Column<SourceRecord>[] = [
   { title: 'HOLDER', value: ({ holder }) => holder ?? '-' },
 ];
 
-/** Formats the state of the cluster in one sentence, its members, the services that need attention, the peer regions and the sources. */
+/** Formats the cluster, the services, the peer regions and the sources. Services in trouble come first. */
 function renderStatus(
   status: ClusterStatus,
   { overview, sources, ageMs }: Services,
@@ -110,14 +110,20 @@ function renderStatus(
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
   const problem = problemTextOf(status);
   const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
-  const services = overview ? `\n${renderOverview(overview, colour, environment)}${renderGap(overview)}` : '';
+  const services = overview ? `${renderOverview(overview, colour, environment)}${renderGap(overview)}` : '';
   const region =
     status.datacenter && sources.some(({ remote }) => remote) ? `, region ${printable(status.datacenter)}` : '';
   const level = `feature level ${status.feature_level}${region}`;
   // With a leader, the next step includes this text.
   const ofDisk = status.leader === null ? diskTextOf(status) : null;
   const disk = ofDisk === null ? '' : `${paint(printable(ofDisk), 'yellow', colour)}\n`;
-  return `${heading}\n${disk}${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${renderAge(ageMs, colour)}${services}${renderSources(sources, colour)}${renderNextStep(status)}`;
+  const cluster = `${heading}\n${disk}${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n`;
+  const age = renderAge(ageMs, colour);
+  const rest = renderSources(sources, colour) + renderNextStep(status);
+  // A problem of the cluster stays first, because it can affect every service.
+  const trouble = overview && !problem && troubleText(overview, environment);
+  if (trouble) return `${paint(printable(trouble), 'red', colour)}\n${age}${services}\n${cluster}${rest}`;
+  return `${cluster}${age}${services && `\n${services}`}${rest}`;
 }
 
 /**

@@ -6,7 +6,7 @@ import { RegistryError } from '../../../model/errors.ts';
 import { statedVersion } from '../../../model/nodes/instance-names.ts';
 import { serviceFilters } from '../../../model/queries/query-parameters.ts';
 import type { InstanceFilter, ServiceSummary } from '../../../model/service.ts';
-import { servingOf } from '../../../model/verdict.ts';
+import { countText, servingOf, verdictsOf } from '../../../model/verdict.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { once } from '../../options/flag-values.ts';
@@ -14,11 +14,11 @@ import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { noteCopyAge } from '../../terminal/copy-age.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
-import { colourOfState, problemsIn, stateText } from '../../terminal/verdicts.ts';
+import { colourOfState, notesIn, problemsIn, stateText } from '../../terminal/verdicts.ts';
 
 interface ServicesFlags extends ConnectionFlags, FilterFlags {}
 
-/** The closing note names at most this many services. */
+/** Each kind of closing note names at most this many services. */
 const maxNamed = 10;
 
 const columns: readonly Column<ServiceSummary>[] = [
@@ -80,27 +80,40 @@ async function services(flags: ServicesFlags, io: CommandIo): Promise<void> {
   if (found.length === 0) hint(io, 'No matching services.\n');
   // The overview covers only the local region.
   if (flags.output !== 'table' || datacenter !== undefined) return;
-  const absent = await absentServicesOf(client, { name, services: names, environment });
-  if (absent.length > 0) io.writeError(renderAbsent(absent));
+  const notes = [...(await notesOnAbsent(client, { name, services: names, environment })), ...notesOnCounts(found)];
+  for (const note of notes) io.writeError(`note: ${printable(note)}\n`);
 }
 
-/** Returns the services that need attention and have no instance. The table stays valid if the overview fails. */
-async function absentServicesOf(client: ManifestClient, filter: InstanceFilter): Promise<readonly string[]> {
+function notesOnCounts(found: readonly ServiceSummary[]): readonly string[] {
+  const notes = found.flatMap(({ name, verdict }) =>
+    (verdict ? verdictsOf(verdict) : []).flatMap((each) => {
+      const count = countText(each);
+      return count ? `${name}${each.environment ? ` in ${each.environment}` : ''}: ${count}` : [];
+    }),
+  );
+  if (notes.length <= maxNamed) return notes;
+  return [...notes.slice(0, maxNamed), `and ${notes.length - maxNamed} more; narrow the list with --name`];
+}
+
+/** Describes the services that are missed and have no instance. The table stays valid if the overview fails. */
+async function notesOnAbsent(client: ManifestClient, filter: InstanceFilter): Promise<readonly string[]> {
+  const isAsked = ({ service }: { readonly service: string }): boolean =>
+    service.startsWith(filter.name ?? '') && (filter.services?.includes(service) ?? true);
   try {
-    return problemsIn(await client.overview(), filter.environment)
-      .problems.filter(({ instances }) => instances === 0)
-      .map(({ service }) => service)
-      .filter((service) => service.startsWith(filter.name ?? '') && (filter.services?.includes(service) ?? true));
+    const { problems, vanished_services } = problemsIn(await client.overview(), filter.environment);
+    const absent = problems.filter((each) => each.instances === 0 && isAsked(each)).map(({ service }) => service);
+    const vanished = notesIn(vanished_services, filter.environment).filter(isAsked);
+    return [...(absent.length > 0 ? [absentText(absent)] : []), ...vanished.map(({ text }) => text)];
   } catch (error) {
     if (error instanceof RegistryError) return [];
     throw error;
   }
 }
 
-function renderAbsent(absent: readonly string[]): string {
+function absentText(absent: readonly string[]): string {
   const named = namesWith(absent.slice(0, maxNamed), 'needs attention and has', 'need attention and have');
   const more = absent.length > maxNamed ? `, like ${absent.length - maxNamed} more` : '';
-  return `note: ${printable(named)} no instance${more}; run "chora-manifest status" for details\n`;
+  return `${named} no instance${more}; run "chora-manifest status" for details`;
 }
 
 export function renderServices(found: readonly ServiceSummary[], onlyNames: boolean, colour: boolean): string {

@@ -33,7 +33,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     const advice = `Manifest does not run programs. ${verb} ${service}${only ? ` in ${only.environment}` : ''} with the tool that runs it, such as systemd, Docker or Kubernetes. The first command says why the service is down, and the second waits until an instance is up.`;
     const filter = only ? [`--environment ${only.environment}`] : [];
     return {
-      title: `How to ${verb.toLowerCase()}`,
+      title: problem.verdict?.failure ? 'Find out why' : `How to ${verb.toLowerCase()}`,
       advice,
       commands: [command('why', [service], ...filter), command('wait', [service], ...filter, '--timeout 10m')],
     };
@@ -55,8 +55,8 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   }
   if (kind === 'expired') {
     const advice =
-      'Start new instances. If they are in another region or environment, this problem stays listed for an hour. This command shows when they register.';
-    return { title: 'How to replace', advice, commands: [command('watch', [service])] };
+      'The first command says why the instances were lost. Start new instances in the same environment, and the second command shows when they register.';
+    return { title: 'Find out why', advice, commands: [command('why', [service]), command('watch', [service])] };
   }
   // Draining is suggested only for flapping instances, and only if clients have another instance to call. Clients skip
   // an unhealthy instance anyway.

@@ -24,6 +24,7 @@ import { Empty } from './overview-empty.tsx';
 import { Notes } from './overview-notes.tsx';
 import { Problems } from './overview-problems.tsx';
 import { maxServicesInStrip, Strip } from './overview-strip.tsx';
+import { Vanished } from './overview-vanished.tsx';
 import './overview.css';
 
 /** The page lists this many recent changes, which is about what fits on one screen. */
@@ -38,7 +39,7 @@ const Overview: Page = () => {
   if (!status || !overview || !catalog) return <Loading />;
   // The registry is empty if it lists only its own members. If all other services have failed, the page shows their
   // problems.
-  const hasNoFailures = overview.problems_total === 0 && !overview.failures_known_since;
+  const hasNoFailures = overview.problems_total === 0 && !overview.failures_known_since && !overview.vanished_services;
   const isEmpty = hasNoFailures && catalog.services.every(({ name }) => name === 'manifest');
   // The page waits for the history, which decides between the empty page and the normal overview.
   if (isEmpty && canRegister(status) && !changes.value && !changes.error) return <Loading />;
@@ -122,6 +123,8 @@ function Headline({ status, overview }: HeadlineProps) {
         )}
         . {problems > 0 && (!canWrite || showsOutages(overview)) && <NeedAttention services={problems} />}
         {problems > 0 && overview.node_problems && [' ', <NodeAttention key="nodes" overview={overview} />]}
+        {overview.vanished_services &&
+          (problems > 0 || overview.node_problems) && [' ', <Vanished key="vanished" overview={overview} />]}
       </PageTitle>
     </div>
   );
@@ -140,6 +143,7 @@ function Statement({ status, overview }: HeadlineProps) {
   if (showsOutages(overview)) return <Outages problems={overview.problems} />;
   if (problems > 0) return <NeedAttention services={problems} />;
   if (overview.node_problems) return <NodeAttention overview={overview} />;
+  if (overview.vanished_services) return <Vanished overview={overview} />;
   if (unknown > 0) return 'Some instances have not reported yet.';
   if (hasAdvice(status)) return <ClusterAttention />;
   // After a new cluster began, or with a short history, the registry can have missed failures.

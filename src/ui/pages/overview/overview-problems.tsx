@@ -16,6 +16,7 @@ import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';
 import { hasProblem } from '../../parts/cluster/cluster-attention.tsx';
 import { isElecting } from '../../parts/cluster/election.ts';
+import { ExpectAdvice } from '../../parts/expect-advice.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
@@ -29,11 +30,12 @@ import {
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import { breaksDependents, remarksOf, summaryOf } from '../problem-summary.ts';
+import { breaksDependents, countSentencesOf, remarksOf, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Reason } from './overview-reason.tsx';
 import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
+import { VanishedText } from './overview-vanished.tsx';
 import { isToldBySilence, servingSentence } from './overview-words.ts';
 
 const maxShown = 12;
@@ -103,7 +105,12 @@ export function Problems({ status, overview }: ProblemsProps) {
               {removed.has(row) && <p class="ended soft">No longer needs attention.</p>}
             </li>
           ))}
-          {total === 0 && unknown === 0 && nodes.length === 0 && (
+          {overview.vanished_services?.map((note) => (
+            <li key={`${note.service} ${note.environment}`}>
+              <VanishedText note={note} />
+            </li>
+          ))}
+          {total === 0 && unknown === 0 && nodes.length === 0 && !overview.vanished_services && (
             <li>
               <Icon name="up" isNamed={false} />
               <p>{servingSentence(overview, hasLeader.value && writeBlockers(status).length === 0)}</p>
@@ -251,7 +258,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
         <Environments problem={problem} />
-        {remarksOf(verdict).map((remark) => (
+        {[...countSentencesOf(verdict), ...remarksOf(verdict)].map((remark) => (
           <p key={remark} class="reason">
             {remark}
           </p>
@@ -271,6 +278,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
             </>
           )}
         </p>
+        <ExpectAdvice service={service} verdict={verdict} />
       </div>
       <div class="history">
         <UpHistory problem={problem} />

@@ -15,7 +15,7 @@ import {
 } from '../../parts/shown-verdict.ts';
 import { capitalised, count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import { detailsOf, remarksOf } from '../problem-summary.ts';
+import { countSentencesOf, detailsOf, isToldByCount, remarksOf } from '../problem-summary.ts';
 
 interface HeadlineProps {
   readonly summary: ServiceSummary;
@@ -37,6 +37,8 @@ export function Headline({ summary, problem, problems, graph }: HeadlineProps) {
   const [cause, ...otherCauses] = problems.filter(
     (each) => each !== problem && needed.has(each.service) && breaksDependent(verdictOfProblem(each), verdict),
   );
+  const counts = countSentencesOf(verdict);
+  const isCounted = counts.length > 0 && !verdict.others && (!problem || isToldByCount(problem));
   const { text, colour } = shownVerdict(verdict);
   return (
     <PageTitle
@@ -47,8 +49,13 @@ export function Headline({ summary, problem, problems, graph }: HeadlineProps) {
         </>
       }
     >
-      <Counts summary={summary} problem={problem} />
-      {draining > 0 && !problem?.unserved && `, ${count(draining)} draining`}.{' '}
+      {!isCounted && (
+        <>
+          <Counts summary={summary} problem={problem} />
+          {draining > 0 && !problem?.unserved && `, ${count(draining)} draining`}.{' '}
+        </>
+      )}
+      {counts.map((sentence) => `${sentence} `)}
       {verdict.min_up && !belowMinimumText(verdict) && `Minimum ${count(verdict.min_up)}. `}
       {remarksOf(verdict).map((remark) => `${remark} `)}
       {versionsText(summary.versions.filter(statedVersion))}

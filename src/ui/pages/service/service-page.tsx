@@ -9,6 +9,7 @@ import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { descriptionIn } from '../../../model/tasks/description.ts';
 import { toolCountIn } from '../../../model/tasks/listed-tools.ts';
+import { type Verdict, verdictsOf } from '../../../model/verdict.ts';
 import { xdsObstacleOf } from '../../../model/xds/endpoint.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { respondingUrl } from '../../live/freshness.ts';
@@ -29,6 +30,7 @@ import { Since } from '../../parts/time.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo, type Route } from '../../route.ts';
 import type { Page } from '../page.ts';
+import { countSentencesOf, remarksOf } from '../problem-summary.ts';
 import type { Action } from './actions/actions.ts';
 import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
@@ -42,6 +44,7 @@ import './service.css';
 
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
 const Drains = onDemand(async () => (await import('./drains.tsx')).Drains);
+const Expectation = onDemand(async () => (await import('./expectation.tsx')).Expectation);
 const Leaders = onDemand(async () => (await import('./leaders.tsx')).Leaders);
 const GoneInstance = onDemand(async () => (await import('./gone-instance.tsx')).GoneInstance);
 const McpTools = onDemand(async () => (await import('./mcp-tools.tsx')).McpTools);
@@ -128,6 +131,7 @@ function Service({ name, query }: ServiceProps) {
       <Headline summary={summary} problem={problem} problems={overview.problems} graph={graph} />
       <Facts instances={instances} />
       <InvalidMinimum instances={instances} />
+      {summary.verdict && canBeSettled(summary.verdict) && <Expectation name={name} verdict={summary.verdict} />}
       {instances.some(({ candidate }) => candidate) && <Leaders name={name} isHeld={isPointed} />}
       {gone}
       {why}
@@ -171,6 +175,10 @@ function Service({ name, query }: ServiceProps) {
       </div>
     </>
   );
+}
+
+function canBeSettled(verdict: Verdict): boolean {
+  return verdictsOf(verdict).some((each) => each.ends_with_expect || each.vanished);
 }
 
 function noChanges({ changes, searched_back_to }: HistoryPage) {
@@ -254,7 +262,9 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
           </>
         }
       >
-        It is not registered{here}.{dependents > 0 && ` Needed by ${counted(dependents, 'service')}.`}
+        It is not registered{here}.
+        {[...countSentencesOf(verdict), ...remarksOf(verdict)].map((sentence) => ` ${sentence}`)}
+        {dependents > 0 && ` Needed by ${counted(dependents, 'service')}.`}
       </PageTitle>
       {/* The facts omit the region of the last instance, because the other instances may have been in other
           regions. */}
@@ -276,6 +286,7 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
           )}
         </p>
       )}
+      {canBeSettled(verdict) && <Expectation name={name} verdict={verdict} />}
     </>
   );
 }

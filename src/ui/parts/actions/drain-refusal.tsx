@@ -32,7 +32,7 @@ export function RefusedDrain({ shortfall, instances, onForce }: RefusalProps) {
 
 export function refusalText({ service, impossible }: Shortfall): string {
   const fix = impossible
-    ? `Unless an instance of ${service} is restarting, add one or lower min_up`
+    ? `Wait for a restarting instance of ${service}, or start another one`
     : `Try again when more instances of ${service} are up`;
   return `The registry refused the drain, and nothing was changed. ${fix}.`;
 }

@@ -4,7 +4,10 @@ import { respondingUrl } from '../../live/freshness.ts';
 import { registryUrl } from '../../registry-url.ts';
 
 /** Says whether a failed action has changed anything, and why it failed. */
-export function failureText(error: unknown, subject: 'instance' | 'node' | 'lock' | 'session' | 'key'): string {
+export function failureText(
+  error: unknown,
+  subject: 'service' | 'instance' | 'node' | 'lock' | 'session' | 'key',
+): string {
   if (respondingUrl.value !== registryUrl()) {
     return `The member that served this page has failed, and other members accept no changes from this page. Open ${respondingUrl.value}/ui/ and check the ${subject} there.`;
   }

@@ -15,7 +15,7 @@ export function withEvents(
   return events.length === 0 ? changes : [...events, ...changes].sort((one, other) => other.revision - one.revision);
 }
 
-export function ClusterEventRow({ event: { type, at, text } }: { readonly event: ClusterEvent }) {
+export function ClusterEventRow({ event: { type, at, text, actor } }: { readonly event: ClusterEvent }) {
   return (
     <li class="cluster-event">
       <time class="soft" dateTime={at} title={exactTime(at)}>
@@ -24,6 +24,7 @@ export function ClusterEventRow({ event: { type, at, text } }: { readonly event:
       <Icon name={disturbances.has(type) ? 'degraded' : 'follower'} isNamed={false} />
       <span class="what">
         <b>Registry</b> {text}
+        {actor && <bdi class="soft"> By {actor}.</bdi>}
       </span>
     </li>
   );

@@ -306,8 +306,8 @@ describe('status', () => {
     const member = await registry(({ url }) => ({ body: url.pathname === '/v1/cluster' ? status : shown }));
     const linesOf = async () => (await run(['status', '--url', member.url])).out.trimEnd().split('\n');
     const lines = await linesOf();
-    expect(lines[0]).toBe('2 of 3 members, leader node-1, one more failure tolerated');
-    expect(lines.slice(-11)).toEqual([
+    expect(lines.slice(0, 12).concat(lines.slice(-1))).toEqual([
+      'ledger needs attention, web needs attention, shop needs attention, and 9 more services are in trouble.',
       '2 of 3 instances up, 12 services need attention',
       'region eu-2: 50 of 53 instances failed, 4 services affected',
       'region eu-3: no instance up, 4 services affected',
@@ -318,6 +318,7 @@ describe('status', () => {
       'shop     expired    2 of 3  ?       -',
       'and 9 more',
       '',
+      '2 of 3 members, leader node-1, one more failure tolerated',
       'Next step: Restart node-3, or restore the connection. If its data is lost, replace it: run "chora-manifest member replace node-3 --cluster-secret-file FILE".',
     ]);
     const unserved = { interfaces: ['dns', 'consul'], states: ['maintenance'] };

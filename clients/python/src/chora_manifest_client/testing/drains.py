@@ -71,10 +71,10 @@ def refusal_text(shortfall: Record) -> str:
     if more > 0:
         sentences.append(f"{more} more {'instance does' if more == 1 else 'instances do'} not count.")
     if shortfall["impossible"]:
-        has = f"{service} has only {instances} {'instance' if instances == 1 else 'instances'}"
-        sentences.append(f"{has}, so this drain cannot succeed until another one registers.")
-        sentences.append("If an instance is restarting, wait for it or repair it.")
-        sentences.append("Otherwise add an instance or lower min_up.")
+        has = f"{service} has only {instances} registered {'instance' if instances == 1 else 'instances'}"
+        sentences.append(f"{has} at the moment.")
+        sentences.append("If another instance is restarting, try again when it is back.")
+        sentences.append("Otherwise start one first.")
     else:
         sentences.append("Try again when more instances are up.")
     return " ".join(sentences)

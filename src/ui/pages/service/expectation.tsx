@@ -1,0 +1,76 @@
+import { useState } from 'preact/hooks';
+import { assumedEnvironment } from '../../../model/records.ts';
+import { type EnvironmentVerdict, expectAdvice, type Verdict, verdictsOf } from '../../../model/verdict.ts';
+import { askMember } from '../../access/ask-member.ts';
+import { Confirmation } from '../../parts/actions/confirmation.tsx';
+import { failureText } from '../../parts/actions/failure-text.ts';
+import { obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
+import { withCommand } from '../../parts/expect-advice.tsx';
+import { counted } from '../../parts/words.ts';
+
+interface ExpectationProps {
+  readonly name: string;
+  readonly verdict: Verdict;
+}
+
+/** Names the command that settles an alarm or a vanished service, and offers a button to those who may run it. */
+export function Expectation({ name, verdict }: ExpectationProps) {
+  const identity = useIdentity();
+  const [chosen, choose] = useState<EnvironmentVerdict | null>(null);
+  const mayWrite = ({ environment = assumedEnvironment }: EnvironmentVerdict): boolean =>
+    identity ? !identity.node && !obstacleFor(identity, name, environment) : identity === null;
+  return (
+    <>
+      {verdictsOf(verdict).map((each) => {
+        const advice = expectAdvice(name, each);
+        return (
+          advice && (
+            <p key={each.environment} class="expectation">
+              <span class="soft">{withCommand(advice)}</span>
+              {mayWrite(each) && (
+                <button type="button" class="button" aria-haspopup="dialog" onClick={() => choose(each)}>
+                  Set expected number{verdict.others && ` in ${each.environment ?? assumedEnvironment}`}
+                </button>
+              )}
+            </p>
+          )
+        );
+      })}
+      {chosen && <ExpectDialog name={name} verdict={chosen} onClose={() => choose(null)} />}
+    </>
+  );
+}
+
+function ExpectDialog({ name, verdict, onClose }: ExpectationProps & { readonly onClose: () => void }) {
+  const { serving, environment = assumedEnvironment } = verdict;
+  const [typed, setTyped] = useState(String(serving));
+  const count = typed === '' ? serving : Number(typed);
+  const effect =
+    count > serving
+      ? `The registry waits ten minutes for ${counted(count - serving, 'more instance')}. Failed instances keep their alarm.`
+      : 'The registry stops reporting the instances that are gone.';
+  return (
+    <Confirmation
+      title={`${count === 0 ? 'Retire' : `Expect ${counted(count, 'instance')} of`} ${name} in ${environment}?`}
+      effects={[{ text: effect }, { text: 'No instance is started or stopped.' }]}
+      label={count === 0 ? 'Retire' : 'Set number'}
+      isDestructive={count === 0}
+      send={() =>
+        askMember({ method: 'PUT', path: `/v1/expectations/${name}`, body: { count, environment }, returns: ['count'] })
+      }
+      explain={(error) => failureText(error, 'service')}
+      onClose={onClose}
+    >
+      <label class="field">
+        Instances that should serve
+        <input
+          type="number"
+          min={0}
+          required
+          value={typed}
+          onInput={({ currentTarget }) => setTyped(currentTarget.value)}
+        />
+      </label>
+    </Confirmation>
+  );
+}

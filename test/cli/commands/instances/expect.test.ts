@@ -1,0 +1,42 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { troubleText } from '../../../../src/cli/terminal/overview.ts';
+import { ManifestClient } from '../../../../src/client/index.ts';
+import type { Overview } from '../../../../src/model/overview.ts';
+import { startTestRegistry } from '../../../../src/testing/index.ts';
+import { run } from '../../command-line.ts';
+
+it('status begins with a lost service, and its advice ends the alarm in any shell', async () => {
+  await using registry = await startTestRegistry();
+  const client = new ManifestClient(registry.url);
+  onTestFinished(() => client.close());
+  const cli = (...words: string[]) => run([...words, '--url', registry.url]);
+  const metrics = async () => (await fetch(`${registry.url}/metrics/services`)).text();
+  await client.register({ name: 'web', id: 'a', version: '1.0.0', interfaces: { CLI: 'x' }, metadata: { min_up: 1 } });
+  await cli('expect', 'web', '2');
+  expect((await cli('services')).err).toContain('web: 1 of usually 2 instances serves');
+  await client.deregister({ name: 'web', id: 'a', reason: 'a release' });
+  const { out } = await cli('status');
+  expect(out).toMatch(/^web is down\.\n0 of 2 instances up/);
+  expect(await metrics()).toMatch(/^manifest_service_min_up\{service="web".* 1$/m);
+  expect(await metrics()).toMatch(/^manifest_service_verdict\{service="web".*state="down"\} 1$/m);
+
+  vi.stubEnv('MANIFEST_ENVIRONMENT', 'staging');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const [, advice = ''] = /run "chora-manifest (expect .*)"/.exec(out) ?? [];
+  expect((await cli(...advice.split(' '))).out).toBe('retired web in production\n');
+  expect((await cli('status')).out).toContain('0 of 0 instances up, no service needs attention');
+  expect((await cli('history', 'web')).out).toMatch(/expected +web +- +127\.0\.0\.1 +web was retired in production/);
+  expect((await cli('history', 'shop')).out).toBe('');
+});
+
+it('status begins with a vanished service, unless it is asked about another environment', () => {
+  const vanished_services = [{ service: 'web', environment: 'staging', text: '' }];
+  const overview = {
+    problems: [],
+    problems_total: 0,
+    vanished_services,
+    vanished_services_total: 1,
+  } as unknown as Overview;
+  expect(troubleText(overview)).toBe('web is no longer running in staging.');
+  expect(troubleText(overview, 'production')).toBeNull();
+});
