@@ -218,7 +218,9 @@ describe('a node in the reports', () => {
     for (const instance of Hosts.onWeb4.slice(1)) maintain(instance);
     const clause = 'because the node web-4 went into maintenance with the reason "new kernel".';
     expect((await hosts.why('mail')).summary).toContain(`${clause} 1 other service lost an instance on web-4 too.`);
-    expect((await hosts.why('shop')).summary).toContain(`Instance shop-4 on web-4 was drained, ${clause}`);
+    expect((await hosts.why('shop')).summary).toContain(
+      `Instance shop-4 on web-4 was drained, ${clause.slice(0, -1)}, at`,
+    );
     expect(hosts.overview).not.toHaveProperty('node_problems');
   });
 
