@@ -34,7 +34,11 @@ export function* stepsOf(replay: Replay, past: ServicePast): Iterable<Moment> {
   const stated = expectations.map((each) => ({ ...each, atMs: Date.parse(each.at) }));
   const inputs = [...events, ...boots, ...stated].sort((one, other) => one.revision - other.revision);
   let { atMs, revision } = inputs[0] ?? { atMs: untilMs, revision: 0 };
-  const dueMs = () => Math.max(atMs + 1_000, Math.min(...rosters.of(service).map((each) => each.dueMs)));
+  // Ageing visits every vacancy, so a roster with thousands of them ages less often.
+  const dueMs = () =>
+    Math.min(
+      ...rosters.of(service).map((each) => Math.max(each.dueMs, atMs + Math.max(1_000, 10 * each.vacancies.size))),
+    );
   for (const input of [...inputs, undefined]) {
     while (dueMs() <= (input?.atMs ?? untilMs)) {
       atMs = dueMs();

@@ -25,8 +25,9 @@ import { type Census, type Covers, counting, type ServicePast, stepsOf } from '.
 /** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
 export const shortlyMs = 600_000;
 
-/** A roster with more vacancies is read once for each second of a mass change, and not after each event. */
+/** Reading a roster costs as much as it has vacancies. With more than this many, a burst of events is only sampled. */
 const manyVacancies = 100;
+const burstGapMs = 60_000;
 
 /** A time in which an instance served with one version. An open span lasts to the end of the known past. */
 export interface Span {
@@ -99,18 +100,26 @@ export class Timeline {
     const loss = this.losses.at(-1);
     if (loss && this.serving === 0) this.downtimes.push({ loss, first: loss, begin: undefined });
     this.census = yield* this.#readingRosters({ atMs: 0, revision: 0 });
-    let taken = 0;
+    yield* this.#following(askedMs);
+    return this;
+  }
+
+  *#following(askedMs: number): Sliced<void> {
+    let [taken, skipped] = [0, 0];
     for (const step of stepsOf(this.#replay, this.#past)) {
-      if (slice.isOver()) yield;
+      const { size } = this.#open;
+      if (slice.isOver(1 + size / manyVacancies)) yield;
       if (step.instance) {
         this.#apply(step);
-        const isInBurst = Math.floor((events[++taken]?.atMs ?? 0) / 1_000) === Math.floor(step.atMs / 1_000);
-        if (isInBurst && this.#open.size > manyVacancies) continue;
+        taken++;
       }
+      const nextMs = this.#past.events[taken]?.atMs ?? Number.POSITIVE_INFINITY;
+      const isInBurst = nextMs < step.atMs + burstGapMs && (nextMs <= askedMs || askedMs < step.atMs);
+      if (size > manyVacancies && isInBurst && ++skipped < size / 10) continue;
+      skipped = 0;
       const census = yield* this.#readingRosters(step);
       if (step.atMs <= askedMs) this.census = census;
     }
-    return this;
   }
 
   get #rosters(): readonly Roster[] {

@@ -61,7 +61,7 @@ test('explains an instance that a reboot has lost, also after its return', async
       service: null,
       checks: [],
       maintenance: null,
-      claim: { id, previous: 'first' },
+      claim: { id },
     });
     const hosted = { ...registration(agentService, 'c', body.metadata), ...own };
     stage.apply({ type: 'register', registration: hosted, validateDependencies: false });
@@ -69,7 +69,8 @@ test('explains an instance that a reboot has lost, also after its return', async
   boot('first');
   stage.stop('web/c');
   const began_at = stage.now;
-  stage.wait(60);
+  stage.wait(60, `${agentService}/c`);
+  stage.lapse(`${agentService}/c`);
   boot('second');
   stage.wait(700);
   const at = stage.now;
