@@ -9,7 +9,7 @@ import type { Facilities } from './facilities.ts';
 import { jsonCopy } from './json-copy.ts';
 
 const examples = {
-  expectation: "{ name: 'billing', count: 2 }",
+  expectation: '{ name: "billing", count: 2 }',
   drain: '{ node: "db-1", draining: true }',
   registration: '{ name: "billing", version: "1.0.0", interfaces: { REST: "http://10.0.0.7:9000" } }',
   instance: '{ name: "billing", id: "billing-1" }',

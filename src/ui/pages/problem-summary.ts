@@ -3,6 +3,7 @@ import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import type { Problem } from '../../model/overview.ts';
 import {
   type EnvironmentVerdict,
+  type Failure,
   type Fate,
   shortageTexts,
   type Verdict,
@@ -32,10 +33,16 @@ export function isToldByCount({ verdict, kind, unserved }: Problem): boolean {
   return !!verdict && lacksUnlisted(verdict) && kind !== 'flapping' && !unserved;
 }
 
-/** Returns a sentence for each environment that lacks instances which are not registered. */
-export function countSentencesOf(verdict: Verdict): readonly string[] {
+/**
+ * Returns a sentence for each environment that lacks instances which are not registered.
+ * @param shown a failure that the page shows anyway. A single crash is then not repeated.
+ */
+export function countSentencesOf(verdict: Verdict, shown?: Failure): readonly string[] {
   return verdictsOf(verdict).flatMap((each) => {
-    const text = lacksUnlisted(each) && shortageTexts(each).count;
+    const isTold =
+      shown?.kind === 'crash' &&
+      each.vacancies?.every((group) => group.count === 1 && group.instance === shown.instance);
+    const text = lacksUnlisted(each) && shortageTexts(isTold ? { ...each, vacancies: [] } : each).count;
     return text ? `${verdict.others && each.environment ? `In ${each.environment}, ` : ''}${text}.` : [];
   });
 }

@@ -5,7 +5,7 @@ import { expectAdvice, type Verdict, verdictsOf } from '../../model/verdict.ts';
 export function withCommand(text: string): ComponentChildren {
   return text.split(/"(chora-manifest [^"]+)"/).map((part, i) =>
     i % 2 === 1 ? (
-      <code key={i} class="mono">
+      <code key={i} class="mono unbroken">
         {part}
       </code>
     ) : (

@@ -31,6 +31,13 @@ test('passes a guarded drain and the drain of a node to a member, and returns it
   });
 });
 
+test('passes expect to a member', async () => {
+  const { port } = await startForwarder([member]);
+  const client = new ManifestClient(`http://127.0.0.1:${port}`, { discover: false });
+  onTestFinished(() => client.close());
+  expect(await client.expect({ name: 'web', count: 40 })).toMatchObject({ count: 40, serving: 40 });
+});
+
 describe('DNS', () => {
   test.each([
     ['Db.Service.CONSUL', 'A', {}],

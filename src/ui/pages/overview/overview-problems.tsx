@@ -258,7 +258,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
         <Environments problem={problem} />
-        {[...countSentencesOf(verdict), ...remarksOf(verdict)].map((remark) => (
+        {[...countSentencesOf(verdict, verdict.failure), ...remarksOf(verdict)].map((remark) => (
           <p key={remark} class="reason">
             {remark}
           </p>

@@ -3,6 +3,8 @@ import { troubleText } from '../../../../src/cli/terminal/overview.ts';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import type { Overview } from '../../../../src/model/overview.ts';
 import { startTestRegistry } from '../../../../src/testing/index.ts';
+import { adminToken } from '../../../server/security/secured.ts';
+import { startMemberWith } from '../../../ui/registry.ts';
 import { run } from '../../command-line.ts';
 
 it('status begins with a lost service, and its advice ends the alarm in any shell', async () => {
@@ -39,4 +41,12 @@ it('status begins with a vanished service, unless it is asked about another envi
   } as unknown as Overview;
   expect(troubleText(overview)).toBe('web is no longer running in staging.');
   expect(troubleText(overview, 'production')).toBeNull();
+});
+
+it('the count of status omits the members', async () => {
+  await using member = await startMemberWith([{ name: 'web', version: '1.0.0', interfaces: { CLI: 'x' } }]);
+  await expect.poll(() => member.client.getInstances('manifest'), { timeout: 30_000 }).toHaveLength(1);
+  vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect((await run(['status', '--url', member.url])).out).toContain('\n1 of 1 instances up');
 });
