@@ -38,7 +38,9 @@ test('names a forced drain and its caller', async () => {
   stage.drain('api/a');
   stage.apply({ type: 'set-maintenance', name: 'api', id: 'b', draining: true, force: true, actor });
   const cause = `api needs 2 instances up, and 1 serves. Instance b was drained by ${actor}, and that drain was forced below the minimum of 2. Instance a was drained by ${actor}.`;
-  expect(await summaryOf()).toBe(`api is below its minimum. ${cause}`);
+  expect(await summaryOf()).toBe(
+    `api is below its minimum. ${cause} Now 1 of usually 3 instances serves: 2 are drained.`,
+  );
   expect(status()).toContain('below its minimum; 1 serving, min_up is 2');
   expect(status()).toContain(cause);
 });
