@@ -21,6 +21,12 @@ const incidents: Readonly<Record<string, readonly [Cause, string]>> = {
   silent: ['heartbeats', 'sent no heartbeat'],
 };
 
+/** The incidents happen at once. In one environment, each would speak against the release and the dependency of the others. */
+function environmentOf(name: string): string {
+  if (name === 'released') return 'staging';
+  return ['web', 'api', 'db'].includes(name) ? 'development' : 'production';
+}
+
 test('names the cause of six incidents, also after a later restart of all members', async () => {
   const cluster = await Cluster.start({ env: patientRequests });
   onTestFinished(() => cluster.stop());
@@ -34,10 +40,19 @@ test('names the cause of six incidents, also after a later restart of all member
     expect(answer.status, JSON.stringify(answer.body)).toBeLessThan(300);
     return answer.body;
   };
-  const register = (name: string, more = {}) =>
-    send('POST', '/v1/services', registration(name, 'a', { ttl: longLease, ...more }));
+  const register = (name: string, more = {}, dependencies: string[] = []) =>
+    send(
+      'POST',
+      '/v1/services',
+      registration(name, 'a', {
+        ttl: longLease,
+        metadata: { environment: environmentOf(name), dependencies },
+        ...more,
+      }),
+    );
   const runUntilExit = async (name: string, version: string, script: string) => {
     const flags = ['--id', 'a', '--version', version, '--interface', 'CLI=run', '--keep-alive'];
+    flags.push('--environment', environmentOf(name));
     const env = { PATH: process.env.PATH ?? '', MANIFEST_URL: cluster.urls.join(',') };
     const command = [fastProgram(), 'register', name, ...flags, '--', 'sh', '-c', `read line; ${script}`];
     const wrapper = spawn(process.execPath, command, { stdio: ['pipe', 'ignore', 'ignore'], env });
@@ -71,8 +86,8 @@ test('names the cause of six incidents, also after a later restart of all member
       return register('checked', { checks: [{ type: 'http', target, interval: 1 }] });
     },
     async web() {
-      await register('api', { metadata: { dependencies: ['db'] } });
-      await register('web', { metadata: { dependencies: ['api'] } });
+      await register('api', {}, ['db']);
+      await register('web', {}, ['api']);
       await runUntilExit('db', '1.0.0', 'kill -9 $$');
       for (const name of ['api', 'web']) await send('DELETE', `/v1/services/${name}/a?reason=exit+code+1`);
     },

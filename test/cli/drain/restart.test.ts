@@ -179,6 +179,16 @@ describe('after the command', () => {
     ]);
   });
 
+  it('a crash during the restart is named when the time is over', async () => {
+    const run = registry.start();
+    await pass(6_000);
+    registry.crash('b-1', 'exit code 3');
+    await pass(620_000);
+    expect(run.end).toMatchObject({
+      message: expect.stringContaining('It has crashed during this restart (exit code 3)'),
+    });
+  });
+
   it('a process that keeps its lease counts after two heartbeats, also with a very short --wait', async () => {
     const run = registry.start({ waitMs: 1_000 });
     await pass(6_000);

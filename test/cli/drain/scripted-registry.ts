@@ -35,7 +35,10 @@ export class ScriptedRegistry {
   /** The hosts whose ports refuse connections. */
   refusingHosts: readonly string[] = [];
   readonly #records = new Map<string, InstanceRecord>();
-  readonly #changes: (Pick<PastChange, 'type' | 'at'> & { record: InstanceRecord | undefined })[] = [];
+  readonly #changes: (Pick<PastChange, 'type' | 'at' | 'reason'> & {
+    revision?: number;
+    record: InstanceRecord | undefined;
+  })[] = [];
   readonly #waiting = new Set<() => void>();
   /** The ids whose drain a restart holds, each with whether it had another drain before. */
   readonly #restarting = new Map<string, boolean>();
@@ -63,6 +66,18 @@ export class ScriptedRegistry {
 
   get now(): string {
     return new Date(this.time.monotonicMs()).toISOString();
+  }
+
+  crash(id: string, reason: string): void {
+    const record = this.#records.get(id);
+    this.#changes.unshift({
+      type: 'deregistered',
+      at: this.now,
+      record,
+      reason,
+      revision: (record?.revision ?? 0) + 1,
+    });
+    this.#records.delete(id);
   }
 
   #note(type: PastChange['type'], id: string): void {
