@@ -285,7 +285,7 @@ describeInBrowser('the overview', () => {
       await registry.advance(10_000);
     }
     await using page = await openUi(registry.url);
-    await page.getByText('1 of usually 2 instances serves').waitFor();
+    await page.getByText('1 of usually 3 instances serves').waitFor();
     await page.getByText('The next one is removed in 50 min.').waitFor();
   });
 
@@ -328,7 +328,7 @@ describeInBrowser('the overview', () => {
     });
     await page.goto(`${registry.url}/ui/#/`);
     await page.reload();
-    await page.getByText('0 of usually').first().waitFor();
+    await page.getByText('removed after a failure, 0 serving').first().waitFor();
     await page.getByText('At risk: web.').waitFor();
   });
 
