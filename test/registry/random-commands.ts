@@ -202,7 +202,7 @@ export class RandomLog {
         ]),
       }),
     ],
-    expect: [2, () => ({ name: this.random.oneOf(names), environment: 'production', count: this.random.integer(5) })],
+    expect: [0, () => ({ name: this.random.oneOf(names), environment: 'production', count: this.random.integer(5) })],
     resign: [
       4,
       (state) => {
@@ -354,10 +354,11 @@ export class RandomLog {
   }
 
   #command(state: RegistryState): Command {
-    // The drains of nodes need the latest feature level, so they come late in the log.
+    // The drains of nodes and `expect` need late feature levels, so they come late in the log.
     const step = state.appliedIndex >= 900 ? state.appliedIndex % 10 : null;
     if (step === 0) return { type: 'register', registration: hostedRegistration(), validateDependencies: false };
     if (step === 1) return { type: 'set-node-maintenance', ...this.#generators['set-node-maintenance'][1](state) };
+    if (step === 3 && state.appliedIndex > 970) return { type: 'expect', ...this.#generators.expect[1](state) };
     if (step === 2 && state.appliedIndex > 970) {
       const { name, id } = hostedRegistration();
       return { type: 'deregister', name, id, leaseId: null };

@@ -52,6 +52,7 @@ const skipped = new Set([
   'RegistryState.#requests',
   'RegistryState.#fingerprint',
   'CommandExecutor.#catalog',
+  'CommandExecutor.rosters',
   'Copies.#catalogs',
   'Elections.#catalog',
   // The order of these containers depends on their past. `locks/elections.test.ts` shows that a snapshot keeps them.
@@ -63,7 +64,7 @@ const skipped = new Set([
 const unordered = new Set(['ClaimTable.#queues', 'SessionTable.#byInstance', 'SortedEntries.#keysBySession']);
 
 function stateIn(state: RegistryState) {
-  const { instances, tombstones, departures, requests } = captureOf(state);
+  const { instances, tombstones, departures, requests, rosters } = captureOf(state);
   const fingerprint = state.fingerprintAt(state.appliedIndex);
   const locks = state.claims.page({}, 100);
   const copies = Object.fromEntries(Array.from(state.copies.all(), ([name, catalog]) => [name, [...catalog.all()]]));
@@ -75,6 +76,7 @@ function stateIn(state: RegistryState) {
     tombstones,
     departures,
     requests,
+    rosters,
     fingerprint,
   };
 }
@@ -149,7 +151,7 @@ test('the lines of a snapshot keep the order of their keys, on which the state h
   // Tokens with later rights or with updates have further keys, and so have tombstones with a drain.
   expect(
     [...orders]
-      .filter((keys) => !/admin (environments|backup|read_keys|node)|updates$|atLeaseMs (drain|kept)/.test(keys))
+      .filter((keys) => !/admin (environments|backup|read_keys|node)|updates$|atLeaseMs (drain|kept|node)/.test(keys))
       .slice(0, 5),
   ).toEqual([
     expect.stringMatching(

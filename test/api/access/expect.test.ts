@@ -40,7 +40,7 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
     await retire();
     const { cluster_events } = await client.history({ services: [name], cluster_events: true });
     expect(cluster_events?.filter(({ type }) => type === 'expected')).toMatchObject([
-      { service: name, environment: 'production', count: 0, actor: expect.stringContaining('all-services') },
+      { service: name, environment: 'production', count: 0, actor: '127.0.0.1' },
     ]);
   });
 
@@ -56,7 +56,7 @@ describe.each(['rest', 'grpc', 'gateway'] as const)('through %s', (way) => {
     for (const count of [-1, 0.5, 1_001, 2 ** 32, undefined as never])
       await expect(client.expect({ ...stated, count })).rejects.toMatchObject({
         code: 'validation_error',
-        details: { field: 'count' },
+        field: 'count',
       });
     expect(await connect('only-staging').expect(stated)).toMatchObject(stated);
   });

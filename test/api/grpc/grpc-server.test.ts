@@ -366,7 +366,8 @@ describe('gRPC with a token', () => {
     }
   });
 
-  const isWrite = (method: string) => /^(Register|Heartbeat.*|Deregister|Update|Set.*Maintenance|Resign)$/.test(method);
+  const isWrite = (method: string) =>
+    /^(Register|Heartbeat.*|Deregister|Update|Set.*Maintenance|Resign|Expect)$/.test(method);
   const reads = [registry, 'manifest.v1.Cluster'].flatMap((service) =>
     Object.entries(serviceOf(service))
       .filter(([method, { responseStream }]) => !responseStream && !isWrite(method))

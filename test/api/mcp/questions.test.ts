@@ -81,7 +81,14 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
   test('which services does a team own?', async () => {
     const { similar_owners } = await ask('list_services', { owner: 'payments' });
     expect((await ask('list_services', { owner: similar_owners[0] })).services).toEqual([
-      { service: 'ledger', status: 'missing', verdict: 'down', problem: 'missing', description: 'Keeps the books' },
+      {
+        service: 'ledger',
+        status: 'missing',
+        verdict: 'down',
+        shortage: '0 of usually 1 instance serves: l1 crashed',
+        problem: 'missing',
+        description: 'Keeps the books',
+      },
       { service: 'billing', status: 'up', description: 'Charges cards and refunds payments' },
     ]);
   });
@@ -114,6 +121,7 @@ describe.each(['member', 'gateway'] as const)('through a %s', (through) => {
     });
     expect(result.dependencies_down).toContainEqual({
       service: 'ledger',
+      shortage: '0 of usually 1 instance serves: l1 crashed',
       status: 'missing',
       verdict: 'down',
       direct: false,

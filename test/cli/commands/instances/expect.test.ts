@@ -1,18 +1,19 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { troubleText } from '../../../../src/cli/terminal/overview.ts';
-import { ManifestClient } from '../../../../src/client/index.ts';
 import type { Overview } from '../../../../src/model/overview.ts';
-import { startTestRegistry } from '../../../../src/testing/index.ts';
 import { adminToken } from '../../../server/security/secured.ts';
 import { startMemberWith } from '../../../ui/registry.ts';
 import { run } from '../../command-line.ts';
 
 it('status begins with a lost service, and its advice ends the alarm in any shell', async () => {
-  await using registry = await startTestRegistry();
-  const client = new ManifestClient(registry.url);
-  onTestFinished(() => client.close());
+  await using registry = await startMemberWith([]);
+  const { client } = registry;
+  // The counts of status must omit this instance.
+  await expect.poll(() => client.getInstances('manifest'), { timeout: 30_000 }).toHaveLength(1);
+  vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
+  onTestFinished(() => void vi.unstubAllEnvs());
   const cli = (...words: string[]) => run([...words, '--url', registry.url]);
-  const metrics = async () => (await fetch(`${registry.url}/metrics/services`)).text();
+  const metrics = async () => (await fetch(`${registry.url}/v1/metrics/services`)).text();
   await client.register({ name: 'web', id: 'a', version: '1.0.0', interfaces: { CLI: 'x' }, metadata: { min_up: 1 } });
   await cli('expect', 'web', '2');
   expect((await cli('services')).err).toContain('web: 1 of usually 2 instances serves');
@@ -23,11 +24,10 @@ it('status begins with a lost service, and its advice ends the alarm in any shel
   expect(await metrics()).toMatch(/^manifest_service_verdict\{service="web".*state="down"\} 1$/m);
 
   vi.stubEnv('MANIFEST_ENVIRONMENT', 'staging');
-  onTestFinished(() => void vi.unstubAllEnvs());
   const [, advice = ''] = /run "chora-manifest (expect .*)"/.exec(out) ?? [];
   expect((await cli(...advice.split(' '))).out).toBe('retired web in production\n');
   expect((await cli('status')).out).toContain('0 of 0 instances up, no service needs attention');
-  expect((await cli('history', 'web')).out).toMatch(/expected +web +- +127\.0\.0\.1 +web was retired in production/);
+  expect((await cli('history', 'web')).out).toMatch(/expected +web +- .*127\.0\.0\.1 +web was retired in production/);
   expect((await cli('history', 'shop')).out).toBe('');
 });
 
@@ -41,12 +41,4 @@ it('status begins with a vanished service, unless it is asked about another envi
   } as unknown as Overview;
   expect(troubleText(overview)).toBe('web is no longer running in staging.');
   expect(troubleText(overview, 'production')).toBeNull();
-});
-
-it('the count of status omits the members', async () => {
-  await using member = await startMemberWith([{ name: 'web', version: '1.0.0', interfaces: { CLI: 'x' } }]);
-  await expect.poll(() => member.client.getInstances('manifest'), { timeout: 30_000 }).toHaveLength(1);
-  vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
-  onTestFinished(() => void vi.unstubAllEnvs());
-  expect((await run(['status', '--url', member.url])).out).toContain('\n1 of 1 instances up');
 });
