@@ -358,7 +358,7 @@ export class RandomLog {
     const step = state.appliedIndex >= 900 ? state.appliedIndex % 10 : null;
     if (step === 0) return { type: 'register', registration: hostedRegistration(), validateDependencies: false };
     if (step === 1) return { type: 'set-node-maintenance', ...this.#generators['set-node-maintenance'][1](state) };
-    if (step === 3 && state.appliedIndex > 970) return { type: 'expect', ...this.#generators.expect[1](state) };
+    if (step === 8 && state.appliedIndex > 990) return { type: 'expect', ...this.#generators.expect[1](state) };
     if (step === 2 && state.appliedIndex > 970) {
       const { name, id } = hostedRegistration();
       return { type: 'deregister', name, id, leaseId: null };

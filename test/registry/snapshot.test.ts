@@ -152,18 +152,20 @@ describe('a snapshot', () => {
   });
 
   test('with a byte altered is refused in words, or is a state that can be told from the true one', () => {
+    // The hash omits the rosters.
+    const contentOf = (each: typeof state): string => hashOf(each) + JSON.stringify(captureOf(each).rosters);
     for (let position = 0; position < bytes.length; position += 11) {
       const damaged = Uint8Array.from(bytes);
       damaged[position] = (damaged[position] ?? 0) ^ 0x24;
       let hash: string;
       try {
-        hash = hashOf(stateOf(decodeCapture(damaged)));
+        hash = contentOf(stateOf(decodeCapture(damaged)));
       } catch (error) {
         // To parse the version of each instance would take seconds, and files have checksums.
         expect(String(error)).toMatch(/^Error: The snapshot (is|has|does)|^TypeError: Invalid Version/);
         continue;
       }
-      expect(hash).not.toBe(hashOf(state));
+      expect(hash).not.toBe(contentOf(state));
     }
   });
 });
