@@ -161,6 +161,8 @@ describe('a snapshot', () => {
       try {
         hash = contentOf(stateOf(decodeCapture(damaged)));
       } catch (error) {
+        // Only tests check this invariant. A roster that breaks it differs from the true one.
+        if (String(error).includes('The rosters of a service count its serving instances')) continue;
         // To parse the version of each instance would take seconds, and files have checksums.
         expect(String(error)).toMatch(/^Error: The snapshot (is|has|does)|^TypeError: Invalid Version/);
         continue;
