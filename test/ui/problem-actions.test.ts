@@ -69,7 +69,7 @@ describeInBrowser('the action of a problem', () => {
     expect((await run(await open(page, 'Find out why', 'billing'))).stdout).toContain('unhealthy');
     expect(await open(page, 'Find out why', 'mail')).toContain('chora-manifest wait mail');
     expect(await open(page, 'Find out why', 'web')).toContain('chora-manifest watch web');
-    await page.getByText('If they are in another region').waitFor();
+    await page.getByText('Start new instances in the same environment').waitFor();
     const waiting = await open(page, 'How to start', 'pdf');
     await expectAccessible(page);
     for (const instance of instancesOf('pdf', 1)) await registry.register(instance);
