@@ -15,6 +15,7 @@ describeInBrowser('the overview during rollouts', () => {
       call(registry.url, 'PUT', '/v1/agent/service/register', {
         Name,
         ID,
+        Address: `${ID}.example`,
         Port: 80,
         Meta: { version: '2.0.0' },
         Check: { TTL: '1h' },
