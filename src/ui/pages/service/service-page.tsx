@@ -84,6 +84,9 @@ function Service({ name, query }: ServiceProps) {
   const consul = useConsulEntries(name, instances);
   const { isPointed, onPointerMove, onPointerLeave } = usePointer();
   const [action, setAction] = useState<Action | null>(null);
+  // The advice must not appear or vanish under the pointer, because that would move the instances.
+  const advised = useRef<Verdict | undefined>(undefined);
+  if (!isPointed) advised.current = catalog?.services[0]?.verdict;
   if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
   const [summary] = catalog.services;
@@ -131,7 +134,7 @@ function Service({ name, query }: ServiceProps) {
       <Headline summary={summary} problem={problem} problems={overview.problems} graph={graph} />
       <Facts instances={instances} />
       <InvalidMinimum instances={instances} />
-      {summary.verdict && canBeSettled(summary.verdict) && <Expectation name={name} verdict={summary.verdict} />}
+      {advised.current && canBeSettled(advised.current) && <Expectation name={name} verdict={advised.current} />}
       {instances.some(({ candidate }) => candidate) && <Leaders name={name} isHeld={isPointed} />}
       {gone}
       {why}
