@@ -27,6 +27,8 @@ describeInBrowser('the pages on nodes', () => {
   it('lead from the overview to a failing node, and drain another one against the guard', async () => {
     await using registry = await startWith([]);
     for (const name of ['h1', 'H2', 'h3']) await report(registry.url, name, 'passing');
+    // A failure opens no vacancy while the last instance still counts as an additional one.
+    await registry.advance(5_000);
     await report(registry.url, 'h1', 'critical');
     const drained = async () => (await registry.getInstances('web')).filter(({ draining }) => draining).length;
     await using page = await openUi(registry.url);

@@ -1,9 +1,9 @@
 import type { ComponentChildren } from 'preact';
 import { expectAdvice, type Verdict, verdictsOf } from '../../model/verdict.ts';
 
-/** Shows the quoted command of a sentence as code. */
+/** Shows the quoted command of a sentence as code, without a final period that could wrap alone. */
 export function withCommand(text: string): ComponentChildren {
-  return text.split(/"(chora-manifest [^"]+)"/).map((part, i) =>
+  return text.split(/"(chora-manifest [^"]+)"(?:\.$)?/).map((part, i) =>
     i % 2 === 1 ? (
       <code key={i} class="mono unbroken">
         {part}
