@@ -84,8 +84,8 @@ describeInBrowser('the overview', () => {
       expect.stringMatching(/^web partly down: 1 of 2 serving/),
     ]);
     await registry.register({
-      name: 'web',
-      id: 'web-new',
+      name: 'mail',
+      id: 'mail-new',
       version: '1.0.0',
       metadata: { region: 'eu-2' },
       interfaces,
@@ -285,8 +285,8 @@ describeInBrowser('the overview', () => {
       await registry.advance(10_000);
     }
     await using page = await openUi(registry.url);
-    await page.getByText('1 of usually 2 instances serves').waitFor();
-    await page.getByText('The next one is removed in 50 min.').waitFor();
+    await page.getByText('1 of usually 3 instances serves').waitFor();
+    await page.getByText('web-2 is removed in 50 min.').waitFor();
   });
 
   it('shows a service that starts again and again, also in the moments in which it is up', async () => {
@@ -328,7 +328,7 @@ describeInBrowser('the overview', () => {
     });
     await page.goto(`${registry.url}/ui/#/`);
     await page.reload();
-    await page.getByText('0 of usually').first().waitFor();
+    await page.getByText('removed after a failure, 0 serving').first().waitFor();
     await page.getByText('At risk: web.').waitFor();
   });
 
