@@ -3,6 +3,7 @@
 import { isKnown, noticeMsOf, standingOf, tracesAt } from './bounds.ts';
 import type { Service } from './day.ts';
 import { deaths, type Place, type SpellKind, silences, type Truth } from './truth.ts';
+import { patienceMs, UsualNumber } from './usual-number.ts';
 
 /** Nobody intends these. */
 const failures: readonly SpellKind[] = ['crashed', 'killed', 'memory', 'hung', 'dependency', 'power', ...silences];
@@ -18,9 +19,12 @@ export interface Capacity {
   readonly failed: readonly Place[];
   /** The places that served, and now have a release that never becomes ready. */
   readonly broken: readonly Place[];
-  /** How many of the failed and broken places a newer place may have replaced. */
+  /** The places that served until their hosts rebooted without them, and that still have time to return. */
+  readonly forgotten: readonly Place[];
+  readonly usual: Readonly<Pick<UsualNumber, 'least' | 'most'>>;
+  /** How many of the failed, broken and forgotten places an additional instance may have replaced. */
   readonly replaced: number;
-  /** Whether callers have all that they had, apart from the working places that an operator has taken away. */
+  /** Whether callers have their usual number, apart from the working places that an operator has taken away. */
   readonly isWhole: boolean;
 }
 
@@ -29,12 +33,14 @@ export class CapacityMeter {
   readonly #service: Service;
   /** When each place was last seen to serve beyond doubt. */
   readonly #servedAtMs = new Map<Place, number>();
-  /** The most places that can have seemed to serve at the same time. */
-  #peak = 0;
+  readonly #usual: UsualNumber;
+  /** The places that were already out when the usual number last served. Nobody misses them. */
+  #writtenOff: readonly Place[] = [];
 
   constructor(truth: Truth, service: Service) {
     this.#truth = truth;
     this.#service = service;
+    this.#usual = new UsualNumber(service.hosts.length);
   }
 
   measure(): Capacity {
@@ -45,31 +51,41 @@ export class CapacityMeter {
     );
     for (const place of serving) this.#servedAtMs.set(place, truth.nowMs);
     const used = places.filter(({ firstAnswerMs }) => firstAnswerMs < Infinity);
-    this.#peak = Math.max(this.#peak, used.filter((place) => !isKnown(truth, place, absences)).length);
-    const lost = out.filter((place) => this.#servedAtMs.has(place));
-    const since = (place: Place, ...kinds: SpellKind[]) => place.since(this.#servedAtMs.get(place) ?? 0, kinds);
-    const failed = lost.filter(
-      (place) => isKnown(truth, place, failures) && since(place, 'stopped', 'drain').length === 0,
-    );
-    // A release with only heartbeats registers when it is ready. Until then, the registry has seen only a normal stop.
-    const isVisible = this.#service.health !== 'heartbeats';
-    const broken = lost.filter((place) => isVisible && !failed.includes(place) && this.#showsBroken(place));
-    const firstLossMs = Math.min(...[...failed, ...broken].map((place) => this.#servedAtMs.get(place) ?? 0));
-    const newer = used.filter((place) => !lost.includes(place) && this.#isNewer(place, firstLossMs));
-    const isWhole =
-      serving.length > 0 &&
-      ((serving.length >= this.#peak && changing.every((place) => !used.includes(place))) ||
-        places.every((place) => serving.includes(place) || this.#isTakenAway(place)));
-    return { places, serving, changing, out, failed, broken, replaced: newer.length, isWhole };
+    this.#usual.note(truth.nowMs, serving.length, used.filter((place) => !isKnown(truth, place, absences) || changing.includes(place)).length);
+    const { least, most } = this.#usual;
+    const isFull = serving.length >= most && changing.every((place) => !used.includes(place));
+    this.#writtenOff = out.filter((place) => isFull || this.#writtenOff.includes(place));
+    const missed = (place: Place) => !this.#writtenOff.includes(place);
+    const lost = out.filter((place) => this.#servedAtMs.has(place) && missed(place));
+    const failed = lost.filter((place) => this.#hasFailed(place));
+    const others = lost.filter((place) => !failed.includes(place));
+    // A release with only heartbeats registers when it is ready. Until then, only the count and the minimum show its loss.
+    const broken = others.filter((place) => this.#service.health !== 'heartbeats' && this.#shows(place, 'broken'));
+    const forgotten = others.filter((place) => this.#shows(place, 'forgotten') && !this.#hasHad(place, 'drain'));
+    const replaced = Math.max(0, used.filter(missed).length - least);
+    const isSettled = (place: Place) =>
+      serving.includes(place) || this.#isTakenAway(place) || !(missed(place) || place.has('starting', 'broken'));
+    const isWhole = serving.length > 0 && (isFull || places.every(isSettled));
+    return { places, serving, changing, out, failed, broken, forgotten, usual: { least, most }, replaced, isWhole };
   }
 
-  #isNewer(place: Place, lossMs: number): boolean {
-    return !this.#service.hosts.includes(place.host) && tracesAt(this.#truth, place, lossMs).includes('starting');
-  }
-
-  #showsBroken(place: Place): boolean {
+  #hasFailed(place: Place): boolean {
     const truth = this.#truth;
-    return isKnown(truth, place, ['broken']) && !tracesAt(truth, place, truth.nowMs).includes('cut');
+    if (this.#hasHad(place, 'drain')) return false;
+    if (!this.#hasHad(place, 'stopped')) return isKnown(truth, place, failures);
+    // The agent keeps probing a stopped process that is still in its files.
+    if (this.#service.health === 'agent' && isKnown(truth, place, ['unwanted'])) return true;
+    return this.#shows(place, 'forgotten') && place.unbrokenSinceMs(['forgotten']) + patienceMs < truth.nowMs;
+  }
+
+  /** Whether the place has had such a spell since it last served. */
+  #hasHad(place: Place, kind: SpellKind): boolean {
+    return place.since(this.#servedAtMs.get(place) ?? 0, [kind]).length > 0;
+  }
+
+  #shows(place: Place, kind: SpellKind): boolean {
+    const truth = this.#truth;
+    return isKnown(truth, place, [kind]) && !tracesAt(truth, place, truth.nowMs).includes('cut');
   }
 
   /** Whether an operator has drained or stopped a working process, and the registry could learn that. */

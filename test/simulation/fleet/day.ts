@@ -16,8 +16,9 @@
  * - `heartbeats`: the process keeps itself registered from the moment at which it is ready.
  * - `probes`: the process registers once when it begins, and the members probe it.
  * - `both`: the process keeps itself registered from its beginning, and the members also probe it.
+ * - `pods`: the process runs in a pod. Kubernetes probes it, and a sync copies the result into a source.
  */
-export type Health = 'agent' | 'container' | 'heartbeats' | 'probes' | 'both';
+export type Health = 'agent' | 'container' | 'heartbeats' | 'probes' | 'both' | 'pods';
 
 /** A service in one environment. */
 export interface Service {
@@ -54,6 +55,8 @@ export interface Day {
   readonly members: number;
   /** The members' option `mass-silence-grace`, which is `grace=` in the text. */
   readonly graceSeconds: number;
+  /** The members write a snapshot after this many entries, which is `snapshots=` in the text. */
+  readonly snapshotEveryEntries: number;
   readonly hosts: readonly string[];
   readonly services: readonly Service[];
   readonly events: readonly DayEvent[];
@@ -83,6 +86,7 @@ export function parseDay(text: string): Day {
   return {
     members: Number(fleet.members),
     graceSeconds: Number(fleet.grace ?? 0),
+    snapshotEveryEntries: Number(fleet.snapshots ?? 10_000),
     hosts: hostNames(Number(fleet.hosts)),
     services,
     events,

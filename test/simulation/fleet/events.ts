@@ -2,6 +2,7 @@
  * The events of a day. An event of a process names a service and hosts, and an event of a host names only hosts. With
  * `for=`, the event is undone after that time. A new program is ready after `start=`, and crashes after `lives=`.
  * A `reboot` that names a service installs a new program for it. After `power-off` with `restart=no`, containers stay down.
+ * `remove` is a scale-in, and `stop` is a clean stop that nobody wanted. With `pre=`, a new program is a pre-release.
  */
 
 import { checkPace } from './bounds.ts';
@@ -24,7 +25,7 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     .flatMap((each) => each.units)
     .filter((each) => each.place.service === service && each.isEnabled);
   const release: Program = {
-    version: `2.${event.atMs / 1_000}.0`,
+    version: `2.${event.atMs / 1_000}.0${options.pre ? `-${options.pre}` : ''}`,
     startMs: msOf('start', firstProgram.startMs),
     livesMs: msOf('lives'),
     isWrapped: options.wrapped === 'yes',
@@ -63,6 +64,11 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     warn: (unit) => disturbProbes(unit, 'warning', forMs),
     // `deploy` restarts one host after another without asking the registry, and `roll-out` uses `drain -- COMMAND`.
     deploy: (unit, position) => world.after(position * msOf('every', 0), () => void unit.restart(release)),
+    stop: (unit) => {
+      unit.stopUnwanted();
+      later(() => unit.start());
+    },
+    'reboot-without': (unit) => unit.machine.rebootWithout(unit),
     remove: (unit) => unit.remove(),
     drain: (unit) => operators.drain(unit, forMs),
     maintain: (unit) => operators.maintain(unit, forMs),

@@ -2,6 +2,7 @@ import { SimulatedRandom } from '../random.ts';
 import { SimulatedWorld } from '../world.ts';
 import type { Day, Service } from './day.ts';
 import { noteGraces } from './graces.ts';
+import { Kubernetes } from './kubernetes.ts';
 import { Machine } from './machine.ts';
 import { Members } from './members.ts';
 import { Story } from './story.ts';
@@ -16,6 +17,7 @@ export class Fleet {
   readonly random = new SimulatedRandom('fleet');
   readonly truth = new Truth(this.world);
   readonly story = new Story(this.world);
+  readonly kubernetes = new Kubernetes(this);
   readonly day: Day;
   readonly members: Members;
   readonly machines: readonly Machine[];
@@ -33,6 +35,7 @@ export class Fleet {
   start(): void {
     if (this.day.graceSeconds > 0) noteGraces(this);
     for (const machine of [...this.machines, this.desk]) machine.powerOn();
+    this.kubernetes.startSync();
     for (const service of this.day.services) {
       for (const machine of this.machinesOf(service.hosts)) this.add(service, machine, firstProgram);
     }

@@ -9,6 +9,7 @@ import { Operators } from './operators.ts';
 import { judgeAbandoned } from './promises/abandoned-reported.ts';
 import { DeadLeave } from './promises/dead-leave.ts';
 import { LivingStay } from './promises/living-stay.ts';
+import { judgeAgreement } from './promises/members-agree.ts';
 import { MinimumKept } from './promises/minimum-kept.ts';
 import { judgeRollout } from './promises/release-finishes.ts';
 import type { Story } from './story.ts';
@@ -32,6 +33,7 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
     const minimum = new MinimumKept(fleet);
     operators.onStop = (stop) => minimum.judge(stop);
   }
+  if (promises.includes(4)) judgeAgreement(fleet);
   operators.onRollout = (rollout) => {
     if (promises.includes(3)) void judgeRollout(fleet, rollout);
     if (promises.includes(4)) void judgeAbandoned(fleet, rollout);

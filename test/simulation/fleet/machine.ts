@@ -15,6 +15,8 @@ import type { Unit } from './unit.ts';
 /** A running agent must know the new address of its host after this time. */
 const followsWithinMs = 2_000;
 
+const quickRebootMs = 10_000;
+
 /** A process that has a client of the registry. */
 export interface ClientProcess {
   readonly process: SimulatedProcess;
@@ -79,7 +81,7 @@ export class Machine {
   powerOn(startsContainers = true): void {
     if (this.isOn) return;
     this.isOn = true;
-    for (const unit of this.units) if (startsContainers || !unit.isContainer) unit.start();
+    for (const unit of this.units) if (!unit.isForgotten && (startsContainers || !unit.isContainer)) unit.start();
     this.startAgent();
   }
 
@@ -90,6 +92,18 @@ export class Machine {
     for (const process of this.#processes.splice(0)) process.kill();
     this.agent.powerOff();
     this.tellTruth();
+  }
+
+  /** Reboots without a drain. All processes stop cleanly, and this unit does not start at the boot. */
+  rebootWithout(lost: Unit): void {
+    const { world } = this.#fleet;
+    const hasRun = lost.runs;
+    for (const unit of this.units) unit.stopUnwanted();
+    world.after(1_000, () => {
+      this.powerOff();
+      lost.isForgotten ||= hasRun && lost.isEnabled;
+    });
+    world.after(quickRebootMs, () => this.powerOn());
   }
 
   startAgent(): void {
@@ -145,7 +159,8 @@ export class Machine {
 
   /** Notes the condition of the host at each of its places. */
   tellTruth(): void {
-    for (const { place } of this.units) {
+    for (const { place, isForgotten } of this.units) {
+      place.set('forgotten', isForgotten && this.agentRuns);
       place.set('cut', this.agent.isCut);
       if (!place.service.isHosted) continue;
       place.set('agent', !this.agentRuns);

@@ -10,12 +10,12 @@ import { probeFromMember } from './probes.ts';
 import type { Truth } from './truth.ts';
 
 /** The ticks are as long as the lease clock allows, because a day lasts minutes. */
-function calmScenario(massSilenceGraceSeconds: number): Scenario {
+function calmScenario({ graceSeconds: massSilenceGraceSeconds, snapshotEveryEntries }: Day): Scenario {
   const scenario = scenarioOf(1);
   const settings = {
     ...scenario.settings,
     ...{ tickMs: 250, raftHeartbeatMs: 750, electionTimeoutMs, requestTimeoutMs: 5_000, leaderWaitMs: 3_000 },
-    ...{ snapshotEveryEntries: 10_000, keepEntries: 1_000, maxPendingWrites: 1_000 },
+    ...{ snapshotEveryEntries, keepEntries: 1_000, maxPendingWrites: 1_000 },
     ...{ maxDiskAgeMs: 86_400_000, watchLimits: undefined, massSilenceGraceSeconds },
   };
   return { ...scenario, settings, turnMs: 0.2, network: { reorders: false, duplicatesEverything: false } };
@@ -30,12 +30,12 @@ export class Members {
   readonly #truth: Truth;
   readonly #operated: Hosts;
 
-  constructor(world: SimulatedWorld, random: SimulatedRandom, truth: Truth, { members: count, graceSeconds }: Day) {
+  constructor(world: SimulatedWorld, random: SimulatedRandom, truth: Truth, day: Day) {
     this.#world = world;
     this.#random = random;
     this.#truth = truth;
-    this.#operated = new Hosts(world, random, calmScenario(graceSeconds));
-    this.ids = ['a', 'b', 'c'].slice(0, count);
+    this.#operated = new Hosts(world, random, calmScenario(day));
+    this.ids = ['a', 'b', 'c'].slice(0, day.members);
     this.hosts = this.ids.map((id) => this.#operated.add(id));
     for (const host of this.hosts) host.probes = this.#probesOf(host);
     this.#startAll();

@@ -3,10 +3,17 @@
 import type { SimulatedRandom } from '../random.ts';
 import { type Day, type Health, hostNames, parseDay } from './day.ts';
 import { withContainers } from './random-containers.ts';
+import { withQuietLosses } from './random-losses.ts';
 import { randomRestarts } from './random-restarts.ts';
 
 /** Returns the text of a day. */
 export function randomDay(random: SimulatedRandom): string {
+  const day = plainDay(random);
+  return withQuietLosses(random.fork('losses'), day);
+}
+
+/** Returns a day without the additions of `random-losses.ts`. */
+export function plainDay(random: SimulatedRandom): string {
   const lines = randomFleet(random);
   const fleet = parseDay([...lines, '0s end'].join('\n'));
   let second = 30;

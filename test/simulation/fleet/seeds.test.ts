@@ -1,26 +1,21 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { SimulatedRandom } from '../random.ts';
-import { describeViolation, replayCommand } from '../replay.ts';
-import { simulate } from '../run.ts';
 import { keptPromises, live } from './live.ts';
-import { randomDay } from './random-day.ts';
+import { plainDay, randomDay } from './random-day.ts';
 
-const world = 'fleet';
 const limitMs = 120_000;
 
-/** Each of these seeds has found a fault of the reports. Seeds 122 and 324 have containers. */
+/** The plain day of each of these seeds has found a fault of the reports. Seeds 122 and 324 have containers. */
 const seeds = [10, 27, 28, 29, 31, 33, 54, 122, 124, 126, 324, 22_032];
 
 test.each(seeds)(
   'a fleet keeps its promises under seed %i',
   async (seed) => {
-    const result = await simulate(seed, { world });
-    expect(
-      result.violation,
-      `${describeViolation(result)}\nreplay it with: ${replayCommand(seed, { world })}`,
-    ).toBeNull();
-    expect(result.counts['4-wrong-count'], 'the looks at which the reports were judged').toBeGreaterThan(0);
+    const day = plainDay(new SimulatedRandom(`fleet ${seed}`));
+    const story = await live(day);
+    expect(story.breaches, `${day}\n----\n${story.text}`).toEqual([]);
+    expect(story.counts['4-wrong-count'], 'the looks at which the reports were judged').toBeGreaterThan(0);
   },
   limitMs,
 );
@@ -31,7 +26,7 @@ test('a day tells the same story every time', { timeout: limitMs }, async () => 
   expect(await tell()).toBe(await tell());
 });
 
-test.each(['truth.ts', 'bounds.ts', 'capacity.ts', 'day.ts', 'promises/calls-succeed.ts'])(
+test.each(['truth.ts', 'bounds.ts', 'capacity.ts', 'usual-number.ts', 'day.ts', 'promises/calls-succeed.ts'])(
   '%s takes no rule from the product',
   (file) => {
     expect(readFileSync(new URL(file, import.meta.url), 'utf8')).not.toContain('/src/');

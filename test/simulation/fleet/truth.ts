@@ -28,8 +28,10 @@ export const silences = ['cut', 'agent'] as const;
  * - `moved`: the host has another address than the one that its agent knows.
  * - `warning`: the process answers, and its probes give a warning.
  * - `engine`: the engine of the container does not respond, and so makes no checks.
+ * - `unwanted`: the process has stopped cleanly, although nobody wanted to lose it.
+ * - `forgotten`: the host has booted without starting the process, and its agent runs.
  */
-type Other = 'drain' | 'drained' | 'probe' | 'moved' | 'warning' | 'engine';
+type Other = 'drain' | 'drained' | 'probe' | 'moved' | 'warning' | 'engine' | 'unwanted' | 'forgotten';
 
 export type SpellKind = (typeof deaths)[number] | (typeof silences)[number] | Other;
 

@@ -26,6 +26,8 @@ export class Unit {
   program: Program;
   /** It is false after an operator has removed the service from the host. */
   isEnabled = true;
+  /** It is true from a reboot that loses the process until somebody starts it. */
+  isForgotten = false;
   readonly #fleet: Fleet;
   #life: Life | null = null;
 
@@ -59,11 +61,13 @@ export class Unit {
     if (this.#life || !this.isEnabled || !this.machine.isOn) return;
     const { startMs, livesMs, isWrapped } = this.program;
     const registersWhenReady = this.place.service.health === 'heartbeats' && !isWrapped;
-    const life: Life = { ...this.machine.spawn(), id: nextIdOf(this.place) };
+    const id = this.place.service.health === 'pods' ? this.#fleet.kubernetes.run(this.place) : nextIdOf(this.place);
+    const life: Life = { ...this.machine.spawn(), id };
     const after = (delayMs: number, work: () => void) =>
       life.process.clock.after(delayMs, () => this.#life === life && work());
     this.#life = life;
     this.#enter(startMs === Infinity ? 'broken' : 'starting');
+    this.#endUnwantedStop();
     if (this.isContainer) this.machine.engine.up(this.place, this.program);
     if (!registersWhenReady) void this.#register(life);
     after(startMs, () => {
@@ -78,11 +82,13 @@ export class Unit {
 
   /** A process that has `crashed` or was `stopped` deregisters, unless it hangs. In the other cases, it just vanishes. */
   die(how: Ending): void {
+    if (how === 'stopped') this.#fleet.kubernetes.delete(this.place);
     const life = this.#life;
     if (!life) return;
     this.#life = null;
     const { process, client, kept } = life;
-    this.#enter(process.isPaused && !this.isContainer ? 'killed' : how);
+    const isSupervised = this.isContainer || this.place.service.health === 'pods';
+    this.#enter(process.isPaused && !isSupervised ? 'killed' : how);
     this.machine.engine.end(this.place, how);
     this.place.end('drained', 'warning');
     if (!this.place.has('crashed', 'stopped')) {
@@ -92,6 +98,13 @@ export class Unit {
     void kept?.stop({ reason: how === 'crashed' ? 'exit code 1' : undefined });
     if (how === 'stopped' && this.place.service.health === 'probes') client.deregister(this.key).catch(expectRefusal);
     process.clock.after(farewellMs, () => process.kill());
+  }
+
+  /** Stops the process cleanly, as a mistyped command or the shutdown of its host does. */
+  stopUnwanted(): void {
+    if (!this.runs) return;
+    this.die('stopped');
+    this.place.begin('unwanted');
   }
 
   hang(forMs: number): void {
@@ -117,8 +130,14 @@ export class Unit {
     this.isEnabled = false;
     this.die('stopped');
     this.place.set('stopped', true);
+    this.#endUnwantedStop();
     this.machine.engine.remove(this.place);
     this.machine.writeFiles();
+  }
+
+  #endUnwantedStop(): void {
+    this.isForgotten = false;
+    this.place.end('unwanted', 'forgotten');
   }
 
   #enter(phase: (typeof phases)[number]): void {
@@ -130,7 +149,7 @@ export class Unit {
     const { service, ids } = this.place;
     const { client, id } = life;
     ids.push(id);
-    if (service.isHosted) return;
+    if (service.isHosted || service.health === 'pods') return;
     const body = registrationOf(service, id, this.machine.address, this.program);
     if (service.health === 'probes') {
       while (!(await client.registerQuietly(body).catch(expectRefusal))) await sleep(client.calls.facilities, 1_000);

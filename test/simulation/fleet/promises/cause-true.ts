@@ -19,6 +19,7 @@ function eventsBehind(cause: Cause, { health, isHosted }: Service): readonly Spe
     check: [...deaths, 'probe', 'warning', ...(isHosted ? [] : silences)],
     heartbeats: isHosted ? silences : ['crashed', 'killed', 'memory', 'hung', 'stopped', 'power', 'cut'],
     node: ['power', 'moved', ...silences],
+    source: health === 'pods' ? [...deaths, 'probe', 'cut'] : [],
     dependency: ['dependency'],
     drain: ['drain'],
     deregistration: ['stopped'],

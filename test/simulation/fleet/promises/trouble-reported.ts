@@ -1,4 +1,4 @@
-/** Promise 4: trouble is reported, and nothing else is. */
+/** Promise 4: every loss is stated, and a failure raises an alarm. */
 
 import type { Alert } from '../alerts.ts';
 import { isKnown, reconnectMs, tracesAt } from '../bounds.ts';
@@ -13,11 +13,13 @@ const firingMs = 120_000;
 
 const severalCrashes = 3;
 
-/** Each name is also the name of a check. The first three need an alert. */
+/** Each name is also the name of a check. The first five need an alert. */
 const troubles = {
   outage: 'no instance serves after a failure',
   'bad-release': 'a bad release has left less than half of its instances',
   'great-loss': 'failures have left less than half of its instances',
+  reboot: 'reboots have left less than half of its instances',
+  'empty-minimum': 'it has a minimum, and no instance serves',
   loss: 'an instance has failed, and nothing serves in its place',
   minimum: 'fewer instances serve than its minimum',
   crashes: 'an instance crashes again and again',
@@ -25,7 +27,7 @@ const troubles = {
 
 type Trouble = keyof typeof troubles;
 
-const alarming: readonly Trouble[] = ['outage', 'bad-release', 'great-loss'];
+const alarming: readonly Trouble[] = ['outage', 'bad-release', 'great-loss', 'reboot', 'empty-minimum'];
 
 /** Judges the reports on one service. */
 export class TroubleReported {
@@ -39,12 +41,14 @@ export class TroubleReported {
     this.#service = service;
   }
 
-  judge(look: number, capacity: Capacity, { problem, verdict, row }: Reports): void {
+  judge(look: number, capacity: Capacity, reports: Reports): void {
+    const { problem, verdict, row } = reports;
     const { story, truth } = this.#fleet;
     const { serving, changing, isWhole } = capacity;
     const trouble = this.#troubleIn(capacity);
     const reads = `${this.#service.label} reads "${verdict?.state}"`;
     this.#past.set(look, { trouble, isWhole });
+    this.#judgeCount(capacity, reports);
     if (trouble) {
       const isReported =
         problem !== undefined && row !== undefined && (trouble !== 'outage' || problem.state === 'down');
@@ -52,7 +56,7 @@ export class TroubleReported {
     }
     if (isWhole) {
       const saysDown = [problem, verdict].some((each) => each?.state === 'down' || each?.state === 'degraded');
-      story.expect('4-false-alarm', !saysDown, `${reads}, although its callers have all that they had`);
+      story.expect('4-false-alarm', !saysDown, `${reads}, although its callers have their usual number`);
     }
     if (changing.length === 0) {
       // Only some interfaces give traffic to an instance with a warning, so it may count or not.
@@ -61,6 +65,20 @@ export class TroubleReported {
       const isTrue = count >= least && count <= serving.length;
       story.expect('4-wrong-count', isTrue, `${reads} with ${count} serving, but ${serving.length} serve`);
     }
+  }
+
+  /** The count must show a loss whatever has caused it, and must show no loss of an instance that never was usual. */
+  #judgeCount({ serving, changing, usual }: Capacity, { verdict, why }: Reports): void {
+    const { story } = this.#fleet;
+    const { served_before: stated = 0, vacancies = [] } = verdict ?? {};
+    const states = `${this.#service.label} states ${stated || 'nothing'} as its usual number`;
+    if (changing.length === 0) story.expect('4-invented-loss', stated <= usual.most, `${states}, which is at most ${usual.most}`);
+    const lacking = usual.least - serving.length - changing.length;
+    if (lacking <= 0) return;
+    const isCounted = stated >= usual.least && vacancies.reduce((sum, { count }) => sum + count, 0) >= lacking;
+    story.expect('4-loss-unstated', isCounted, `${states}, although it lacks ${lacking} of ${usual.least}`);
+    const isTold = [why.summary, ...why.facts.map(({ text }) => text)].some((text) => text.includes(`usually ${stated}`));
+    if (isCounted) story.expect('4-loss-untold', isTold, `${states}, and the sentences of why omit that`);
   }
 
   /** @param alerts the alerts at each look */
@@ -85,21 +103,23 @@ export class TroubleReported {
   }
 
   /** Returns the worst trouble that the registry must know of, even if all the changing places serve. */
-  #troubleIn({ places, serving, changing, failed, broken, replaced }: Capacity): Trouble | undefined {
+  #troubleIn({ places, serving, changing, failed, broken, forgotten, usual, replaced }: Capacity): Trouble | undefined {
     const { truth } = this.#fleet;
     const most = serving.length + changing.length;
     if (most === 0 && failed.length > replaced) return 'outage';
     if (most < failed.length + broken.length - replaced) return broken.length > 0 ? 'bad-release' : 'great-loss';
+    if (most * 2 < usual.least && forgotten.length > replaced) return 'reboot';
+    if (most === 0 && usual.least > 0 && this.#service.minUp > 0) return 'empty-minimum';
     if (failed.length > replaced) return 'loss';
     const warned = serving.filter((place) => isKnown(truth, place, ['warning'])).length;
-    if (serving.length > 0 && most - warned < this.#service.minUp) return 'minimum';
+    if (usual.least > 0 && most - warned < this.#service.minUp) return 'minimum';
     return places.some((place) => this.#keepsCrashing(place)) ? 'crashes' : undefined;
   }
 
   /** Only an engine or a process that keeps itself registered reports a crash, and only while the host reaches the registry. */
   #keepsCrashing(place: Place): boolean {
     const { nowMs, outages } = this.#fleet.truth;
-    if (this.#service.health === 'agent' || this.#service.health === 'probes') return false;
+    if (['agent', 'probes', 'pods'].includes(this.#service.health)) return false;
     const gaps = [...outages, ...place.since(0, [...silences, 'engine', 'drain', 'stopped'])];
     const fromMs = Math.max(nowMs - 15 * 60_000, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
     const crashes = place.since(0, ['crashed']).filter((each) => each.fromMs > fromMs && each.fromMs < nowMs - 2_000);

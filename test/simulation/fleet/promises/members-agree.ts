@@ -1,0 +1,32 @@
+/** A part of promise 4: members that have applied the same log give the same verdict, whenever they have started. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { Member } from '../../../../src/member/member.ts';
+import { expectRefusal } from '../../hosts.ts';
+import type { Service } from '../day.ts';
+import type { Fleet } from '../fleet.ts';
+
+const compareEveryMs = 11_000;
+
+export function judgeAgreement(fleet: Fleet): void {
+  const { day, members, story } = fleet;
+  const compare = async (service: Service) => {
+    const running = members.hosts.flatMap(({ member }) => member ?? []);
+    const answers = (await Promise.all(running.map((member) => verdictAt(member, service)))).flat();
+    for (const [at, { index, verdict }] of answers.entries()) {
+      const peer = answers.slice(0, at).find((each) => each.index === index);
+      if (!peer) continue;
+      const message = `two members judge ${service.label} differently: ${JSON.stringify([verdict, peer.verdict])}`;
+      story.expect('4-members-disagree', isDeepStrictEqual(verdict, peer.verdict), message);
+    }
+  };
+  if (day.members > 1) fleet.every(compareEveryMs, () => day.services.map(compare));
+}
+
+/** The result is empty if the member refuses, or applies an entry during the read. */
+async function verdictAt(member: Member, { name, environment }: Service): Promise<{ index: number; verdict: unknown }[]> {
+  const index = member.status().appliedIndex;
+  const why = await member.registry.why({ service: name, environment }, { consistency: 'stale' }).catch(expectRefusal);
+  if (!why || member.status().appliedIndex !== index) return [];
+  return [{ index, verdict: JSON.parse(JSON.stringify(why.value.verdict ?? null)) }];
+}
