@@ -125,6 +125,7 @@ function follow(roster: Roster, sighting: Sighting): void {
   const isStillStarting = before?.fate === 'starting' && !isGone(sighting) && fate !== 'drained';
   const seen: Sighting = isStillStarting ? { ...sighting, fate: 'starting', atMs: before.atMs } : sighting;
   if (!isStillStarting) roster.starters.delete(id);
+  if (before?.fate === 'starting' && fate === 'crashed' && isFailure(seen)) relapse(roster, seen);
   roster.notes.delete(id);
   if (vacancy) {
     if (vacancy.of.id !== id) roster.close(vacancy);
