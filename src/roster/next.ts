@@ -127,15 +127,20 @@ function follow(roster: Roster, sighting: Sighting): void {
   if (!isStillStarting) roster.starters.delete(id);
   if (before?.fate === 'starting' && fate === 'crashed' && isFailure(seen)) relapse(roster, seen);
   roster.notes.delete(id);
-  if (vacancy) {
-    if (vacancy.of.id !== id) roster.close(vacancy);
-    roster.open(vacancyAfter(vacancy, seen));
-  } else if (seen.fate === 'starting') roster.starters.set({ of: seen });
+  if (vacancy) update(roster, vacancy, seen);
+  else if (seen.fate === 'starting') roster.starters.set({ of: seen });
   else if (before && isFailure(seen)) {
     // The first instance of a service is never an additional one.
     if (roster.usual === 0) roster.open(vacancyAfter(undefined, seen));
     else roster.notes.set({ of: seen });
   }
+}
+
+/** A failed instance that somebody takes away leaves the newest vacancy, so that its successor closes no other failure. */
+function update(roster: Roster, vacancy: Vacancy, seen: Sighting): void {
+  const after = vacancyAfter(vacancy, seen);
+  if (vacancy.of.id !== seen.id || (vacancy.kind === 'failure' && after.kind === 'planned')) roster.close(vacancy);
+  roster.open(after);
 }
 
 function vacancyAfter(before: Vacancy | undefined, of: Sighting): Vacancy {
