@@ -73,8 +73,8 @@ export class CapacityMeter {
     const truth = this.#truth;
     if (this.#hasHad(place, 'drain')) return false;
     if (!this.#hasHad(place, 'stopped')) return isKnown(truth, place, failures);
-    // The agent keeps probing a stopped process that is still in its files.
-    if (this.#service.health === 'agent' && isKnown(truth, place, ['unwanted'])) return true;
+    // The agent keeps probing a stopped process that is still in its files. After a boot, the process has time to start.
+    if (this.#service.health === 'agent' && !this.#hasHad(place, 'agent')) return isKnown(truth, place, ['unwanted']);
     return this.#shows(place, 'forgotten') && place.unbrokenSinceMs(['forgotten']) + patienceMs < truth.nowMs;
   }
 

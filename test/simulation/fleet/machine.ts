@@ -28,6 +28,8 @@ export class Machine {
   readonly name: string;
   readonly units: Unit[] = [];
   readonly cuts: Period[] = [];
+  /** The periods in which the agent may get no events from the engine. */
+  readonly eventGaps: Period[] = [];
   readonly agent: AgentMachine;
   readonly engine: ContainerEngine;
   address = '';
@@ -148,6 +150,8 @@ export class Machine {
   }
 
   disturbEngine(fault: EngineFault, forMs: number): void {
+    const { nowMs } = this.#fleet.world;
+    this.eventGaps.push({ fromMs: nowMs, untilMs: nowMs + forMs });
     this.engine.disturb(fault, forMs);
     this.tellTruth();
     this.#fleet.world.after(forMs, () => this.tellTruth());

@@ -3,6 +3,7 @@
 import type { Cause } from '../../../../src/model/causes/explanation.ts';
 import { isKnown, noticeMsOf, reconnectMs, tracesAt } from '../bounds.ts';
 import type { Capacity } from '../capacity.ts';
+import { hasCrashedWithStranger, hasSurvivor, hasSurvivorOfRelease } from '../counter-evidence.ts';
 import type { Service } from '../day.ts';
 import { type Fleet, firstProgram } from '../fleet.ts';
 import { msOfTimestamp, type Reports } from '../reports.ts';
@@ -21,7 +22,8 @@ function eventsBehind(cause: Cause, { health, isHosted }: Service): readonly Spe
     node: ['power', 'moved', ...silences],
     source: health === 'pods' ? [...deaths, 'probe', 'cut'] : [],
     dependency: ['dependency'],
-    drain: ['drain'],
+    // Kubernetes drains each pod that it deletes.
+    drain: health === 'pods' ? ['stopped'] : ['drain'],
     deregistration: ['stopped'],
   };
   return events[cause] ?? [];
@@ -47,6 +49,7 @@ export class CauseTrue {
         this.#isTrue(cause, fromMs) || (/likely|cannot show/.test(summary) && this.#isFairGuess(cause, fromMs));
       story.expect(`5-false-${cause}`, isTrue, `why gives "${cause}" as the cause for ${label}, which it was not`);
     }
+    if (cause === 'registry' && !ended_at) this.#judgeBlameOfRegistry(capacity, summary, fromMs);
     if (verdict?.state === 'down' || verdict?.state === 'degraded') {
       const isExplained = (cause !== undefined && !ended_at) || capacity.changing.length > 0;
       story.expect('5-no-cause', isExplained, `${label} reads "${verdict.state}", and why gives no present cause`);
@@ -62,6 +65,16 @@ export class CauseTrue {
       const place = capacity.places.find(({ ids }) => ids.includes(instance));
       if (place) story.expect('5-dead-leader', !isKnown(truth, place, deaths), `why says that ${instance} leads`);
     }
+  }
+
+  /** When each lost instance has a cause of its own, the registry is at most a guess, and one survivor refutes that. */
+  #judgeBlameOfRegistry({ serving, changing }: Capacity, summary: string, fromMs: number): void {
+    if (changing.length > 0) return;
+    const { story, truth } = this.#fleet;
+    const outageMs = Math.min(fromMs, truth.outages.findLast((each) => each.fromMs <= fromMs)?.fromMs ?? fromMs);
+    const isRefuted = serving.some((place) => tracesAt(truth, place, outageMs).length === 0);
+    const message = `why blames the registry for ${this.#service.label}, whose instances were lost for other reasons`;
+    story.expect('5-registry-blamed', summary.includes('likely') && !isRefuted, message);
   }
 
   /** `why` names a lack of memory only if there was one, and it must do so if nothing else has happened to the service. */
@@ -103,18 +116,20 @@ export class CauseTrue {
 
   /**
    * A cause that `why` only calls likely follows from the order in time. The event must have happened, and the registry
-   * must have no evidence that the instance's host is to blame.
+   * must have no evidence that the instance's host is to blame. Neither a survivor nor the crash of an unrelated service
+   * may speak against it.
    */
   #isFairGuess(cause: Cause, fromMs: number): boolean {
     const { truth } = this.#fleet;
     const { label, needs, isHosted } = this.#service;
     const unexplained: readonly SpellKind[] = isHosted
-      ? [...ofProcess, 'dependency', 'probe']
+      ? [...ofProcess, 'dependency', 'probe', 'unwanted']
       : [...deaths, 'cut', 'probe'];
-    if (cause === 'release') return this.#befell(this.#released(), unexplained, fromMs);
+    const fits = (place: Place) => this.#befell([place], unexplained, fromMs) && !hasCrashedWithStranger(truth, place, fromMs);
+    if (cause === 'release') return this.#released().some((place) => fits(place) && !hasSurvivorOfRelease(truth, place, fromMs));
     if (cause !== 'dependency' || !needs) return false;
     const seemedDown = truth.placesOf(needs).every((place) => tracesAt(truth, place, fromMs - reconnectMs).length > 0);
-    return seemedDown && this.#befell(truth.placesOf(label), unexplained, fromMs);
+    return seemedDown && truth.placesOf(label).some((place) => fits(place) && !hasSurvivor(truth, place, fromMs));
   }
 
   #released(): Place[] {

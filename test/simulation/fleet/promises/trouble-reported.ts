@@ -1,7 +1,7 @@
 /** Promise 4: every loss is stated, and a failure raises an alarm. */
 
 import type { Alert } from '../alerts.ts';
-import { isKnown, reconnectMs, tracesAt } from '../bounds.ts';
+import { checkPace, isKnown, reconnectMs, tracesAt } from '../bounds.ts';
 import type { Capacity } from '../capacity.ts';
 import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
@@ -123,6 +123,14 @@ export class TroubleReported {
     const gaps = [...outages, ...place.since(0, [...silences, 'engine', 'drain', 'stopped'])];
     const fromMs = Math.max(nowMs - 15 * 60_000, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
     const crashes = place.since(0, ['crashed']).filter((each) => each.fromMs > fromMs && each.fromMs < nowMs - 2_000);
-    return crashes.length >= severalCrashes;
+    return crashes.filter((each) => !this.#wasUnseen(place, each.fromMs)).length >= severalCrashes;
+  }
+
+  /** Whether a container started while its engine lost events, and crashed before its first check. */
+  #wasUnseen(place: Place, crashMs: number): boolean {
+    const startMs = place.since(0, ['starting']).findLast(({ fromMs }) => fromMs <= crashMs)?.fromMs ?? 0;
+    if (this.#service.health !== 'container' || crashMs - startMs >= checkPace.interval * 1_000) return false;
+    const gaps = this.#fleet.machinesOf([place.host]).flatMap(({ eventGaps }) => eventGaps);
+    return gaps.some(({ fromMs, untilMs }) => fromMs <= startMs && startMs <= untilMs);
   }
 }
