@@ -51,7 +51,11 @@ export class CapacityMeter {
     );
     for (const place of serving) this.#servedAtMs.set(place, truth.nowMs);
     const used = places.filter(({ firstAnswerMs }) => firstAnswerMs < Infinity);
-    this.#usual.note(truth.nowMs, serving.length, used.filter((place) => !isKnown(truth, place, absences) || changing.includes(place)).length);
+    this.#usual.note(
+      truth.nowMs,
+      serving.length,
+      used.filter((place) => !isKnown(truth, place, absences) || changing.includes(place)).length,
+    );
     const { least, most } = this.#usual;
     const isFull = serving.length >= most && changing.every((place) => !used.includes(place));
     this.#writtenOff = out.filter((place) => isFull || this.#writtenOff.includes(place));

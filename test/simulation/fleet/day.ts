@@ -56,7 +56,7 @@ export interface Day {
   /** The members' option `mass-silence-grace`, which is `grace=` in the text. */
   readonly graceSeconds: number;
   /** The members write a snapshot after this many entries, which is `snapshots=` in the text. */
-  readonly snapshotEveryEntries: number;
+  readonly snapshotEveryEntries: number | undefined;
   readonly hosts: readonly string[];
   readonly services: readonly Service[];
   readonly events: readonly DayEvent[];
@@ -86,7 +86,7 @@ export function parseDay(text: string): Day {
   return {
     members: Number(fleet.members),
     graceSeconds: Number(fleet.grace ?? 0),
-    snapshotEveryEntries: Number(fleet.snapshots ?? 10_000),
+    snapshotEveryEntries: fleet.snapshots ? Number(fleet.snapshots) : undefined,
     hosts: hostNames(Number(fleet.hosts)),
     services,
     events,

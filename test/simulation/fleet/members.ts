@@ -10,7 +10,7 @@ import { probeFromMember } from './probes.ts';
 import type { Truth } from './truth.ts';
 
 /** The ticks are as long as the lease clock allows, because a day lasts minutes. */
-function calmScenario({ graceSeconds: massSilenceGraceSeconds, snapshotEveryEntries }: Day): Scenario {
+function calmScenario({ graceSeconds: massSilenceGraceSeconds, snapshotEveryEntries = 10_000 }: Day): Scenario {
   const scenario = scenarioOf(1);
   const settings = {
     ...scenario.settings,

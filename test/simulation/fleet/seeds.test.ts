@@ -26,9 +26,14 @@ test('a day tells the same story every time', { timeout: limitMs }, async () => 
   expect(await tell()).toBe(await tell());
 });
 
-test.each(['truth.ts', 'bounds.ts', 'capacity.ts', 'usual-number.ts', 'counter-evidence.ts', 'day.ts', 'promises/calls-succeed.ts'])(
-  '%s takes no rule from the product',
-  (file) => {
-    expect(readFileSync(new URL(file, import.meta.url), 'utf8')).not.toContain('/src/');
-  },
-);
+test.each([
+  'truth.ts',
+  'bounds.ts',
+  'capacity.ts',
+  'usual-number.ts',
+  'counter-evidence.ts',
+  'day.ts',
+  'promises/calls-succeed.ts',
+])('%s takes no rule from the product', (file) => {
+  expect(readFileSync(new URL(file, import.meta.url), 'utf8')).not.toContain('/src/');
+});

@@ -1,7 +1,7 @@
 /** Promise 5: a stated cause is true. */
 
 import type { Cause } from '../../../../src/model/causes/explanation.ts';
-import { isKnown, noticeMsOf, reconnectMs, tracesAt } from '../bounds.ts';
+import { isKnown, noticeMsOf, reconnectMs, tracesAt, ttl } from '../bounds.ts';
 import type { Capacity } from '../capacity.ts';
 import { hasCrashedWithStranger, hasSurvivor, hasSurvivorOfRelease } from '../counter-evidence.ts';
 import type { Service } from '../day.ts';
@@ -51,7 +51,8 @@ export class CauseTrue {
     }
     if (cause === 'registry' && !ended_at) this.#judgeBlameOfRegistry(capacity, summary, fromMs);
     if (verdict?.state === 'down' || verdict?.state === 'degraded') {
-      const isExplained = (cause !== undefined && !ended_at) || capacity.changing.length > 0;
+      const isExplained =
+        (cause !== undefined && !ended_at) || capacity.changing.length > 0 || this.#admitsLostHistory(summary);
       story.expect('5-no-cause', isExplained, `${label} reads "${verdict.state}", and why gives no present cause`);
     }
     this.#judgeMemory(capacity, summary, fromMs);
@@ -65,6 +66,14 @@ export class CauseTrue {
       const place = capacity.places.find(({ ids }) => ids.includes(instance));
       if (place) story.expect('5-dead-leader', !isKnown(truth, place, deaths), `why says that ${instance} leads`);
     }
+  }
+
+  /** The simulated members keep no history on disk, so one that has restarted lacks the events before its snapshot. */
+  #admitsLostHistory(summary: string): boolean {
+    const { day, truth } = this.#fleet;
+    return (
+      day.snapshotEveryEntries !== undefined && truth.outages.length > 0 && summary.includes('does not reach back')
+    );
   }
 
   /** When each lost instance has a cause of its own, the registry is at most a guess, and one survivor refutes that. */
@@ -108,7 +117,9 @@ export class CauseTrue {
     const places = truth.placesOf(service.label);
     if (cause === 'registry')
       return truth.outages.some(({ untilMs }) => untilMs + reconnectMs + noticeMsOf(service) > fromMs);
-    if (cause !== 'release') return this.#befell(places, eventsBehind(cause, service), fromMs);
+    // The alarm for an instance that falls silent during its restart begins only with its expiry.
+    const earlierMs = cause === 'heartbeats' && this.#befell(places, ['drain'], fromMs) ? ttl.remove_after * 1_000 : 0;
+    if (cause !== 'release') return this.#befell(places, eventsBehind(cause, service), fromMs - earlierMs);
     const released = this.#released();
     const bad = released.filter(({ installed }) => installed.some(({ program }) => isBad(program)));
     return this.#befell(bad, ofProcess, fromMs) || this.#befell(released, ['starting'], fromMs);
@@ -125,8 +136,10 @@ export class CauseTrue {
     const unexplained: readonly SpellKind[] = isHosted
       ? [...ofProcess, 'dependency', 'probe', 'unwanted']
       : [...deaths, 'cut', 'probe'];
-    const fits = (place: Place) => this.#befell([place], unexplained, fromMs) && !hasCrashedWithStranger(truth, place, fromMs);
-    if (cause === 'release') return this.#released().some((place) => fits(place) && !hasSurvivorOfRelease(truth, place, fromMs));
+    const fits = (place: Place) =>
+      this.#befell([place], unexplained, fromMs) && !hasCrashedWithStranger(truth, place, fromMs);
+    if (cause === 'release')
+      return this.#released().some((place) => fits(place) && !hasSurvivorOfRelease(truth, place, fromMs));
     if (cause !== 'dependency' || !needs) return false;
     const seemedDown = truth.placesOf(needs).every((place) => tracesAt(truth, place, fromMs - reconnectMs).length > 0);
     return seemedDown && truth.placesOf(label).some((place) => fits(place) && !hasSurvivor(truth, place, fromMs));

@@ -24,7 +24,10 @@ export function judgeAgreement(fleet: Fleet): void {
 }
 
 /** The result is empty if the member refuses, or applies an entry during the read. */
-async function verdictAt(member: Member, { name, environment }: Service): Promise<{ index: number; verdict: unknown }[]> {
+async function verdictAt(
+  member: Member,
+  { name, environment }: Service,
+): Promise<{ index: number; verdict: unknown }[]> {
   const index = member.status().appliedIndex;
   const why = await member.registry.why({ service: name, environment }, { consistency: 'stale' }).catch(expectRefusal);
   if (!why || member.status().appliedIndex !== index) return [];

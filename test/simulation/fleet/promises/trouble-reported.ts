@@ -72,13 +72,19 @@ export class TroubleReported {
     const { story } = this.#fleet;
     const { served_before: stated = 0, vacancies = [] } = verdict ?? {};
     const states = `${this.#service.label} states ${stated || 'nothing'} as its usual number`;
-    if (changing.length === 0) story.expect('4-invented-loss', stated <= usual.most, `${states}, which is at most ${usual.most}`);
+    if (changing.length === 0)
+      story.expect('4-invented-loss', stated <= usual.most, `${states}, which is at most ${usual.most}`);
     const lacking = usual.least - serving.length - changing.length;
     if (lacking <= 0) return;
-    const isCounted = stated >= usual.least && vacancies.reduce((sum, { count }) => sum + count, 0) >= lacking;
+    // Within its bound, a dead process still counts beside a successor with a new id, so only the vacancy shows the loss.
+    const mayCountTwice = this.#service.hasNewIds && changing.length > 0 && stated === 0;
+    const isCounted =
+      (stated >= usual.least || mayCountTwice) && vacancies.reduce((sum, { count }) => sum + count, 0) >= lacking;
     story.expect('4-loss-unstated', isCounted, `${states}, although it lacks ${lacking} of ${usual.least}`);
-    const isTold = [why.summary, ...why.facts.map(({ text }) => text)].some((text) => text.includes(`usually ${stated}`));
-    if (isCounted) story.expect('4-loss-untold', isTold, `${states}, and the sentences of why omit that`);
+    const isTold = [why.summary, ...why.facts.map(({ text }) => text)].some((text) =>
+      text.includes(`usually ${stated}`),
+    );
+    if (stated > 0) story.expect('4-loss-untold', isTold, `${states}, and the sentences of why omit that`);
   }
 
   /** @param alerts the alerts at each look */
