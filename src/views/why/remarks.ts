@@ -63,7 +63,9 @@ function* describingCount({ timeline }: Investigation, verdict: Verdict | undefi
   const stop = newest && serving > 0 ? ` The latest stop was at ${timeOf(Date.parse(newest.since))}.` : '';
   if (usual === 0) return undefined;
   if (!verdict) return `At that time, ${serving} of usually ${counted(usual, 'instance')} served.${stop}`;
-  const counts = { ...verdict, serving, served_before: usual > serving ? usual : undefined, vacancies: groups };
+  // The rosters can change while the history is read, so the count of a verdict comes first.
+  const replayed = { ...verdict, serving, served_before: usual > serving ? usual : undefined, vacancies: groups };
+  const counts = verdict.served_before && !verdict.others ? verdict : replayed;
   return `Now ${countText(counts) ?? `${counted(serving, 'instance')} ${serving === 1 ? 'serves' : 'serve'}`}.${stop}`;
 }
 
