@@ -24,7 +24,7 @@ import { describingAbsent, findingAbsent } from './absent.ts';
 import { isGap, ownClauseOf } from './causes.ts';
 import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import { changesVersion, type Loss } from './losses.ts';
+import { changesVersion, isCrash, type Loss } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { counted, labelOf, listOf, subjectOf, timeOf } from './sentences.ts';
 import type { Timeline } from './timeline.ts';
@@ -164,7 +164,7 @@ function* describingFlapping(events: readonly RegistryEvent[], timeline: Timelin
     const { instance, previous, atMs } = event;
     if (atMs < sinceMs || !timeline.includes(instance)) continue;
     if (previous?.maintenance?.draining) continue;
-    if (isServing(previous) && (isRemoval(event) || standingOf(instance).hasFailed)) failures++;
+    if (isCrash(event) || (isServing(previous) && (isRemoval(event) || standingOf(instance).hasFailed))) failures++;
     if (instance.leaseId !== previous?.leaseId) starts++;
   }
   return `Since ${timeOf(sinceMs)}, its instances registered ${counted(starts, 'time')}, and stopped or became unhealthy ${counted(failures, 'time')}.`;
