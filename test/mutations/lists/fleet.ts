@@ -18,7 +18,8 @@ export const fleetMutations: readonly Mutation[] = [
     title: 'A fleet gets no alert for a total outage while one instance is in maintenance',
     file: 'src/views/verdict/states.ts',
     search: 'if (shortage.failures.length + shortage.spare.length > 0)',
-    replacement: "if (tally.draining > 0) return { state: 'draining' };\n  if (shortage.failures.length + shortage.spare.length > 0)",
+    replacement:
+      "if (tally.draining > 0) return { state: 'draining' };\n  if (shortage.failures.length + shortage.spare.length > 0)",
     caughtBy: [stories],
   },
   {

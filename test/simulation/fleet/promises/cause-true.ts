@@ -72,7 +72,9 @@ export class CauseTrue {
   #admitsLostHistory(summary: string): boolean {
     const { day, truth } = this.#fleet;
     return (
-      day.snapshotEveryEntries !== undefined && truth.outages.length > 0 && summary.includes('does not reach back')
+      day.snapshotEveryEntries !== undefined &&
+      truth.outages.length > 0 &&
+      /does not reach back|history shows none since/.test(summary)
     );
   }
 

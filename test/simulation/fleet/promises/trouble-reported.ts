@@ -19,7 +19,7 @@ const troubles = {
   'bad-release': 'a bad release has left less than half of its instances',
   'great-loss': 'failures have left less than half of its instances',
   reboot: 'reboots have left less than half of its instances',
-  'empty-minimum': 'it has a minimum, and no instance serves',
+  'empty-minimum': 'it has a minimum, and no instance serves or starts',
   loss: 'an instance has failed, and nothing serves in its place',
   minimum: 'fewer instances serve than its minimum',
   crashes: 'an instance crashes again and again',
@@ -115,7 +115,8 @@ export class TroubleReported {
     if (most === 0 && failed.length > replaced) return 'outage';
     if (most < failed.length + broken.length - replaced) return broken.length > 0 ? 'bad-release' : 'great-loss';
     if (most * 2 < usual.least && forgotten.length > replaced) return 'reboot';
-    if (most === 0 && usual.least > 0 && this.#service.minUp > 0) return 'empty-minimum';
+    const isEmpty = most === 0 && !places.some((place) => place.has('starting'));
+    if (isEmpty && usual.least > 0 && this.#service.minUp > 0) return 'empty-minimum';
     if (failed.length > replaced) return 'loss';
     const warned = serving.filter((place) => isKnown(truth, place, ['warning'])).length;
     if (usual.least > 0 && most - warned < this.#service.minUp) return 'minimum';
@@ -127,7 +128,8 @@ export class TroubleReported {
     const { nowMs, outages } = this.#fleet.truth;
     if (['agent', 'probes', 'pods'].includes(this.#service.health)) return false;
     const gaps = [...outages, ...place.since(0, [...silences, 'engine', 'drain', 'stopped'])];
-    const fromMs = Math.max(nowMs - 15 * 60_000, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
+    const installedMs = place.installed.at(-1)?.atMs ?? 0;
+    const fromMs = Math.max(nowMs - 15 * 60_000, installedMs, ...gaps.map(({ untilMs }) => untilMs + reconnectMs));
     const crashes = place.since(0, ['crashed']).filter((each) => each.fromMs > fromMs && each.fromMs < nowMs - 2_000);
     return crashes.filter((each) => !this.#wasUnseen(place, each.fromMs)).length >= severalCrashes;
   }
