@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { testsOfGuarantees } from './guarantees.ts';
 import { allMutations } from './mutations/lists/all.ts';
 import { sectionOf } from './process/recipes/pages.ts';
 import { firstProcesses, isolated, onEachNode, onRequest, pathOf, slow } from './suites.ts';
@@ -15,19 +16,13 @@ const sources = readdirSync(join(project, 'test'), { recursive: true, encoding: 
   .map((path) => ({ path: `test/${path.replaceAll('\\', '/')}`, text: read(`test/${path}`) }));
 const filesWith = (title: string) => sources.filter(({ text }) => text.includes(title)).map(({ path }) => path);
 
-const guarantees = [
-  ...sectionOf('internals/testing.md', 'The tests of each guarantee').matchAll(/^\| (.+) \| (`.*`) \|$/gm),
-].map(([, guarantee, tests = '']) => ({ guarantee, tests: tests.match(/[\w/-]+/g) ?? [] }));
-
 test('each guarantee of the consistency page names tests that the gate runs', () => {
-  expect(guarantees.length).toBeGreaterThan(10);
-  // The two pages are in different folders, so the same link cannot work on both.
   const promised = read('docs/consistency.md')
     .replaceAll(/\[([^\]]+)\]\([^)]+\)/g, '$1')
     .split('\n## ')[1]
     ?.match(/(?<=^- \*\*).+?(?=[.,]?\*\*)/gm);
-  expect(guarantees.map(({ guarantee }) => guarantee)).toEqual(promised);
-  for (const { guarantee, tests } of guarantees) {
+  expect(Object.keys(testsOfGuarantees)).toEqual(promised);
+  for (const [guarantee, tests] of Object.entries(testsOfGuarantees)) {
     expect(tests, guarantee).not.toEqual([]);
     expect(
       tests.filter((name) => !isInGate(name)),

@@ -61,7 +61,7 @@ function commandLine(): Command {
     )
     .option(
       '--report <FILES...>',
-      'measure nothing: write the results of --json into scripts/bench/RESULTS.md, docs/performance.md, docs/sizing.md and the README; figures that the results lack stay, with their build and date',
+      'measure nothing: write the results of --json into scripts/bench/RESULTS.md, docs/performance.md and the README; figures that the results lack stay, with their build and date',
     )
     .option('--list', 'name the scenarios and end')
     .exitOverride()

@@ -5,7 +5,7 @@ import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
 import { serviceGauges } from '../../src/api/metrics/service-metrics.ts';
 import { type OptionSpec, optionTable, variableOf } from '../../src/config/option-table.ts';
 import { RegistryError } from '../../src/model/errors.ts';
-import { featureLevels, firstLevel } from '../../src/registry/levels.ts';
+import { commandReference } from './commands.ts';
 import { limitsTable } from './limits.ts';
 import { markdownTable } from './markdown.ts';
 import { trafficTable } from './traffic.ts';
@@ -19,7 +19,7 @@ export function referenceTables(): Readonly<Record<string, string>> {
     services: serviceMetrics(),
     limits: limitsTable(),
     traffic: trafficTable(),
-    levels: markdownTable([['level', 'adds'], ...featureLevels.map((text, i) => [String(firstLevel + i), text])]),
+    commands: commandReference(),
   };
 }
 

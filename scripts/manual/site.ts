@@ -98,8 +98,9 @@ export async function buildManual(directory: string): Promise<readonly string[]>
     }
     const page = writePage(source, name);
     for (const former of formerNames[source] ?? []) writePage(source, former);
-    // The search covers the pages of the sidebar. The changelog would otherwise match nearly every word.
-    if (!groups.some(({ pages }) => pages.some(({ link }) => link === name))) continue;
+    // The search covers the pages of the sidebar and the internals. The changelog would match nearly every word.
+    const isInSidebar = groups.some(({ pages }) => pages.some(({ link }) => link === name));
+    if (!isInSidebar && !source.startsWith('docs/internals/')) continue;
     for (const { anchor, heading, text } of page.sections) {
       searched.push({ url: `${name}#${anchor}`, page: page.sections[0]?.heading ?? '', heading, text });
     }

@@ -166,7 +166,7 @@ describe('the document', () => {
     expect(runsIn(complete, shorter, complete)).toEqual(['aaa']);
   });
 
-  test.each(['README.md', 'docs/performance.md', 'docs/sizing.md', 'scripts/bench/RESULTS.md'])(
+  test.each(['README.md', 'docs/performance.md', 'scripts/bench/RESULTS.md'])(
     '%s loses no figure to a run that has none',
     (path) => {
       const text = readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');

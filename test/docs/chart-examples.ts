@@ -36,7 +36,7 @@ const placement = {
 /** These sets of values are the examples of the manual, and further sets that reach the other branches of the templates. */
 export const valueSets = {
   'the defaults': parse(yamlUnder('Install')),
-  'workload identity': parse(yamlUnder('Workload identity')),
+  'workload identity': { members: { jwtIssuers: parse(yamlUnder('Kubernetes', 'workloads.md'))['jwt-issuers'] } },
   'the sync': parse(yamlUnder('The sync')),
   'the sync with workload identity': parse(yamlUnder('The sync with workload identity')),
   'the sync without members': parse(yamlUnder('The sync without members')),

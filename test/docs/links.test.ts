@@ -20,6 +20,7 @@ const filesBelow = (folder: string) =>
 
 const files = [
   ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'Dockerfile', 'docker-compose.cluster.yml'],
+  'test/README.md',
   ...['bin', 'clients', 'deploy', 'docs', 'examples', 'proto', 'scripts', 'src'].flatMap(filesBelow),
 ];
 const documents = files.filter((path) => path.endsWith('.md'));
@@ -100,6 +101,12 @@ describe('the manual at a member', () => {
     expect(broken).toEqual([]);
   });
 
+  test('lets the search find the help of a subcommand, and the internals', () => {
+    const sections = readFileSync(join(directory, 'sections.js'), 'utf8');
+    expect(sections).toMatch(/"commands\.html#member-invite"[^}]*--valid-minutes/);
+    expect(sections).toContain('"internals/recipes.html#choose-a-feature-level"');
+  });
+
   test('has only diagrams that a browser can show', () => {
     expect(sources.filter((source) => source.endsWith('.md') && /^ *```mermaid/m.test(read(source)))).toEqual([]);
   });
@@ -125,14 +132,9 @@ test('messages and comments name pages and sections that exist', () => {
   expect(broken.map(({ file, match }) => `${file}: ${match[0]}`)).toEqual([]);
 });
 
-test('docs/README.md lists every page', () => {
-  const pages = documents.flatMap((path) => /^docs\/(?!README)(.+)/.exec(path)?.[1] ?? []);
-  expect(pages.filter((name) => !read('docs/README.md').includes(`](${name})`))).toEqual([]);
-});
-
-test('the README has the same groups of pages as docs/README.md', () => {
-  const [, table = ''] = read('README.md').split('## Documentation');
-  expect(table.match(/(?<=^\| )[A-Z][^|]*(?= \|)/gm)).toEqual(headingsOf('docs/README.md').slice(1));
+test.each(['docs', 'docs/internals'])('%s/README.md lists every page of its folder', (folder) => {
+  const pages = readdirSync(join(project, folder)).filter((name) => name.endsWith('.md') && name !== 'README.md');
+  expect(pages.filter((name) => !read(`${folder}/README.md`).includes(`](${name})`))).toEqual([]);
 });
 
 // npm only links to a folder. Another user, such as that of a systemd unit, often cannot open the checkout.

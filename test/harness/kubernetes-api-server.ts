@@ -24,7 +24,7 @@ export function isKubernetesMissing(): boolean {
   throw new Error(
     `These programs are missing: ${missing.join(', ')}. ` +
       'Install etcd-server from Debian, and kubernetes-server, kubernetes-client and kubernetes-helm from conda-forge. ' +
-      'Set TEST_TOOLS to the directory of the latter (docs/internals/testing.md).',
+      'Set TEST_TOOLS to the directory of the latter (test/README.md).',
   );
 }
 

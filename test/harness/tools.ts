@@ -12,7 +12,7 @@ const fromCondaForge = [
 
 /**
  * The path of a program that a test runs against the registry; empty if it is not installed, and the test is skipped then.
- * `TEST_TOOLS` names the directory with those of conda-forge (docs/internals/testing.md).
+ * `TEST_TOOLS` names the directory with those of conda-forge (test/README.md).
  */
 export function toolPath(name: string): string {
   const { TEST_TOOLS, PATH = '' } = process.env;

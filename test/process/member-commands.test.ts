@@ -23,7 +23,7 @@ const commands = [
 
 // Only Linux has more than one loopback address by default.
 test.runIf(process.platform === 'linux')('the commands that change members work as printed', async () => {
-  const [replace, invite, accept, add, remove, transfer, drain, addStandby, ...more] = commands;
+  const [invite, accept, add, replace, remove, transfer, drain, addStandby, ...more] = commands;
   expect(more).toEqual([]);
   const root = mkdtempSync(join(tmpdir(), 'manifest-commands-'));
   const children: ChildProcess[] = [];
@@ -44,7 +44,11 @@ test.runIf(process.platform === 'linux')('the commands that change members work 
   const local = (text = '') => text.replaceAll('10.0.0.', network).replaceAll(/ \/(?=etc|var)/g, ` ${root}/`);
   const env = { ...noInstallation, PATH: `${root}:${process.env.PATH}`, ...patientRequests };
   const run = async (command?: string) => {
-    const options = { cwd: root, env: { ...env, MANIFEST_URL: url(1) } };
+    // No member is installed here, so the variables take the place of its configuration.
+    const options = {
+      cwd: root,
+      env: { ...env, MANIFEST_URL: url(1), MANIFEST_CLUSTER_SECRET_FILE: 'cluster-secret' },
+    };
     return (await promisify(execFile)('bash', ['-ec', local(command)], options)).stdout;
   };
   const start = (host: number, command?: string) => {

@@ -88,7 +88,7 @@ const isComparing = parts.some((part) => partsOfServers.includes(part));
 const consulProgram = toolPath('consul');
 if (parts.some((part) => !allParts.includes(part))) refuse(`--only takes ${allParts}. It was "${flags.only}".`);
 if ((isComparing || parts.includes('agent')) && !consulProgram)
-  refuse('Set TEST_TOOLS to a directory with the program consul (docs/internals/testing.md).');
+  refuse('Set TEST_TOOLS to a directory with the program consul (test/README.md).');
 if ((parts.includes('health') || parts.includes('keys')) && !isInstalled('wrk'))
   refuse('wrk is not on the PATH (Debian: apt install wrk).');
 

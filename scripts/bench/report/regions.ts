@@ -1,4 +1,4 @@
-/** Turns the result of the scenario `regions` into the tables of scripts/bench/RESULTS.md and docs/sizing.md. */
+/** Turns the result of the scenario `regions` into the tables of scripts/bench/RESULTS.md. */
 import { markdownTable } from '../../docs/markdown.ts';
 import { regionCases } from '../regions/cases.ts';
 import type { Measured } from '../scenario.ts';

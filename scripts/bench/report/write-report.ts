@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { inOrderOfTime, type Results } from '../results.ts';
 import { fillDocument } from './document.ts';
 
-const documents = ['scripts/bench/RESULTS.md', 'docs/performance.md', 'docs/sizing.md', 'README.md'].map((path) =>
+const documents = ['scripts/bench/RESULTS.md', 'docs/performance.md', 'README.md'].map((path) =>
   fileURLToPath(new URL(`../../../${path}`, import.meta.url)),
 );
 

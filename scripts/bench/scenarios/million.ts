@@ -11,7 +11,7 @@ import type { Row, Scenario, Stage } from '../scenario.ts';
 import { samplesOf, sumOf } from '../systems/exposition.ts';
 import type { ManifestSystem } from '../systems/manifest-system.ts';
 
-/** These are the options that docs/sizing.md recommends for a million instances. */
+/** These are the options that scripts/bench/RESULTS.md recommends for a million instances. */
 const env = {
   NODE_OPTIONS: '--max-old-space-size=12288',
   MANIFEST_ELECTION_TIMEOUT_MS: '3000',

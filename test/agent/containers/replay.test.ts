@@ -32,9 +32,7 @@ class ReplayedEngine implements Engine {
       else if ('list' in line) this.#listed = line.list;
       else if (line.step === title) return line.answering;
     }
-    throw new Error(
-      `The recording lacks the step "${title}". Record it again, as docs/internals/testing.md describes.`,
-    );
+    throw new Error(`The recording lacks the step "${title}". Record it again, as test/README.md describes.`);
   }
 
   async list(): Promise<readonly ListedContainer[]> {

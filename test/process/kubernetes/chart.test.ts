@@ -72,10 +72,10 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
   });
 
   /** Returns an example of the manual, with the issuer and the address of this API server. */
-  function valuesUnder(heading: string, namespace: string) {
+  function localValues(yaml: string, namespace: string) {
     const { issuer } = JSON.parse(kubectl(namespace, 'get --raw /.well-known/openid-configuration'));
     return parse(
-      yamlUnder(heading)
+      yaml
         .replace('https://kubernetes.default.svc.cluster.local', issuer)
         .replace('https://kubernetes.default.svc', kubernetes.url)
         .replace(':default:', `:${namespace}:`),
@@ -165,7 +165,7 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
   test('the token of a service account registers its own service and no other', async () => {
     const { first, prepare, caFile, url } = await startMembers(
       'identity',
-      valuesUnder('Workload identity', 'identity'),
+      localValues(JSON.stringify(valueSets['workload identity']), 'identity'),
       3,
     );
     const podIn = (namespace: string) => {
@@ -193,7 +193,7 @@ describe.skipIf(isKubernetesMissing() || process.platform !== 'linux')('the char
     ['The sync', 'stored'],
     ['The sync with workload identity', 'account'],
   ])('the pod of "%s" exports a Service to a secured cluster, and stops cleanly', async (heading, namespace) => {
-    const { members, sync } = valuesUnder(heading, namespace);
+    const { members, sync } = localValues(yamlUnder(heading), namespace);
     const values = { members: { ...members, replicas: 1 } };
     const { first, prepare, caFile } = await startMembers(namespace, values, 1);
     const token = await first.exec(['token', 'create', 'sync-prod-a', '--source', 'prod-a', '--write', '*']);

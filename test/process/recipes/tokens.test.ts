@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { fastProgram } from '../../harness/cluster.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { noInstallation } from '../no-installation.ts';
-import { adapted, blocksIn, sectionOf } from './pages.ts';
+import { blocksIn, sectionOf } from './pages.ts';
 import { startSecuredMember } from './secured-member.ts';
 
 test('a running service survives the steps of "Replace a token" in docs/access.md', async () => {
@@ -21,10 +21,7 @@ test('a running service survives the steps of "Replace a token" in docs/access.m
     'register billing --version 1.0.0 --interface REST=http://127.0.0.1:9 --keep-alive -- sleep 300'.split(' ');
   const service = spawn(process.execPath, [fastProgram(), ...register], { cwd: directory, env, stdio: 'ignore' });
   onTestFinished(() => void service.kill('SIGTERM'));
-  // This member has no configuration file, and `shell` names its address.
-  const steps = adapted(sectionOf('access.md', 'Replace a token'), {
-    '--config /etc/manifest/manifest.json': '--cluster-secret-file cluster-secret',
-  });
+  const steps = sectionOf('access.md', 'Replace a token');
   const [create, replace, list = '', remove = ''] = blocksIn(steps, 'sh');
   const isUsed = (name: string) =>
     waitFor(async () => new RegExp(`^${name} .*Z$`, 'm').test(await shell(list)) || undefined, {

@@ -68,7 +68,6 @@ describe('Kubernetes', () => {
 
   test('the StatefulSet gets the same rule, and mounts the files that the rule names', () => {
     const [rule] = rulesUnder('Kubernetes');
-    expect(parse(blocksUnder('Workload identity', 'kubernetes.md')[0] ?? '').members.jwtIssuers).toEqual([rule]);
     const environment = { MANIFEST_JWT_ISSUERS: JSON.stringify([rule]) };
     expect(JSON.parse(readOptions({ flags: {}, environment }).jwtIssuers)).toEqual([rule]);
     const resources = parseAllDocuments(read('kubernetes.yaml')).map((each) => each.toJS());

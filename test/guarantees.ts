@@ -1,0 +1,37 @@
+/** This table names the tests of each guarantee of docs/consistency.md, as paths below `test/`. The gate runs them all. */
+export const testsOfGuarantees: Readonly<Record<string, readonly string[]>> = {
+  'No acknowledged write is lost': ['process/faults', 'simulation/simulation'],
+  'Reads are linearizable': ['process/follower-reads', 'process/faults'],
+  'A stale read reports how old its data can be at most': ['process/follower-reads', 'member/log/stored-state'],
+  "DNS and xDS respond from the member's own state, even without a leader": ['process/dns-clients', 'api/xds/versions'],
+  'A host agent that gets no response from a member serves remembered answers': ['agent/memory/remembered-answers'],
+  'No instance expires while the registry is unavailable': ['process/pause', 'member/leases/lease-keeper'],
+  'After a restart of the whole cluster, every instance is `unknown`': [
+    'process/cold-start',
+    'registry/checks',
+    'registry/sources/sources',
+  ],
+  'A running instance keeps its traffic through an outage of the registry, and through its end': [
+    'registry/presumptions',
+    'api/traffic',
+    'simulation/simulation',
+  ],
+  'One member that cannot reach an instance does not make it unhealthy': ['simulation/simulation'],
+  'A retried write is applied only once': ['member/log/pending-writes'],
+  'A token that is limited to environments changes no instance of another environment': ['member/service/environments'],
+  'The audit has no entry twice': ['member/service/local-audit'],
+  'A late heartbeat does not bring back a removed instance': ['process/pause'],
+  'A watch misses no change and sends no change twice': ['process/faults', 'process/watch'],
+  'The registry grants a lock to one claim at a time, in the order of arrival': [
+    'process/lock-faults',
+    'registry/locks/claims',
+    'registry/locks/elections',
+  ],
+  'Only the current holder changes a source': ['registry/sources/sources'],
+  'Copies from other regions change no default read or watch': ['process/regions/three-regions'],
+  'All members have the same state': ['process/faults'],
+  'A backup has the state at one revision': ['process/backup'],
+  'Members join, leave and rejoin without the loss of a write': ['process/membership', 'process/healing'],
+  'Members of different clusters never exchange data': ['process/founding'],
+  'A member detects damaged data when it starts': ['storage/every-byte', 'storage/crash'],
+};
