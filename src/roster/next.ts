@@ -5,21 +5,15 @@
 
 import type { VacancyKind } from '../model/verdict.ts';
 import type { Occupant } from './places.ts';
-import {
-  flappingFailures,
-  flappingMs,
-  isGone,
-  isLost,
-  lapseMs,
-  memoryMs,
-  patienceMs,
-  type Roster,
-  type Vacancy,
-} from './roster.ts';
+import { flappingMs, withFailure, withRecentFailures } from './relapses.ts';
+import { isGone, isLost, lapseMs, memoryMs, patienceMs, type Roster, type Vacancy } from './roster.ts';
 import type { Sighting } from './sightings.ts';
 
 /** `expect` adds at most this many empty places to a roster. */
 export const maxExpectedPlaces = 1_000;
+
+/** Instances that begin to serve this soon after the first one have started with it, and count at once. */
+const togetherMs = 5_000;
 
 export type Input = { readonly atMs: number } & (
   | ({ readonly type: 'arrival'; readonly version: string } & Occupant)
@@ -82,8 +76,8 @@ function arrive(roster: Roster, arrival: Extract<Input, { type: 'arrival' }>, ha
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
   if (note) roster.notes.delete(note.of.id);
   if (vacancy) roster.close(vacancy);
-  // Instances that start together count almost at once, because the service is then no older than they are.
-  else if (atMs > roster.servingSinceMs) roster.surplus.push(atMs + Math.min(patienceMs, atMs - roster.servingSinceMs));
+  else if (atMs >= roster.servingSinceMs + togetherMs)
+    roster.surplus.push(atMs + Math.min(patienceMs, atMs - roster.servingSinceMs));
   return vacancy;
 }
 
@@ -103,12 +97,8 @@ function leave(roster: Roster, seen: Sighting): void {
   else if (isFailure(seen)) roster.notes.set({ of: seen });
 }
 
-/** Instances that fail side by side are no crash loop. Each one must have started after the previous one had ended. */
 function relapse(roster: Roster, seen: Sighting): void {
-  const last = roster.relapses.at(-1);
-  if (!last) roster.relapsingSinceMs = seen.atMs;
-  if (!last || last.id === seen.id || last.lastSignMs <= seen.registeredAtMs)
-    roster.relapses = [...roster.relapses, seen].slice(-flappingFailures);
+  roster.relapses = withFailure(roster.relapses, seen);
 }
 
 /** Another version ends a crash loop, so that a rollback ends the alarm. */
@@ -145,8 +135,10 @@ function update(roster: Roster, vacancy: Vacancy, seen: Sighting): void {
 
 function vacancyAfter(before: Vacancy | undefined, of: Sighting): Vacancy {
   const kind = kindAfter(before?.kind, of);
-  const sinceMs = before?.kind === kind ? before.sinceMs : of.atMs;
-  return { of, kind, sinceMs, failure: kind === 'failure' ? (of.failure ?? before?.failure) : undefined };
+  // An instance gets no further time by becoming ready during its drain, and failing again.
+  const stoppedMs = of.drain && (before?.stoppedMs ?? (kind === 'awaited' ? of.atMs : undefined));
+  const sinceMs = before?.kind === kind ? before.sinceMs : (kind === 'awaited' && stoppedMs) || of.atMs;
+  return { of, kind, sinceMs, stoppedMs, failure: kind === 'failure' ? (of.failure ?? before?.failure) : undefined };
 }
 
 function kindAfter(before: VacancyKind | undefined, seen: Sighting): VacancyKind {
@@ -229,5 +221,5 @@ function age(roster: Roster, nowMs: number): void {
   for (const { of } of roster.notes.all()) if (isGone(of) && !lasts(of.atMs, lapseMs)) roster.notes.delete(of.id);
   if (roster.last && !lasts(roster.last.atMs, memoryMs)) roster.last = undefined;
   roster.surplus = roster.surplus.filter((countsAtMs) => countsAtMs < nowMs + lapseMs && lasts(countsAtMs, 0));
-  roster.relapses = roster.relapses.filter(({ atMs }) => lasts(atMs, flappingMs));
+  roster.relapses = withRecentFailures(roster.relapses, (atMs) => lasts(atMs, flappingMs));
 }

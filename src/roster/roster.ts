@@ -10,6 +10,7 @@
 import type { Environment } from '../model/records.ts';
 import type { Failure, VacancyKind } from '../model/verdict.ts';
 import { Places } from './places.ts';
+import type { Series } from './relapses.ts';
 import type { Sighting } from './sightings.ts';
 
 /** An additional instance counts after this time. A start, a restart and a reboot get the same time, as in Kubernetes. */
@@ -18,9 +19,6 @@ export const patienceMs = 600_000;
 export const lapseMs = 3_600_000;
 /** While nothing serves, a declared minimum and the vacancies of a long-running service are remembered for this time. */
 export const memoryMs = 7 * 24 * lapseMs;
-/** This many successive failures within `flappingMs` are a crash loop. */
-export const flappingFailures = 3;
-export const flappingMs = 900_000;
 
 export interface Entry {
   readonly of: Sighting;
@@ -31,6 +29,8 @@ export interface Vacancy extends Entry {
   readonly kind: VacancyKind;
   /** Since when the vacancy has this kind. */
   readonly sinceMs: number;
+  /** When the instance first stopped during its current drain. */
+  readonly stoppedMs?: number | undefined;
   /** The latest crash or expiry in this place. It stays while the next process starts. */
   readonly failure?: Failure | undefined;
 }
@@ -53,9 +53,7 @@ export class Roster {
   readonly starters = new Places<Entry>();
   /** The failures that have left no vacancy. They are only mentioned. */
   readonly notes = new Places<Entry>();
-  /** The latest successive failures, and the time of the first failure of their series. */
-  relapses: readonly Sighting[] = [];
-  relapsingSinceMs = 0;
+  relapses: readonly Series[] = [];
   /** While nothing serves, this is the latest sighting. Its minimum outlives the last instance. */
   last: Sighting | undefined;
   /** The number of vacancies whose instances are no longer listed. */
@@ -71,10 +69,6 @@ export class Roster {
   /** The number of instances that usually serve. */
   get usual(): number {
     return this.serving + this.vacancies.size - this.surplus.length;
-  }
-
-  get isFlapping(): boolean {
-    return this.relapses.length >= flappingFailures;
   }
 
   /** Whether the roster knows nothing that the catalog does not show. */

@@ -5,6 +5,7 @@ import { isNodeInstance } from '../model/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../model/records.ts';
 import { isServing } from '../model/traffic.ts';
 import { type HasTwin, type Input, next } from './next.ts';
+import { isFlapping } from './relapses.ts';
 import { isGone, Roster, type Vacancy } from './roster.ts';
 import { ServingSites } from './serving-sites.ts';
 import { bootedHostsOf, isRemoval, sightingOf, sightingOfListed } from './sightings.ts';
@@ -219,8 +220,9 @@ function environmentOf({ registration }: Instance): Environment {
   return registration.metadata.environment ?? assumedEnvironment;
 }
 
+/** A series takes about half the memory of a sighting. */
 function rememberedBy({ departed, notes, relapses, last }: Roster): number {
-  return departed + notes.size + relapses.length + Number(last !== undefined);
+  return departed + notes.size + relapses.length / 2 + Number(last !== undefined);
 }
 
 function forgetDeparted(roster: Roster, keepsAlarm: boolean): void {
@@ -228,6 +230,6 @@ function forgetDeparted(roster: Roster, keepsAlarm: boolean): void {
   const kept = departed.findLast(({ kind }) => kind === 'failure') ?? (roster.isLongRunning && departed.at(-1));
   for (const vacancy of departed) if (!keepsAlarm || vacancy !== kept) roster.close(vacancy);
   for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
-  if (!keepsAlarm || !roster.isFlapping) roster.relapses = [];
+  roster.relapses = keepsAlarm ? roster.relapses.filter(isFlapping) : [];
   if (!keepsAlarm) roster.last = undefined;
 }

@@ -2,6 +2,7 @@
 
 import type { Environment } from '../model/records.ts';
 import { checkCounts, parsed } from '../model/stored/stored-values.ts';
+import type { Series } from './relapses.ts';
 import { type Entry, Roster, type Vacancy } from './roster.ts';
 import type { Sighting } from './sightings.ts';
 
@@ -15,10 +16,9 @@ export interface StoredRoster {
   readonly serving: number;
   readonly servingSinceMs: number;
   readonly isLongRunning?: true | undefined;
-  readonly relapsingSinceMs?: number | undefined;
   readonly last?: Sighting | undefined;
   readonly surplus?: readonly number[] | undefined;
-  readonly relapses?: readonly Sighting[] | undefined;
+  readonly relapses?: readonly Series[] | undefined;
   readonly vacancies?: readonly Vacancy[] | undefined;
   readonly starters?: readonly Entry[] | undefined;
   readonly notes?: readonly Entry[] | undefined;
@@ -36,7 +36,6 @@ export function linesOf(roster: Roster): StoredRoster[] {
       serving,
       servingSinceMs,
       isLongRunning: roster.isLongRunning || undefined,
-      relapsingSinceMs: relapses.length > 0 ? roster.relapsingSinceMs : undefined,
       last,
       surplus: partOf(surplus, first),
       relapses: partOf(relapses, first),
@@ -58,7 +57,6 @@ export function withLine(begun: Roster | undefined, line: StoredRoster): Roster 
   roster.serving = line.serving;
   roster.servingSinceMs = line.servingSinceMs;
   roster.isLongRunning = line.isLongRunning === true;
-  roster.relapsingSinceMs = line.relapsingSinceMs ?? 0;
   roster.last = line.last;
   roster.relapses = line.relapses ?? roster.relapses;
   if (line.surplus) roster.surplus.push(...line.surplus);
@@ -81,9 +79,10 @@ export function storedRosterIn(text: string): StoredRoster {
   const line = parsed<StoredRoster>(text);
   const { service, environment, serving, servingSinceMs, surplus = [], relapses = [], last } = line;
   const { vacancies = [], starters = [], notes = [] } = line;
-  const hasLists = [surplus, relapses, vacancies, starters, notes].every(Array.isArray);
-  const sightings =
-    hasLists && [...vacancies, ...starters, ...notes].map((entry) => entry?.of).concat(relapses, last ?? []);
+  const hasLists =
+    [surplus, relapses, vacancies, starters, notes].every(Array.isArray) &&
+    relapses.every((series) => Array.isArray(series?.failures));
+  const sightings = hasLists && [...vacancies, ...starters, ...notes].map((entry) => entry?.of).concat(last ?? []);
   const texts = [service, environment, ...(sightings || []).flatMap((seen) => [seen?.id, seen?.fate])];
   if (!sightings || texts.some((each) => typeof each !== 'string'))
     throw new Error('The snapshot is damaged: a roster is not valid.');

@@ -187,6 +187,6 @@ function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, n
 }
 
 /** Returns whether an instance drains, and the agent of its node is silent, as it is during a planned reboot. */
-export function isRebooting(instance: Instance): boolean {
+function isRebooting(instance: Instance): boolean {
   return !!instance.maintenance?.draining && silentSince(instance) !== undefined;
 }

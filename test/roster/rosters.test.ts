@@ -96,6 +96,16 @@ test('an instance that moves to another environment takes its minimum along', ()
   expect(stage.verdict()).toMatchObject({ state: 'up', environment: 'staging', others: [{ state: 'stopped' }] });
 });
 
+test('instances flap side by side, also after the single failure of another one', () => {
+  run('abcd');
+  for (const id of 'abcbcbc') {
+    stage.wait(30, `web/${id}`);
+    stage.lapse(`web/${id}`);
+    stage.beat(`web/${id}`);
+  }
+  expect(overview().problems).toMatchObject([{ kind: 'flapping', affected: ['b', 'c'] }]);
+});
+
 test('a drained instance may be killed', () => {
   run('ab');
   stage.drain('web/a');

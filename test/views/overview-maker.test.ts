@@ -872,7 +872,7 @@ function failProbes(leaseId: number): void {
   }
 }
 
-test.each([1_000, 10_000, 14_850, 60_000])(
+test.each([0, 10_000, 14_850, 60_000])(
   'lists an instance whose check fails after %i ms, although others started together with it',
   (lifeMs) => {
     const [failed = 0] = ['a', 'b', 'c'].map((id) => passProbe(startProbed(id)));

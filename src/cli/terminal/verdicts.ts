@@ -35,12 +35,12 @@ export function colourOfState({ status, verdict, ...service }: Judged): Colour |
 }
 
 /** Returns the verdict on a problem, and its cause. */
-export function problemText({ kind, verdict, unserved }: Problem): string {
+export function problemText({ kind, verdict, unserved, affected }: Problem): string {
   const failure = verdict?.failure;
   const parts = [
     verdict ? verdictText(verdict) : kind !== 'unserved' && kind,
     verdict && shortageTexts(verdict).starting,
-    failure && failureText(failure),
+    failure ? failureText(failure) : kind === 'flapping' && affected.join(', '),
     unserved && unservedText(unserved),
     verdict && belowMinimumText(verdict),
   ];

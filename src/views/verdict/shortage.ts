@@ -5,6 +5,7 @@ import type { Environment } from '../../model/records.ts';
 import type { VacancyGroup } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { namesOf } from '../../roster/failures.ts';
+import { isFlapping, type Series } from '../../roster/relapses.ts';
 import { type Entry, isAlarming, isGone, patienceMs, type Roster, type Vacancy } from '../../roster/roster.ts';
 import type { Sighting } from '../../roster/sightings.ts';
 import type { Tally } from './tally.ts';
@@ -25,7 +26,7 @@ export interface Shortage {
   /** The newest instance that has never been ready. */
   readonly newcomer: Sighting | undefined;
   /** The failures of a crash loop. The list is empty unless the service is flapping. */
-  readonly relapses: readonly Sighting[];
+  readonly relapses: Series['failures'];
 }
 
 const noShortage: Shortage = {
@@ -77,7 +78,9 @@ export function* findingShortage(
     starting:
       starters.filter(hasTime).length + vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of)).length,
     newcomer: newcomers.sort((one, other) => one.atMs - other.atMs).at(-1),
-    relapses: roster.isFlapping && covers(roster.relapses.at(-1)?.environment) ? roster.relapses : [],
+    relapses: roster.relapses.flatMap((series) =>
+      isFlapping(series) && covers(series.environment) ? series.failures : [],
+    ),
   };
 }
 
@@ -123,13 +126,13 @@ export function recentFailuresIn(rosters: readonly Roster[]): RecentFailures {
   const expired = rosters.flatMap((roster) =>
     roster.departed > 0 ? roster.vacancies.all().filter((each) => isGone(each.of) && isAlarming(each, roster)) : [],
   );
-  const loops = rosters.filter(({ isFlapping }) => isFlapping);
+  const loops = rosters.flatMap(({ relapses }) => relapses.filter(isFlapping));
   return {
     expired,
-    flapping: new Set(loops.flatMap(({ relapses }) => relapses.map(({ id }) => id))),
+    flapping: new Set(loops.flatMap(({ failures }) => failures.map(({ id }) => id))),
     sinceMs: expired.reduce(
       (first, { sinceMs }) => Math.min(first, sinceMs),
-      Math.min(...loops.map((each) => each.relapsingSinceMs)),
+      Math.min(...loops.map((each) => each.sinceMs)),
     ),
   };
 }

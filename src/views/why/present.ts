@@ -16,7 +16,7 @@ import { failureText, type Verdict, verdictsOf, verdictText } from '../../model/
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
-import { flappingMs } from '../../roster/roster.ts';
+import { flappingMs } from '../../roster/relapses.ts';
 import { isRemoval } from '../../roster/sightings.ts';
 import { describingMinimum } from '../minimums.ts';
 import { tallying } from '../verdict/tally.ts';

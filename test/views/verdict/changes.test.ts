@@ -118,6 +118,7 @@ test('a partial outage dates from its first failure', async () => {
 
 test('an instance without a version is no release', async () => {
   launch('e', 'passing', '0.0.0');
+  world.stop('shop/a');
   world.report('shop/e', 'critical');
   expect((await world.why('shop')).cause).toBe('check');
 });

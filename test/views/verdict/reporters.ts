@@ -187,7 +187,10 @@ export const reporters: Record<Read, (question: Question) => Answer | Promise<An
   'the metrics of services'({ world, service, environment, verdict }) {
     if (environment) return null;
     const own = inOneGo(findingServiceStates(world.records)).services.filter((each) => each.service === service);
-    const hasSeries = verdict.state !== 'stopped' || world.state.catalog.has(service);
+    const hasSeries =
+      verdict.state !== 'stopped' ||
+      world.state.catalog.has(service) ||
+      verdictsOf(verdict).some(({ vanished }) => vanished);
     return [
       own.map(({ environment, state, instances }) => [environment, state, instances.serving, instances.failed]),
       (hasSeries ? verdictsOf(verdict) : []).map((each) => [

@@ -1,0 +1,42 @@
+/** Follows the series of successive failures in one roster. Instances that fail side by side each have their own series. */
+
+import type { Sighting } from './sightings.ts';
+
+/** This many successive failures within `flappingMs` are a crash loop. */
+const flappingFailures = 3;
+export const flappingMs = 900_000;
+
+/** A mass failure begins no more series than this. */
+const maxSeries = 32;
+
+export interface Series extends Pick<Sighting, 'environment' | 'version' | 'lastSignMs'> {
+  /** When the first failure of the series happened, however long ago that was. */
+  readonly sinceMs: number;
+  /** The latest failures within `flappingMs`, with the oldest first. */
+  readonly failures: readonly Pick<Sighting, 'id' | 'atMs'>[];
+}
+
+export function isFlapping({ failures }: Series): boolean {
+  return failures.length >= flappingFailures;
+}
+
+/** A failure continues the series of its own id, or else the latest one that had ended before its instance registered. */
+export function withFailure(all: readonly Series[], seen: Sighting): readonly Series[] {
+  const { id, atMs, environment, version, lastSignMs, registeredAtMs } = seen;
+  const before =
+    all.find(({ failures }) => failures.at(-1)?.id === id) ?? all.findLast((each) => each.lastSignMs <= registeredAtMs);
+  if (!before && all.length >= maxSeries) return all;
+  const failures = [...(before?.failures ?? []), { id, atMs }].slice(-flappingFailures);
+  return [
+    ...all.filter((each) => each !== before),
+    { environment, version, lastSignMs, sinceMs: before?.sinceMs ?? atMs, failures },
+  ];
+}
+
+export function withRecentFailures(all: readonly Series[], isRecent: (atMs: number) => boolean): readonly Series[] {
+  return all.flatMap((series) => {
+    const failures = series.failures.filter(({ atMs }) => isRecent(atMs));
+    if (failures.length === series.failures.length) return series;
+    return failures.length > 0 ? { ...series, failures } : [];
+  });
+}
