@@ -93,8 +93,11 @@ export class CauseTrue {
     const { story, truth } = this.#fleet;
     const { label, needs, health } = this.#service;
     const isStated = summary.includes('out of memory');
-    if (isStated) {
-      const isTrue = this.#befell([...places, ...truth.placesOf(needs)], ['memory'], fromMs);
+    for (const sentence of summary.split('. ').filter((each) => each.includes('out of memory'))) {
+      // A remark on an earlier failure has its own time.
+      const [, at] = /^At (\S+Z),/.exec(sentence) ?? [];
+      const sinceMs = at ? msOfTimestamp(at) : fromMs;
+      const isTrue = this.#befell([...places, ...truth.placesOf(needs)], ['memory'], sinceMs);
       story.expect('5-false-memory', isTrue, `why explains ${label} with a lack of memory, which did not happen`);
     }
     const spells = places.flatMap((place) => place.since(place.firstAnswerMs + 1));
