@@ -103,5 +103,7 @@ export function isLost({ fate }: Pick<Sighting, 'fate'>): boolean {
 
 /** Returns whether a vacancy makes its service partly down, or down. Every report uses this one rule. */
 export function isAlarming({ kind, of }: Vacancy, { serving, usual }: Pick<Roster, 'serving' | 'usual'>): boolean {
-  return kind === 'failure' || (kind === 'awaited' && !of.drain && serving * 2 < usual);
+  // A release that is not ready is trouble under a safe restart too. Maintenance and planned reboots are not.
+  const isPlanned = of.drain !== undefined && (of.drain !== 'restart' || isGone(of));
+  return kind === 'failure' || (kind === 'awaited' && !isPlanned && serving * 2 < usual);
 }

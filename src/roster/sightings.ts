@@ -29,8 +29,8 @@ export interface Sighting {
   /** The time and the revision of the event. An instance keeps its first time for as long as it is `starting`. */
   readonly atMs: number;
   readonly revision: number;
-  /** A safe restart expects its instance back, and any other drain gives the instance up. */
-  readonly drain?: 'restart' | 'other' | undefined;
+  /** A safe restart of the instance or of its node expects the instance back, and any other drain gives the instance up. */
+  readonly drain?: 'restart' | 'node-restart' | 'other' | undefined;
   /** The node of a stopped instance, or else the host of its address. */
   readonly host?: string | undefined;
   /** How a removed instance has failed. The catalog has that fact for a listed instance. */
@@ -63,7 +63,7 @@ export function sightingOf(event: RegistryEvent): Sighting {
   const { id, version, metadata } = registration;
   const fate = fateAfter(event);
   const holders = holdersOf(maintenance);
-  const isRestart = holders.includes('restart') || holders.includes('node-restart');
+  const restart = holders.find((holder) => holder === 'restart' || holder === 'node-restart');
   const label = instanceLabel(registration);
   const crash = fate === 'crashed' ? ({ kind: 'crash', ...namesOf({ id, label }), reason } as const) : undefined;
   return {
@@ -75,7 +75,7 @@ export function sightingOf(event: RegistryEvent): Sighting {
     fate,
     atMs,
     revision,
-    drain: isRestart ? 'restart' : holders.length > 0 ? 'other' : undefined,
+    drain: restart ?? (holders.length > 0 ? 'other' : undefined),
     host: fate === 'stopped' ? hostOf(instance) : undefined,
     failure: fate === 'expired' ? failureOfInstance(instance) : crash,
     wasBrief: (fate === 'stopped' && wasBrief(event)) || undefined,

@@ -51,10 +51,9 @@ export function* findingShortage(
   if (!roster || roster.isAtRest)
     return tally.unhealthy.length > 0 ? { ...noShortage, spare: tally.unhealthy } : noShortage;
   const isCovered = ({ of }: Entry): boolean => covers(of.environment);
-  const [vacancies, starters] = [
-    yield* keeping(roster.vacancies.all(), isCovered),
-    yield* keeping(roster.starters.all(), isCovered),
-  ];
+  const vacancies = yield* keeping(roster.vacancies.all(), isCovered);
+  const starters = roster.starters.all().filter(isCovered);
+  const failures = vacancies.filter(({ kind }) => kind === 'failure');
   const counts = {
     serving: tally.serving,
     usual: tally.serving + Math.max(0, vacancies.length - roster.surplus.length),
@@ -65,22 +64,21 @@ export function* findingShortage(
     if (!roster.vacancies.get(id) && !hasTime(roster.starters.get(id))) spare.push(id);
     if (slice.isOver()) yield;
   }
-  const newcomers = [vacancies.findLast(({ of }) => of.fate === 'starting'), starters.at(-1)].flatMap(
-    (each) => each?.of ?? [],
-  );
+  const [placed, unplaced] = [vacancies.findLast(({ of }) => of.fate === 'starting')?.of, starters.at(-1)?.of];
   return {
     usual: counts.usual,
     vacancies,
-    alarming: yield* keeping(vacancies, (vacancy) => isAlarming(vacancy, counts)),
-    failures: yield* keeping(vacancies, ({ kind }) => kind === 'failure'),
+    alarming:
+      failures.length === vacancies.length ? failures : yield* keeping(vacancies, (each) => isAlarming(each, counts)),
+    failures,
     spare,
     noted: roster.notes.all().findLast((note) => isCovered(note) && isGone(note.of))?.of,
     starting:
       starters.filter(hasTime).length + vacancies.filter(({ kind, of }) => kind === 'awaited' && !isGone(of)).length,
-    newcomer: newcomers.sort((one, other) => one.atMs - other.atMs).at(-1),
-    relapses: roster.relapses.flatMap((series) =>
-      isFlapping(series) && covers(series.environment) ? series.failures : [],
-    ),
+    newcomer: unplaced && unplaced.atMs >= (placed?.atMs ?? 0) ? unplaced : placed,
+    relapses: roster.relapses
+      .filter((series) => isFlapping(series) && covers(series.environment))
+      .flatMap((series) => series.failures),
   };
 }
 
@@ -95,15 +93,14 @@ function* keeping<Item>(items: readonly Item[], isKept: (item: Item) => boolean)
 
 /** Groups the vacancies by what became of their instances, so that a verdict accounts for any number of them. */
 export function* grouping(vacancies: readonly Vacancy[]): Sliced<readonly VacancyGroup[]> {
-  const groups = new Map<string, { count: number; readonly newest: Vacancy }>();
+  const groups = [] as { count: number; readonly newest: Vacancy }[];
   for (const vacancy of vacancies.toReversed()) {
     if (slice.isOver()) yield;
-    const key = `${vacancy.kind} ${vacancy.of.fate}`;
-    const group = groups.get(key);
+    const group = groups.find(({ newest }) => newest.kind === vacancy.kind && newest.of.fate === vacancy.of.fate);
     if (group) group.count++;
-    else groups.set(key, { count: 1, newest: vacancy });
+    else groups.push({ count: 1, newest: vacancy });
   }
-  return Array.from(groups.values(), ({ count, newest: { kind, sinceMs, of } }) => ({
+  return groups.map(({ count, newest: { kind, sinceMs, of } }) => ({
     kind,
     fate: of.fate,
     count,
@@ -122,7 +119,10 @@ export interface RecentFailures {
   readonly sinceMs: number;
 }
 
+const noFailures: RecentFailures = { expired: [], flapping: new Set(), sinceMs: Number.POSITIVE_INFINITY };
+
 export function recentFailuresIn(rosters: readonly Roster[]): RecentFailures {
+  if (rosters.every(({ departed, relapses }) => departed === 0 && !relapses.some(isFlapping))) return noFailures;
   const expired = rosters.flatMap((roster) =>
     roster.departed > 0 ? roster.vacancies.all().filter((each) => isGone(each.of) && isAlarming(each, roster)) : [],
   );

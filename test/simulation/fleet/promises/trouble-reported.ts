@@ -7,7 +7,6 @@ import type { Service } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
 import { lookEveryMs, type Reports } from '../reports.ts';
 import { type Place, silences } from '../truth.ts';
-import { patienceMs } from '../usual-number.ts';
 
 /** An alert must fire when its trouble has lasted this long. Before that, it must be pending. */
 const firingMs = 120_000;
@@ -114,11 +113,7 @@ export class TroubleReported {
     const { truth } = this.#fleet;
     const most = serving.length + changing.length;
     if (most === 0 && failed.length > replaced) return 'outage';
-    // While any instance serves, one that a safe restart has drained gets its time to return.
-    const isAwaited = (place: Place) =>
-      most > 0 && place.has('drain') && truth.nowMs < place.unbrokenSinceMs(['broken']) + patienceMs;
-    const overdue = broken.filter((place) => !isAwaited(place));
-    if (most < failed.length + overdue.length - replaced) return broken.length > 0 ? 'bad-release' : 'great-loss';
+    if (most < failed.length + broken.length - replaced) return broken.length > 0 ? 'bad-release' : 'great-loss';
     if (most * 2 < usual.least && forgotten.length > replaced) return 'reboot';
     const isEmpty = most === 0 && !places.some((place) => place.has('starting'));
     if (isEmpty && usual.least > 0 && this.#service.minUp > 0) return 'empty-minimum';
