@@ -3,7 +3,7 @@ import { siteOf } from '../model/drains/addresses.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { isNodeInstance } from '../model/nodes/nodes.ts';
 import { assumedEnvironment, type Environment } from '../model/records.ts';
-import { isServing } from '../model/traffic.ts';
+import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import { type HasTwin, type Input, next } from './next.ts';
 import { isFlapping } from './relapses.ts';
 import { isGone, Roster, type Vacancy } from './roster.ts';
@@ -53,11 +53,18 @@ export class Rosters {
   /** Takes the event of a local instance. @returns the vacancy that the event has closed */
   take(event: RegistryEvent): Vacancy | undefined {
     const { instance, previous, atMs } = event;
+    // A restart of the registry gives every instance two events that change nothing here.
+    if (
+      event.type === 'status' &&
+      previous &&
+      isTakenAsUp(previous) &&
+      isTakenAsUp(instance) &&
+      previous.maintenance === instance.maintenance
+    )
+      return undefined;
     const { registration } = instance;
     if (isNodeInstance(registration)) return void this.#boot(bootedHostsOf(event), atMs);
     const [hasServed, serves] = [isServing(previous), !isRemoval(event) && isServing(instance)];
-    // A restart of the registry gives every instance two such events.
-    if (hasServed && serves && event.type === 'status') return undefined;
     this.#sites.get(registration.name)?.take(event);
     if (previous && environmentOf(previous) !== environmentOf(instance)) {
       // The minimum moves with its instance.

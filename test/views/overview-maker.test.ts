@@ -179,7 +179,8 @@ function inSlices(): { readonly slices: number; readonly value: Overview } {
 
 // In one go, 4,000 instances with many addresses blocked a member for 14 seconds.
 test('looks at the failed instances of one service in several slices', () => {
-  for (let i = 0; i < 500; i++) machine.expire(machine.register('web', `a-${i}`).lease_id, 'removed');
+  const leases = Array.from({ length: 2_000 }, (_, i) => machine.register('web', `a-${i}`).lease_id);
+  for (const leaseId of leases) machine.expire(leaseId, 'removed');
   const { slices, value } = inSlices();
   expect(slices).toBeGreaterThan(5);
   expect(value.problems).toMatchObject([{ service: 'web', instances_expired: 2_000 }]);
