@@ -209,9 +209,15 @@ export class Member {
   /** @throws RegistryError if the member cannot be removed, or the removal times out */
   async removeMember(id: NodeId): Promise<void> {
     await this.#parts.operators.removeMember(id);
-    // The removed member can no longer deregister its own instance, which would then look failed. Errors are ignored,
-    // because the instance may have expired already.
-    await this.#parts.local.deregister(memberInstance(id), { isMember: true }).catch(() => {});
+    // The removed member can no longer deregister its own instance, which would then look failed.
+    const { local } = this.#parts;
+    const instance = memberInstance(id);
+    await local.deregister(instance, { isMember: true }).catch(() => {});
+    // If the instance had expired already, no user may settle its vacancy. The removal holds even if these writes fail.
+    const [roster] = this.#context.state.rosters.of(instance.name);
+    if (roster?.vacancies.get(instance.id)?.kind !== 'failure') return;
+    const count = memberIds(this.status().membership).filter((each) => each !== id).length;
+    await local.expect({ name: instance.name, count }, { isMember: true }).catch(() => {});
   }
 
   /** @throws RegistryError if the member cannot become the leader, or the transfer times out */

@@ -41,7 +41,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
     case 'absence':
       if (input.hasServed) leave(roster, input.seen);
       else follow(roster, input.seen);
-      if (roster.serving === 0 && !roster.isAtRest) roster.last = input.seen;
+      if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen);
       claim(roster, input.seen, hasTwin);
       break;
     case 'renewal':
@@ -97,6 +97,12 @@ function leave(roster: Roster, seen: Sighting): void {
   else if (isFailure(seen)) roster.notes.set({ of: seen });
 }
 
+/** An instance that leaves after the retirement of its service does not bring the minimum back. */
+function keepAsLast(roster: Roster, seen: Sighting): void {
+  const isRetired = roster.usual + roster.starters.size === 0 && !roster.last?.minUp;
+  roster.last = isRetired ? { ...seen, minUp: undefined } : seen;
+}
+
 function relapse(roster: Roster, seen: Sighting): void {
   roster.relapses = withFailure(roster.relapses, seen);
 }
@@ -121,7 +127,7 @@ function follow(roster: Roster, sighting: Sighting): void {
   else if (seen.fate === 'starting') roster.starters.set({ of: seen });
   else if (before && isFailure(seen)) {
     // The first instance of a service is never an additional one.
-    if (roster.usual === 0) roster.open(vacancyAfter(undefined, seen));
+    if (roster.usual === 0 && before.fate === 'starting') roster.open(vacancyAfter(undefined, seen));
     else roster.notes.set({ of: seen });
   }
 }
@@ -214,7 +220,11 @@ function age(roster: Roster, nowMs: number): void {
   };
   const keptMs = roster.serving === 0 && roster.isLongRunning ? memoryMs : lapseMs;
   for (const vacancy of roster.vacancies.all()) {
-    if (isGone(vacancy.of) && !lasts(vacancy.of.atMs, keptMs)) roster.close(vacancy);
+    // When a service returns after a long outage, its other lost instances are stated for an hour, without an alarm.
+    const hasOutlasted = isLost(vacancy.of) && vacancy.of.atMs + lapseMs <= roster.servingSinceMs;
+    if (isGone(vacancy.of) && !lasts(hasOutlasted ? roster.servingSinceMs : vacancy.of.atMs, keptMs))
+      roster.close(vacancy);
+    else if (hasOutlasted) roster.open({ ...vacancy, kind: 'planned', failure: undefined });
     else if (vacancy.kind === 'awaited' && !lasts(vacancy.sinceMs, patienceMs))
       roster.open({ ...vacancy, kind: 'failure' });
   }

@@ -81,7 +81,7 @@ export class Roster {
     const { of, kind } = vacancy;
     this.departed += Number(isGone(of)) - Number(isGone(this.vacancies.get(of.id)?.of));
     this.vacancies.set(vacancy);
-    if (isGone(of) && kind !== 'failure') this.unclaimed.set(vacancy);
+    if (isGone(of) && kind !== 'failure' && (!isLost(of) || of.drain)) this.unclaimed.set(vacancy);
     else this.unclaimed.delete(of.id);
   }
 

@@ -91,7 +91,9 @@ export function sightingOfListed(instance: Instance, nowMs: number): Sighting {
   const sinceMs = standingOf(instance).hasFailed
     ? unhealthySince(instance)
     : (maintenance?.drainedAtMs ?? registeredAtMs);
-  return sightingOf({ type: 'status', revision, atMs: Math.min(nowMs, sinceMs), instance, previous: instance });
+  // A lease time can have a fraction of a millisecond, which no snapshot may store as a time.
+  const atMs = Math.floor(Math.min(nowMs, sinceMs));
+  return sightingOf({ type: 'status', revision, atMs, instance, previous: instance });
 }
 
 function fateAfter(event: RegistryEvent): Fate {

@@ -91,6 +91,7 @@ describe('the flags of all commands', () => {
     update: ['a', 'a', '--tag', 'a'],
     drain: ['a/a'],
     deregister: ['a/a'],
+    expect: ['a', '1'],
     import: ['consul', member.url],
     'sync consul': [member.url, '--source', 'a'],
     'sync kubernetes': ['--source', 'a', '--kubeconfig', join(directory, 'missing')],

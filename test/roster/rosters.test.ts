@@ -4,7 +4,7 @@ import type { Metadata } from '../../src/model/records.ts';
 import { countText } from '../../src/model/verdict.ts';
 import { storedRosterIn } from '../../src/roster/stored-rosters.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
-import { captureOf, throughSnapshot } from '../harness/machine-driver.ts';
+import { captureOf, registration, throughSnapshot } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';
 
 const day = 86_400;
@@ -138,3 +138,43 @@ test.each([{ service: 7 }, { serving: -1 }, { vacancies: {} }, { notes: [null] }
     expect(() => storedRosterIn(JSON.stringify({ ...line, ...damage }))).toThrow('damaged');
   },
 );
+
+test('the first instance that returns after a long outage does not end the count of the others', () => {
+  for (const id of 'abc') stage.start(`web/${id}`);
+  stage.wait(86_400);
+  for (const id of 'abc') stage.crash(`web/${id}`);
+  stage.wait(7_200);
+  stage.start('web/a');
+  stage.wait(3_599);
+  expect(stage.verdict()).toMatchObject({ state: 'up', serving: 1, served_before: 3 });
+  stage.wait(1);
+  expect(stage.verdict().served_before).toBeUndefined();
+});
+
+test.each([{}, { min_up: 1 }])('a service with %o stays retired when its hosts are then switched off', (metadata) => {
+  for (const id of 'ab') stage.start(`web/${id}`, metadata);
+  stage.wait(86_400);
+  stage.apply({ type: 'expect', name: 'web', environment: 'production', count: 0 });
+  stage.wait(5);
+  for (const to of ['unhealthy', 'removed'] as const) for (const id of 'ab') stage.lapse(`web/${id}`, to);
+  expect(stage.verdict()).toMatchObject({ state: 'stopped', needs_attention: false });
+});
+
+test('a lease time with a fraction of a millisecond leaves the first snapshot after an upgrade readable', () => {
+  stage = new Stage({}, undefined, 11);
+  const ttl = { heartbeat_interval: 10 / 3, unhealthy_after: 20 / 3, remove_after: 3_600 };
+  stage.apply({ type: 'register', registration: { ...registration('web', 'a'), ttl }, validateDependencies: false });
+  stage.wait(10, 'web/a');
+  stage.lapse('web/a');
+  Object.assign(stage, { state: throughSnapshot(stage.state) });
+  stage.apply({ type: 'raise-level', featureLevel: 12 });
+  expect(throughSnapshot(stage.state).rosters.of('web')[0]?.usual).toBe(1);
+});
+
+test('a verdict on only a part of a roster does not offer its own count to expect', () => {
+  run('ab');
+  run('cde', { environment: 'production' });
+  stage.crash('web/c');
+  expect(stage.verdict()).toMatchObject({ state: 'degraded', serving: 2 });
+  expect(stage.verdict().ends_with_expect).toBeUndefined();
+});

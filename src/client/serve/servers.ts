@@ -67,8 +67,8 @@ function accepts(host: string, port: number): Promise<boolean> {
 
 /** Tells callers not to reuse their connections, so that no request is on its way when the server closes one. */
 export function endKeepAlive(server: NodeServer): void {
-  (server as Server).prependListener('request', (_request, response) => {
-    response.shouldKeepAlive = false;
+  (server as Server).prependListener('request', (request, response) => {
+    if (request.httpVersionMajor === 1) response.setHeader('connection', 'close');
   });
 }
 

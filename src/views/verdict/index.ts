@@ -166,7 +166,9 @@ export class Verdicts {
     };
     const { state, region } = stateOf(evidence);
     const { needsAttention } = verdictStates[state];
-    const canEnd = needsAttention && !verdictStates[stateOf(settled(evidence)).state].needsAttention;
+    // Production shares its roster with the instances that name no environment, and `expect` counts them all.
+    const canEnd =
+      needsAttention && roster?.serving === serving && !verdictStates[stateOf(settled(evidence)).state].needsAttention;
     const hasVanished =
       isEmpty && roster?.isLongRunning && shortage.vacancies.some(({ kind, of }) => kind !== 'awaited' || !of.drain);
     return {

@@ -78,7 +78,7 @@ export const verdictMutations: readonly Mutation[] = [
     problem: null,
     title: 'A roster forgets the minimum with the last instance',
     file: 'src/roster/next.ts',
-    search: 'roster.last = input.seen;',
+    search: 'keepAsLast(roster, input.seen);',
     replacement: 'roster.last = undefined;',
     caughtBy: [{ test: 'test/roster/rosters.test.ts' }],
   },
