@@ -1,27 +1,27 @@
-import { sleep } from '../../client/calls/facilities.ts';
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
-import { needsHeartbeats } from '../../model/checks/checks.ts';
-import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
 import { environmentOf, isGuarded, minimumOf, shortfallOf } from '../../model/drains/guard.ts';
 import { shortfallIn, tooFewInstances } from '../../model/drains/refusal.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { PastChange } from '../../model/history.ts';
 import { agentService, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord, MaintenanceResult, MaintenanceUpdate } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { refusingAddressOf, untestableAddressOf } from './ports.ts';
-import { isUnobserved, proofMsOf, Recovery } from './recovery.ts';
+import { FollowedProcess, type Found, type Look } from './followed-process.ts';
+import { type Claim, type InstanceState, type StateInTurn, tookOutOfUse } from './instance-state.ts';
+import { Proof } from './proof.ts';
+import { Purpose, type Sighting } from './purpose.ts';
+import { proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSecondId } from './second-id.ts';
-import { downSince, isAtSiteOf, possibleReturnOf, recordOf, removalsOf, successorOf } from './succession.ts';
+import { downSince, possibleReturnOf, recordOf, removalsOf } from './succession.ts';
 import {
   assumingUp,
   type DrainClient,
   type DrainRequest,
   hasCode,
   isTemporary,
+  type Renewal,
   type RestartTarget,
   type TargetContext,
   wouldBeRefused,
@@ -29,9 +29,6 @@ import {
 
 /** A command that has failed does not wait longer than this to describe the instance. */
 const lastLookMs = 2_000;
-
-/** The pause between two reads that wait for a heartbeat. */
-const heartbeatLookMs = 500;
 
 /** Returns the minimum that applies to the drain of one instance, or 0. */
 function minimumFor(instances: readonly InstanceRecord[], own: InstanceRecord, { min_up = 0 }: DrainRequest): number {
@@ -55,58 +52,19 @@ export async function drainInstance(client: DrainClient, update: MaintenanceUpda
   return client.setMaintenance(guarded(update, instances));
 }
 
-interface Look {
-  readonly instances: readonly InstanceRecord[];
-  readonly own: InstanceRecord | undefined;
-}
-
-interface Found extends Look {
-  readonly removal?: PastChange | undefined;
-  /** The removals of the whole service. They are read only if the instance has failed or left. */
-  readonly removals?: readonly PastChange[];
-}
-
-/** The restart of one instance. It follows the process, so its id changes if a successor registers. */
+/** The restart of one instance. */
 export class InstanceTarget implements RestartTarget {
   readonly run: Run;
   unguarded: readonly string[] = [];
-  unobserved: readonly string[] = [];
-  untestedAddress: string | null = null;
-  leftovers: readonly string[] = [];
-  leastReturnMs: number;
   readonly #restart: TargetContext;
-  #key: InstanceKey;
-  /** The latest known record of the instance, also after its removal. */
-  #latest: InstanceRecord | undefined;
-  #sharesAddress = false;
-  /**
-   * Without heartbeats, the records do not show whether a newer id at the same address is a peer or a successor. While it
-   * may be a peer, it is followed only if the registry says that the drain has left the target.
-   */
-  #mayHavePeer = true;
-  /** True if such an id waits for that answer. */
-  #hasUnclearSuccessor = false;
-  /** All ids that the process has had. */
-  readonly #ids = new Set<string>();
-  #idsBefore: ReadonlySet<string> = new Set();
-  #recovery: Recovery;
-  /** True if this command has drained an instance that was in use, or may have. */
-  #tookOutOfUse = false;
-  /** True if the instance had failed when it got its turn, and the minimum left no room for it. */
-  #isRepair = false;
-  /** True if this command has added its drain, also to another one. */
-  #ownsDrain = false;
-  /** The id whose drain the registry has confirmed. The registry keeps that drain while the id is not registered. */
-  #drainedId: string | undefined;
-  /** False while the registry does not know this run, because the instance was not registered when the run began. */
-  #drainRevision = Number.POSITIVE_INFINITY;
-  #hasBegun = false;
+  readonly #process: FollowedProcess;
+  readonly #purpose: Purpose;
+  #state: InstanceState = { phase: 'waiting', claim: 'nothing' };
 
   constructor(key: InstanceKey, restart: TargetContext) {
-    this.#key = key;
     this.#restart = restart;
-    this.#recovery = new Recovery(undefined, restart.stayUpMs);
-    this.leastReturnMs = restart.stayUpMs;
+    this.#process = new FollowedProcess(key, restart);
+    this.#purpose = new Purpose(restart);
     this.run = new Run(restart.facilities, (update) => restart.client.setMaintenance({ ...this.#key, ...update }));
   }
 
@@ -114,56 +72,95 @@ export class InstanceTarget implements RestartTarget {
     return `${this.#key.name}/${this.#key.id}`;
   }
 
-  async drain(): Promise<'draining' | 'unregistered'> {
-    const { request, stayUpMs } = this.#restart;
-    const found = await this.#find();
-    const { instances, own } = found;
-    this.#refuseIfMoved(found);
-    if (this.#latest && !this.#hasUnclearSuccessor) refuseSecondId(this.#latest, instances, request);
-    this.#idsBefore = new Set(instances.map(({ id }) => id));
-    this.#recovery = new Recovery(own?.lease_id, stayUpMs);
-    if (own) {
-      this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
-      this.unobserved = isUnobserved(own, await this.#nodeOf(own)) ? [this.label] : [];
-      this.leastReturnMs = Math.max(proofMsOf(own), stayUpMs);
-    }
-    const wasInUse = own !== undefined && !own.draining;
-    if (wasInUse) this.#isRepair = !isGuarded(own) && wouldBeRefused(assumingUp(instances, [own]), [own.id], request);
-    try {
-      const revision = await this.#begin(instances);
-      // If the write has changed nothing, a failed restart has left the drain, which is not this command's to undo.
-      this.#ownsDrain ||= own !== undefined && revision > own.revision;
-    } catch (error) {
-      if (hasCode(error, 'service_not_found')) {
-        this.#mayHavePeer = false;
-        if (this.#hasUnclearSuccessor) {
-          this.#settleSuccessor(false);
-          return this.drain();
-        }
-        // The instance may have left, or got a successor, between the read and the write.
-        if ((await this.#read()).own?.lease_id !== own?.lease_id) return this.drain();
-        if (!own) {
-          this.#guardUnregistered(found);
-          await this.#testPort(instances);
-          return 'unregistered';
-        }
-      }
-      this.#tookOutOfUse ||= wasInUse && hasCode(error, 'outcome_unknown');
-      throw error;
-    }
-    this.#tookOutOfUse ||= wasInUse;
-    if (this.#hasUnclearSuccessor) this.#settleSuccessor(true);
-    // For a drained id, only the write has shown that no successor has replaced it.
-    if (this.#latest) refuseSecondId(this.#latest, instances, request);
-    this.#mayHavePeer = instances.some(
-      (each) => each.id !== this.#key.id && this.#latest && isAtSiteOf(this.#latest, each),
-    );
-    await this.#testPort(instances);
-    return 'draining';
+  get gaps(): readonly string[] {
+    return this.#turn.proof.warnings;
   }
 
-  async #testPort(instances: readonly InstanceRecord[]): Promise<void> {
-    if (this.#latest) this.untestedAddress = await untestableAddressOf(this.#latest, instances, this.#restart.refuses);
+  get renewal(): Renewal {
+    return this.#turn.proof.renewal;
+  }
+
+  get leftovers(): readonly string[] {
+    return this.#process.leftovers;
+  }
+
+  get leastReturnMs(): number {
+    return Math.max(this.#latest ? proofMsOf(this.#latest) : 0, this.#restart.stayUpMs);
+  }
+
+  get #key(): InstanceKey {
+    return this.#process.key;
+  }
+
+  get #latest(): InstanceRecord | undefined {
+    return this.#process.latest;
+  }
+
+  get #turn(): StateInTurn {
+    if (this.#state.phase === 'waiting') throw new Error(`The restart of ${this.label} does not have its turn yet.`);
+    return this.#state;
+  }
+
+  async drain(): Promise<'draining' | 'unregistered'> {
+    const { request } = this.#restart;
+    this.#waitWith(this.#state.claim);
+    const found = await this.#process.find();
+    const { instances, own } = found;
+    this.#refuseIfMoved(found);
+    if (this.#latest && !this.#process.hasUnclearSuccessor) refuseSecondId(this.#latest, instances, request);
+    const seen = this.#sightingOf(found);
+    if (seen) {
+      await this.#purpose.note(seen);
+      await this.#purpose.guardTurn(seen);
+    }
+    if (own) this.unguarded = minimumFor(instances, own, request) === 0 ? [own.name] : [];
+    const node = this.#latest && (await this.#nodeOf(this.#latest));
+    let revision: number | undefined;
+    try {
+      revision = await this.#claim(found);
+    } catch (error) {
+      if (!hasCode(error, 'service_not_found')) throw error;
+      const { hasUnclearSuccessor } = this.#process;
+      this.#process.settle(false);
+      // The instance may have left, or got a successor, between the read and the write.
+      if (hasUnclearSuccessor || (await this.#read()).own?.lease_id !== own?.lease_id) return this.drain();
+      if (own) throw error;
+      this.#guardUnregistered(found);
+    }
+    const proof = await Proof.before(this.#latest, instances, node, this.#restart);
+    const turn = { claim: this.#state.claim, proof, idsBefore: new Set(instances.map(({ id }) => id)) };
+    this.#state =
+      revision === undefined
+        ? { ...turn, phase: 'unregistered' }
+        : { ...turn, phase: 'draining', revision, drainedId: this.#key.id };
+    return this.#state.phase;
+  }
+
+  #waitWith(claim: Claim): void {
+    this.#state = { phase: 'waiting', claim };
+  }
+
+  #sightingOf({ instances, own, removal }: Found): Sighting | undefined {
+    const record = this.#latest;
+    return record && { record, instances, removal: own ? undefined : removal, ids: [record.id] };
+  }
+
+  /** Writes the drain, and notes what there is to undo. @returns the revision of the drain */
+  async #claim({ instances, own }: Look): Promise<number> {
+    const { request } = this.#restart;
+    const wasInUse = own !== undefined && !own.draining;
+    const lacksRoom = own && !isGuarded(own) && wouldBeRefused(assumingUp(instances, [own]), [own.id], request);
+    const taken = lacksRoom ? 'failed' : 'spare';
+    const revision = await this.#begin(instances).catch((error: unknown) => {
+      if (wasInUse && hasCode(error, 'outcome_unknown')) this.#waitWith(taken);
+      throw error;
+    });
+    if (wasInUse) this.#waitWith(taken);
+    else if (own && revision > own.revision && this.#state.claim === 'nothing') this.#waitWith('share');
+    this.#process.noteDrain(instances);
+    // For a drained id, only the write has shown that no successor has replaced it.
+    if (this.#latest) refuseSecondId(this.#latest, instances, request);
+    return revision;
   }
 
   /** A dead id gets its turn without the guard, so the command must not stop a process that serves under another id. */
@@ -185,27 +182,9 @@ export class InstanceTarget implements RestartTarget {
       (update) => client.setMaintenance(guarded({ ...this.#key, ...update, ...request }, instances)),
       stayUpMs,
     );
-    this.#drainedId = this.#key.id;
-    this.#hasBegun = true;
-    this.#drainRevision = revision;
+    if (this.#state.phase !== 'waiting')
+      this.#state = { ...this.#state, phase: 'draining', revision, drainedId: this.#key.id };
     return revision;
-  }
-
-  /** If the instance is not listed, the history has its address, at which a successor may serve. */
-  async #find(): Promise<Found> {
-    const { client, stopped: signal } = this.#restart;
-    const look = await this.#readSettled();
-    if (look.own?.status === 'unhealthy' && needsHeartbeats(look.own))
-      return { ...look, removals: await removalsOf(client, this.#key.name, signal) };
-    if (look.own) return look;
-    const query = { services: [this.#key.name], instance_id: this.#key.id, limit: 1 };
-    const [last] = (await client.history(query, { signal })).changes;
-    if (!last) return look;
-    // In a crash loop, the successor that has the drain may be gone too.
-    const changes = await removalsOf(client, this.#key.name, signal);
-    this.#follow(recordOf(last), [...look.instances, ...changes.map(recordOf)]);
-    const removal = changes.find(({ record }) => record.id === this.#key.id) ?? last;
-    return { ...(await this.#read()), removal, removals: changes };
   }
 
   /** Returns the instance that stands for the record's node, if it has one, and if the token may read it. */
@@ -234,22 +213,24 @@ export class InstanceTarget implements RestartTarget {
     }
     const removed = recordOf(removal);
     const nowMs = wallMs();
-    const downMs = nowMs - Date.parse(downSince(removal, removals, this.#sharesAddress));
+    const downMs = nowMs - Date.parse(downSince(removal, removals, this.#process.sharesAddress));
     const count = shortfallOf([...instances, removed], [removed.id], request.min_up);
     const refusal = count && shortFailureOf(removed.id, downMs, count, nowMs);
     if (refusal) throw tooFewInstances(refusal);
   }
 
   async isNeeded(): Promise<boolean> {
-    if (!this.#tookOutOfUse) return false;
+    if (!tookOutOfUse(this.#state.claim)) return false;
     const { instances } = await this.#read();
-    const assumed = this.#latest && !this.#isRepair ? [this.#latest] : [];
+    const assumed = this.#latest && this.#state.claim === 'spare' ? [this.#latest] : [];
     return wouldBeRefused(assumingUp(instances, assumed), [this.#key.id], this.#restart.request);
   }
 
-  async confirmTakeover(): Promise<void> {
+  async confirmTurn(): Promise<void> {
     const { request } = this.#restart;
-    if (this.#tookOutOfUse || request.force) return;
+    const seen = this.#sightingOf(await this.#process.find());
+    if (seen) await this.#purpose.guardCommand(seen);
+    if (tookOutOfUse(this.#state.claim) || request.force) return;
     // If all instances have expired, the registry no longer knows their minimum.
     const known = this.#latest && minimumFor([this.#latest], this.#latest, request);
     await this.run.confirm(known || request.min_up);
@@ -261,46 +242,45 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async takeBack(): Promise<boolean> {
-    const isBackInUse = this.#tookOutOfUse;
-    if (!isBackInUse && !this.#ownsDrain) return false;
+    const isBackInUse = tookOutOfUse(this.#state.claim);
+    if (this.#state.claim === 'nothing') return false;
     await this.finish('cancel').catch((error: unknown) => {
       if (!hasCode(error, 'service_not_found')) throw error;
     });
-    this.#ownsDrain = false;
-    this.#tookOutOfUse = false;
+    this.#waitWith('nothing');
     return isBackInUse;
   }
 
   async obstacle(): Promise<string | null> {
     const { instances, own } = await this.#read().catch((error: unknown) => {
-      this.#recovery.reset();
+      this.#turn.proof.reset();
       throw error;
     });
     if (own) {
-      const { facilities, refuses } = this.#restart;
       await this.#drainNewcomer(own, instances);
-      const refusing = this.untestedAddress ? null : await refusingAddressOf(own, refuses);
-      const missing = this.#recovery.observe(own, facilities.monotonicMs(), refusing);
+      const missing = await this.#turn.proof.missing(own);
       if (missing === null) return this.#rivalOf(own, instances);
       if (own.status === 'up') return `${this.label} ${missing}`;
       return `${this.label} ${missing}${this.#newIdText(instances)}`;
     }
-    this.#recovery.reset();
+    this.#turn.proof.reset();
     return `${this.label} is not registered${this.#newIdText(instances)}`;
   }
 
   async latestCrash(): Promise<string | undefined> {
+    const state = this.#state;
+    if (state.phase !== 'draining') return undefined;
     const removals = await removalsOf(this.#restart.client, this.#key.name, this.#restart.stopped);
     const { reason } =
-      removals.find(({ record, revision }) => record.id === this.#key.id && revision > this.#drainRevision) ?? {};
+      removals.find(({ record, revision }) => record.id === this.#key.id && revision > state.revision) ?? {};
     return reason && isCrashReason(readReason(reason)) ? reason : undefined;
   }
 
   /** An instance that was not registered has no drain to inherit. It must not give others their turn before its proof. */
   async #drainNewcomer(own: InstanceRecord, instances: readonly InstanceRecord[]): Promise<void> {
     const { request } = this.#restart;
-    if (own.draining) this.#drainedId = own.id;
-    if (this.#drainedId === own.id || request.force || minimumFor(instances, own, request) === 0) return;
+    if (own.draining) this.#state = { ...this.#turn, drainedId: own.id };
+    if (this.#turn.drainedId === own.id || request.force || minimumFor(instances, own, request) === 0) return;
     if (own.status !== 'up' || wouldBeRefused(instances, [own.id], request)) return;
     await this.#begin(instances).catch((error: unknown) => {
       if (!shortfallIn(error)) throw error;
@@ -309,7 +289,7 @@ export class InstanceTarget implements RestartTarget {
 
   /** Two runs can repair an instance that is not registered. The run that did not get the drain waits for the other one. */
   async #rivalOf(own: InstanceRecord, instances: readonly InstanceRecord[]): Promise<string | null> {
-    if (this.#hasBegun || !own.draining) return null;
+    if (this.#state.phase === 'draining' || !own.draining) return null;
     try {
       await this.#begin(instances);
       return null;
@@ -320,7 +300,8 @@ export class InstanceTarget implements RestartTarget {
   }
 
   #newIdText(instances: readonly InstanceRecord[]): string {
-    const added = instances.find(({ id }) => id !== this.#key.id && !this.#idsBefore.has(id));
+    if (this.#state.phase === 'waiting') return '';
+    const added = instances.find(({ id }) => id !== this.#key.id && !this.#turn.idsBefore.has(id));
     if (!added) return '';
     return `. If it has returned as ${added.id}, give it a fixed id: a new id is recognised only at the same address`;
   }
@@ -340,7 +321,7 @@ export class InstanceTarget implements RestartTarget {
     const rerun = mayHaveMoved
       ? 'look up which id the process has now, and restart it only with that id'
       : 'repair the instance, and run this command again';
-    if (instances === null || (own ? own.draining : this.#drainedId === id))
+    if (instances === null || (own ? own.draining : this.#state.phase !== 'waiting' && this.#state.drainedId === id))
       return {
         state: `${this.label} stays drained`,
         hint: `${rerun}. If it works, end the drain with: ${undoLine([name, id])}`,
@@ -350,54 +331,10 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async #read(): Promise<Look> {
-    const instances = await this.#restart.client.getInstances(this.#key.name, {}, { signal: this.#restart.stopped });
-    const listed = () => instances.find(({ id }) => id === this.#key.id);
-    const former = listed() ?? this.#latest;
-    const own = listed();
-    if (own && isGuarded(own)) this.#keep(own, instances);
-    else if (former) this.#follow(former, instances);
-    if (this.#hasBegun && this.#hasUnclearSuccessor) {
-      this.#settleSuccessor(await this.#keepsDrain());
-      return this.#read();
-    }
-    this.leftovers = instances
-      .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
-      .map(({ name, id }) => `${name}/${id}`);
-    return { instances, own: listed() };
-  }
-
-  /** A newer id at the address of an instance in use is a peer or a successor. The next heartbeat, or its absence, tells which. */
-  async #readSettled(): Promise<Look> {
-    const { facilities, stopped } = this.#restart;
-    for (const startMs = facilities.monotonicMs(); ; ) {
-      const { instances, own } = await this.#read();
-      const isOpen = own && needsHeartbeats(own) && !this.#sharesAddress && successorOf(own, instances);
-      if (!isOpen || facilities.monotonicMs() - startMs > proofMsOf(own)) return { instances, own };
-      await sleep(facilities, heartbeatLookMs, stopped);
-      stopped?.throwIfAborted();
-    }
-  }
-
-  /** An instance in use stays the target. If it sends no heartbeats, nothing can show that a newer id is more than a peer. */
-  #keep(own: InstanceRecord, others: readonly InstanceRecord[]): void {
-    this.#latest = own;
-    this.#sharesAddress ||=
-      hasPeerAtAddress(own, others) || (!needsHeartbeats(own) && successorOf(own, others) !== undefined);
-  }
-
-  #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {
-    this.#ids.add(former.id);
-    this.#sharesAddress ||= sharesAddress(former, others);
-    const successor = !this.#sharesAddress && successorOf(former, others);
-    if (successor && this.#mayHavePeer && !needsHeartbeats(former)) this.#hasUnclearSuccessor = true;
-    this.#latest = (!this.#hasUnclearSuccessor && successor) || former;
-    this.#key = { name: this.#key.name, id: this.#latest.id };
-  }
-
-  #settleSuccessor(isPeer: boolean): void {
-    this.#sharesAddress ||= isPeer;
-    this.#mayHavePeer = isPeer;
-    this.#hasUnclearSuccessor = false;
+    const look = await this.#process.read();
+    if (this.#state.phase !== 'draining' || !this.#process.hasUnclearSuccessor) return look;
+    this.#process.settle(await this.#keepsDrain());
+    return this.#read();
   }
 
   /** A refusal also shows that no successor has taken the drain. */

@@ -8,13 +8,16 @@ import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { agentCheckId, agentService, isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
-import { downText, isUnobserved, proofMsOf, Recovery } from './recovery.ts';
+import { NodePurposes } from './node-purposes.ts';
+import { Proof } from './proof.ts';
+import { downText, proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSelfRegistered } from './self-registered.ts';
 import {
   assumingUp,
   type Finished,
   hasCode,
+  type Renewal,
   type RestartTarget,
   type TargetContext,
   wouldBeRefused,
@@ -28,10 +31,17 @@ const labelOf = ({ name, id }: InstanceKey): string => `${name}/${id}`;
 const lastRevisionOf = (records: readonly InstanceRecord[]): number =>
   Math.max(0, ...records.map(({ revision }) => revision));
 
+/**
+ * What the run has written. A write whose response was lost counts too.
+ * - `nothing`: no drain has succeeded.
+ * - `found`: a failed restart has left the drain, which is not this run's to undo.
+ * - `own`: the run has begun the drain.
+ */
+type NodeClaim = 'nothing' | 'found' | 'own';
+
 export class NodeTarget implements RestartTarget {
   readonly label: string;
   readonly run: Run;
-  unobserved: readonly string[] = [];
   unguarded: readonly string[] = [];
   readonly #node: string;
   readonly #restart: TargetContext;
@@ -41,13 +51,13 @@ export class NodeTarget implements RestartTarget {
   #before: readonly InstanceRecord[] = [];
   /** The instances that have come since the turn, as of the last `isOutOfUse`. */
   #newcomers: readonly InstanceRecord[] = [];
-  /** True if a drain has succeeded, or may have. */
-  #hasWritten = false;
-  /** True if this command has begun the drain, or may have. */
-  #ownsDrain = false;
+  #claim: NodeClaim = 'nothing';
   #result: NodeMaintenanceResult | undefined;
   /** The evidence that each instance works. */
-  readonly #recoveries = new Map<string, Recovery>();
+  readonly #proofs = new Map<string, Proof>();
+  readonly #purposes: NodePurposes;
+  /** True if the node has booted since the command, or one of its instances has been down. */
+  #wasInterrupted = false;
   /** Since when all awaited instances have been `up` while one of them drains, or `null` if that is not so. */
   #upSinceMs: number | null = null;
 
@@ -55,6 +65,7 @@ export class NodeTarget implements RestartTarget {
     this.label = `node ${node}`;
     this.#node = node;
     this.#restart = restart;
+    this.#purposes = new NodePurposes(restart);
     this.run = new Run(restart.facilities, (update) => restart.client.setNodeMaintenance({ node, ...update }));
   }
 
@@ -62,10 +73,23 @@ export class NodeTarget implements RestartTarget {
     return Math.max(shutdownMs, this.#restart.stayUpMs, ...this.#before.map(proofMsOf));
   }
 
+  get gaps(): readonly string[] {
+    return [...this.#proofs.values()].flatMap(({ warnings }) => warnings);
+  }
+
+  /** The command may be meant for only one of the node's processes. */
+  get renewal(): Renewal {
+    return this.#wasInterrupted || [...this.#proofs.values()].some(({ renewal }) => renewal === 'seen')
+      ? 'seen'
+      : 'unseen';
+  }
+
   async drain(): Promise<'draining'> {
     const { client, request, stayUpMs } = this.#restart;
     if (this.#before.length === 0) await refuseSelfRegistered(client, this.#node, request);
-    if (!this.#hasWritten) this.#before = await this.#read();
+    const records = await this.#read();
+    if (this.#claim === 'nothing') this.#before = records;
+    await this.#purposes.guardTurn(records);
     const wasInUse = !this.#before.find(isNodeInstance)?.draining;
     try {
       this.#result = await this.run.begin(
@@ -73,18 +97,30 @@ export class NodeTarget implements RestartTarget {
         stayUpMs,
       );
     } catch (error) {
-      this.#hasWritten ||= hasCode(error, 'outcome_unknown');
-      this.#ownsDrain ||= wasInUse && this.#hasWritten;
+      if (hasCode(error, 'outcome_unknown')) this.#noteWrite(wasInUse);
       throw error;
     }
-    this.#hasWritten = true;
     this.#before = this.#covered(this.#before);
-    // If the write has changed nothing, a failed restart has left the drain, which is not this command's to undo.
-    this.#ownsDrain ||= wasInUse || this.#result.revision > lastRevisionOf(this.#before);
-    const node = this.#before.find(isNodeInstance);
-    this.unobserved = this.#before.filter((each) => isUnobserved(each, node)).map(labelOf);
+    this.#noteWrite(wasInUse || this.#result.revision > lastRevisionOf(this.#before));
+    await this.#prepareProofs();
     this.unguarded = request.min_up ? [] : await this.#withoutMinimum();
     return 'draining';
+  }
+
+  #noteWrite(hasChanged: boolean): void {
+    if (this.#claim !== 'own') this.#claim = hasChanged ? 'own' : 'found';
+  }
+
+  async #prepareProofs(): Promise<void> {
+    const { client, stopped: signal } = this.#restart;
+    const node = this.#before.find(isNodeInstance);
+    const proofs = this.#before.map(async (own) => {
+      const listed = isNodeInstance(own) ? [] : await client.getInstances(own.name, {}, { signal });
+      const instances = [own, ...listed.filter(({ id }) => id !== own.id)];
+      return [labelOf(own), await Proof.before(own, instances, node, this.#restart)] as const;
+    });
+    this.#proofs.clear();
+    for (const [label, proof] of await Promise.all(proofs)) this.#proofs.set(label, proof);
   }
 
   /** Any instance can name a node in its metadata, but the drain covers only those that the agent has registered. */
@@ -113,7 +149,7 @@ export class NodeTarget implements RestartTarget {
 
   async isNeeded(): Promise<boolean> {
     const { client, request, stopped: signal } = this.#restart;
-    const taken = this.#before.filter((each) => this.#ownsDrain && !each.draining && !isNodeInstance(each));
+    const taken = this.#before.filter((each) => this.#claim === 'own' && !each.draining && !isNodeInstance(each));
     taken.push(...assumingUp([], this.#newcomers));
     for (const name of new Set(taken.map((each) => each.name))) {
       const own = taken.filter((each) => each.name === name);
@@ -136,16 +172,16 @@ export class NodeTarget implements RestartTarget {
       .map((each) => ({ ...each, draining: undefined }));
   }
 
-  async confirmTakeover(): Promise<void> {
+  async confirmTurn(): Promise<void> {
+    await this.#purposes.guardCommand(await this.#read());
     const { force, min_up } = this.#restart.request;
     if (!force && this.#before.some(({ draining }) => draining)) await this.run.confirm(min_up);
   }
 
   async takeBack(): Promise<boolean> {
-    if (!this.#ownsDrain) return false;
+    if (this.#claim !== 'own') return false;
     await this.#undrain('cancel');
-    this.#ownsDrain = false;
-    this.#hasWritten = false;
+    this.#claim = 'nothing';
     return !this.#before.find(isNodeInstance)?.draining;
   }
 
@@ -174,6 +210,7 @@ export class NodeTarget implements RestartTarget {
     for (const before of this.#awaited) {
       const label = labelOf(before);
       const record = listed.get(label);
+      this.#wasInterrupted ||= !isDrained || !record || downText(record) !== null;
       if (!record) return `${label} is not registered`;
       const down = downText(record);
       if (down !== null) return `${label} ${down}`;
@@ -182,24 +219,40 @@ export class NodeTarget implements RestartTarget {
       awaited.push(record);
     }
     const unproved = awaited.filter(({ draining }) => isDrained || draining);
-    if (unproved.length === 0) return null;
+    // The members cannot test a port, so the end of a drain after a boot does not show that the port is open.
+    const closed = await this.#firstObstacle(
+      awaited.filter((each) => !unproved.includes(each)),
+      (proof, record) => proof.missingPort(record),
+    );
+    if (closed !== null || unproved.length === 0) return closed;
     return this.#missingProof(unproved, upSinceMs, !isDrained);
   }
 
-  #missingProof(awaited: readonly InstanceRecord[], upSinceMs: number | null, hasBooted: boolean): string | null {
+  async #missingProof(
+    awaited: readonly InstanceRecord[],
+    upSinceMs: number | null,
+    hasBooted: boolean,
+  ): Promise<string | null> {
     const nowMs = this.#restart.facilities.monotonicMs();
-    if (upSinceMs === null) this.#recoveries.clear();
+    if (upSinceMs === null) for (const proof of this.#proofs.values()) proof.reset();
     this.#upSinceMs = upSinceMs ?? nowMs;
-    const missing = awaited.flatMap((record) => {
-      const label = labelOf(record);
-      const recovery = this.#recoveries.get(label) ?? new Recovery(record.lease_id, this.#restart.stayUpMs);
-      this.#recoveries.set(label, recovery);
-      const text = recovery.observe(record, nowMs);
-      return text === null ? [] : `${label} ${text}`;
-    });
+    const missing = await this.#firstObstacle(awaited, (proof, record) => proof.missing(record));
     if (!hasBooted && nowMs - this.#upSinceMs < shutdownMs)
       return `${this.label} must reboot, or stay up for ${shutdownMs / 1_000} s`;
-    return missing[0] ?? null;
+    return missing;
+  }
+
+  /** Asks the proofs of all instances, because each collects its evidence while it is asked. */
+  async #firstObstacle(
+    records: readonly InstanceRecord[],
+    ask: (proof: Proof, record: InstanceRecord) => Promise<string | null>,
+  ): Promise<string | null> {
+    const texts = records.map(async (record) => {
+      const proof = this.#proofs.get(labelOf(record));
+      const text = proof && (await ask(proof, record));
+      return text && `${labelOf(record)} ${text}`;
+    });
+    return (await Promise.all(texts)).find(Boolean) ?? null;
   }
 
   async finish(): Promise<Finished> {

@@ -1,33 +1,46 @@
-/** A wrapper such as `register --keep-alive` sends heartbeats before its program listens, so the proof also tests the port. */
+/** Tests the main port of an instance from the machine on which `drain` runs. */
 
 import { connect } from 'node:net';
 import { addressOf } from '../../model/drains/addresses.ts';
 import { whyNotCounted } from '../../model/drains/guard.ts';
 import { type Endpoint, endpointsOf, endpointText } from '../../model/endpoints.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import { testPort } from '../../probes/open-port.ts';
 
-const connectTimeoutMs = 1_000;
+const answerTimeoutMs = 3_000;
 
 const maxComparedPeers = 3;
 
-export type RefusalTest = (endpoint: Endpoint) => Promise<boolean>;
+export type PortQuestion = (endpoint: Endpoint) => Promise<boolean>;
 
-/** Only a refusal says that nothing listens. A timeout or an unknown name may only mean that this machine has no route. */
-export const refusesConnections: RefusalTest = ({ host, port }) =>
-  new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: connectTimeoutMs });
-    const end = (error?: NodeJS.ErrnoException): void => {
+/** Whether nothing listens. A timeout or an unknown name may only mean that this machine has no route. */
+export const refusesConnections: PortQuestion = async (endpoint) =>
+  ['refused', 'dropped'].includes(await testPort(endpoint));
+
+/**
+ * Whether a process reacts at a port. The kernel accepts connections even for a process that hangs. But only a process that
+ * runs closes its side after the client has closed, so this test works for any protocol, and sends no data.
+ */
+export const answersConnections: PortQuestion = async ({ host, port }) => {
+  if ((await testPort({ host, port })) !== 'open') return false;
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: answerTimeoutMs }, () => socket.end());
+    const end = (hasAnswered: boolean): void => {
       socket.destroy();
-      resolve(error?.code === 'ECONNREFUSED');
+      resolve(hasAnswered);
     };
-    socket.once('connect', end).once('timeout', end).once('error', end);
+    socket
+      .once('data', () => end(true))
+      .once('end', () => end(true))
+      .on('error', ({ code }: NodeJS.ErrnoException) => end(code === 'ECONNRESET'))
+      .once('timeout', () => setImmediate(end, false));
   });
+};
 
-/** Returns the main address of an instance if nothing probes the instance, and the address refuses connections. */
-export async function refusingAddressOf(record: InstanceRecord, refuses: RefusalTest): Promise<string | null> {
-  if (record.source || record.checks?.some(({ type }) => type !== 'ttl')) return null;
-  const [endpoint] = endpointsOf(record.interfaces, record.metadata);
-  return endpoint && (await refuses(endpoint)) ? endpointText(endpoint) : null;
+/** Returns the main address of an instance if the answer to the question is yes. A source's addresses are in its own network. */
+export async function addressIf(record: InstanceRecord, question: PortQuestion): Promise<string | null> {
+  const [endpoint] = record.source ? [] : endpointsOf(record.interfaces, record.metadata);
+  return endpoint && (await question(endpoint)) ? endpointText(endpoint) : null;
 }
 
 /**
@@ -38,14 +51,14 @@ export async function refusingAddressOf(record: InstanceRecord, refuses: Refusal
 export async function untestableAddressOf(
   record: InstanceRecord,
   instances: readonly InstanceRecord[],
-  refuses: RefusalTest,
+  refuses: PortQuestion,
 ): Promise<string | null> {
-  const address = await refusingAddressOf(record, refuses);
+  const address = await addressIf(record, refuses);
   if (address === null) return null;
   const isUp = instances.some(({ id, status }) => id === record.id && status === 'up');
   // A sole instance has no peer to compare with, and none to which a bad release could spread.
   if (isUp && (!record.draining || instances.length === 1)) return address;
   const peers = instances.filter((each) => whyNotCounted(each) === null && addressOf(each) !== address);
-  const refusals = await Promise.all(peers.slice(0, maxComparedPeers).map((each) => refusingAddressOf(each, refuses)));
+  const refusals = await Promise.all(peers.slice(0, maxComparedPeers).map((each) => addressIf(each, refuses)));
   return refusals.length > 0 && !refusals.includes(null) ? address : null;
 }

@@ -4,10 +4,9 @@
  * the registry observes after the end of the command counts.
  */
 
-import { type CheckRecord, needsHeartbeats } from '../../model/checks/checks.ts';
+import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { whyNotCounted } from '../../model/drains/guard.ts';
 import { holdMsOf } from '../../model/drains/proof.ts';
-import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { checkReason } from '../terminal/checks.ts';
 
@@ -20,14 +19,9 @@ export function proofMsOf(record: InstanceRecord): number {
   return Math.max(holdMsOf(record), heartbeatsMs);
 }
 
-/**
- * A permanent instance without checks is always `up`. So is a host agent's service that has only the checks of its node.
- * @param node the instance that stands for the record's node, if it is known
- */
-export function isUnobserved(record: InstanceRecord, node: InstanceRecord | undefined): boolean {
-  if (isNodeInstance(record)) return false;
-  const isOfNode = ({ id }: CheckRecord) => id === agentCheckId || node?.checks?.some((each) => each.id === id);
-  return proofMsOf(record) === 0 || record.checks?.every(isOfNode) === true;
+/** This text changes with each registration, and whenever a check changes its status. */
+export function stretchKeyOf({ lease_id, checks = [] }: InstanceRecord): string {
+  return [lease_id, ...checks.map(({ since }) => since)].join();
 }
 
 /** Says why an instance would not count without its drain, in words that follow its name. Returns `null` if it would. */
@@ -65,18 +59,18 @@ export class Recovery {
   }
 
   /**
-   * @param refusing the address of the instance, if it refuses connections
+   * @param refusing the words for the instance's port, if it refuses connections
    * @returns what is still missing, in words that follow the instance's name, or `null` if it is up again
    */
   observe(record: InstanceRecord, nowMs: number, refusing: string | null = null): string | null {
     if (refusing) this.#oldLeaseId = record.lease_id;
-    const down = downText(record) ?? (refusing && `refuses connections at ${refusing}`);
+    const down = downText(record) ?? refusing;
     if (down !== null) {
       this.reset();
       return down;
     }
     // A registration begins a new stretch, and is no evidence itself: a release that crashes in a loop registers too.
-    const key = [record.lease_id, ...(record.checks ?? []).map(({ since }) => since)].join();
+    const key = stretchKeyOf(record);
     if (this.#stretch?.key !== key)
       this.#stretch = { key, sinceMs: nowMs, lastHeartbeat: record.last_heartbeat, heartbeats: 0 };
     const stretch = this.#stretch;

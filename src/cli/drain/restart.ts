@@ -22,6 +22,9 @@ export const defaultReturnMs = 600_000;
 /** Heartbeats are no events of a watch, so the command reads the target this often. */
 const lookMs = 500;
 
+/** The old process may need this long to stop, which is the time that systemd gives it by default. */
+const stoppingMs = 90_000;
+
 export interface Restart extends DrainContext {
   readonly target: RestartTarget;
   readonly patience: Patience | undefined;
@@ -119,7 +122,7 @@ async function lossOfTurn(target: RestartTarget): Promise<string | null> {
     return 'is back in use, because too few other instances are still up';
   }
   try {
-    await target.confirmTakeover();
+    await target.confirmTurn();
     return null;
   } catch (error) {
     if (!shortfallIn(error)) throw error;
@@ -135,7 +138,7 @@ function returnLimitMsOf({ patience, target }: Restart): number {
 }
 
 function warningsOf({ target, isForced }: Restart): readonly string[] {
-  const { unguarded, unobserved, untestedAddress } = target;
+  const { unguarded, gaps } = target;
   const warnings: string[] = [];
   if (unguarded.length > 0 && !isForced) {
     const subject = `${unguarded.join(', ')} ${unguarded.length === 1 ? 'has' : 'have'}`;
@@ -143,15 +146,7 @@ function warningsOf({ target, isForced }: Restart): readonly string[] {
       `${subject} no minimum, so nothing keeps other machines from restarting at the same time. Set metadata.min_up, or add --min-up`,
     );
   }
-  for (const label of unobserved)
-    warnings.push(
-      `${label} has neither heartbeats nor checks of its own, so it counts as up even if it does not start`,
-    );
-  if (untestedAddress)
-    warnings.push(
-      `${untestedAddress} already refuses connections from this machine, so the restart will not wait for that port`,
-    );
-  return warnings;
+  return [...warnings, ...gaps];
 }
 
 async function takeBack({ target, report }: Restart): Promise<void> {
@@ -172,12 +167,13 @@ async function returnToUse(steps: Restart): Promise<Finished> {
   const limit = limitMs === patience?.waitMs ? patience.text : renderDuration(limitMs / 1_000);
   report(`waiting at most ${limit} until ${target.label} is up again`);
   const deadline = new Ending([stopped], limitMs, facilities);
+  const stoppedByMs = facilities.monotonicMs() + Math.min(stoppingMs, limitMs / 2);
   const cause = new WaitingCause(report);
   try {
     do {
       try {
-        const obstacle = await target.obstacle();
-        if (obstacle === null) return await target.finish();
+        const obstacle = (await target.obstacle()) ?? oldProcessText(steps, stoppedByMs);
+        if (obstacle === null) return await finish(steps);
         cause.note(obstacle);
       } catch (error) {
         if (isTemporary(error)) cause.noteOutage(error);
@@ -194,4 +190,19 @@ async function returnToUse(steps: Restart): Promise<Finished> {
   const crash = await target.latestCrash?.().catch(() => undefined);
   const detail = crash ? `. It has crashed during this restart (${printable(crash)})` : '';
   throw new CommandError(`not up again after ${limit}: ${cause.text}${detail}`, exitCodes.notUpAgain);
+}
+
+/** Says why the evidence may still come from the old process. A command that only reloads the process must end too. */
+function oldProcessText({ target, facilities }: Restart, stoppedByMs: number): string | null {
+  if (target.renewal !== 'expected' || facilities.monotonicMs() >= stoppedByMs) return null;
+  return `${target.label} has not registered again, so its old process may still be stopping`;
+}
+
+async function finish({ target, report }: Restart): Promise<Finished> {
+  const result = await target.finish();
+  if (target.renewal !== 'seen')
+    report(
+      `warning: ${target.label} has shown no sign of a new process. If your command returns before the old process has ended, make it wait, or add an HTTP check that fails as soon as the process begins to stop`,
+    );
+  return result;
 }

@@ -1,12 +1,10 @@
 /** A process can return from a restart with a new id. It is recognised by its address. */
 
 import { needsHeartbeats } from '../../model/checks/checks.ts';
-import { sharesAddress, siteOf } from '../../model/drains/addresses.ts';
-import { environmentOf, isGuarded } from '../../model/drains/guard.ts';
+import { machineOf, sharesAddress, siteOf } from '../../model/drains/addresses.ts';
+import { isGuarded } from '../../model/drains/guard.ts';
 import { startOfCrashLoop } from '../../model/drains/short-failures.ts';
-import { endpointsOf } from '../../model/endpoints.ts';
 import type { PastChange } from '../../model/history.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';
 import { type DrainClient, isTemporary } from './target.ts';
@@ -63,15 +61,19 @@ export async function heirOf(client: DrainClient, key: InstanceKey): Promise<Ins
   }
 }
 
-/** Returns since when a removed instance has been down. The short lives of a crash loop do not interrupt that time. */
-export function downSince(last: PastChange, removals: readonly PastChange[], isShared: boolean): string {
-  const own = recordOf(last);
+function startOfLoop(own: InstanceRecord, removals: readonly PastChange[], isShared: boolean): PastChange | undefined {
   const ends = removals.filter((each) => each.record.id === own.id || (!isShared && isAtSiteOf(own, recordOf(each))));
-  return (startOfCrashLoop(ends, ({ at, record }) => Date.parse(at) - Date.parse(record.registered_at)) ?? last).at;
+  return startOfCrashLoop(ends, ({ at, record }) => Date.parse(at) - Date.parse(record.registered_at));
 }
 
-function machineOf(record: InstanceRecord): string {
-  return [environmentOf(record), nodeNameOf(record), endpointsOf(record.interfaces, record.metadata)[0]?.host].join();
+/** Returns since when a removed instance has been down. The short lives of a crash loop do not interrupt that time. */
+export function downSince(last: PastChange, removals: readonly PastChange[], isShared: boolean): string {
+  return (startOfLoop(recordOf(last), removals, isShared) ?? last).at;
+}
+
+/** Whether the lives before this one were those of a crash loop. */
+export function isInCrashLoop(own: InstanceRecord, removals: readonly PastChange[]): boolean {
+  return startOfLoop(own, removals, false) !== undefined;
 }
 
 /**

@@ -3,7 +3,7 @@ import type { ManifestClient } from '../../client/manifest-client.ts';
 import { shortfallOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { DrainGuard, InstanceRecord } from '../../model/records.ts';
-import type { RefusalTest } from './ports.ts';
+import type { PortQuestion } from './ports.ts';
 
 export type DrainClient = Pick<
   ManifestClient,
@@ -21,7 +21,8 @@ export interface TargetContext {
   readonly request: DrainRequest;
   /** The time of `--stay-up`, or 0. */
   readonly stayUpMs: number;
-  readonly refuses: RefusalTest;
+  readonly refuses: PortQuestion;
+  readonly answers: PortQuestion;
   wallMs(): number;
   /** Returns the command line that ends the drain of the instance or node that these arguments name. */
   undoLine(words: readonly string[]): string;
@@ -32,6 +33,14 @@ export interface Finished {
   /** True if the target has another drain. */
   readonly draining: boolean;
 }
+
+/**
+ * Whether anything has shown that the command has replaced the process.
+ * - `seen`: the instance has registered again, has been down, or has closed its port.
+ * - `expected`: nothing has, although a new process would register. The old one may still be stopping.
+ * - `unseen`: nothing has, and a quick restart would leave no trace.
+ */
+export type Renewal = 'seen' | 'expected' | 'unseen';
 
 /** An instance or a node, as the steps of a restart see it. Its methods throw the errors of the client. */
 export interface RestartTarget {
@@ -44,10 +53,10 @@ export interface RestartTarget {
   };
   /** The services that have no minimum, as of the last `drain`. */
   readonly unguarded: readonly string[];
-  /** The instances for which the registry cannot observe whether they work, as of the last `drain`. */
-  readonly unobserved: readonly string[];
-  /** An address that refused connections even while it was in use, as of the last `drain`. */
-  readonly untestedAddress?: string | null;
+  /** What the proof cannot show, as of the last `drain`. */
+  readonly gaps: readonly string[];
+  /** As of the last `obstacle`. */
+  readonly renewal: Renewal;
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];
   /** The least time that `obstacle` must be given to return `null`, as of the last `drain`. */
@@ -63,8 +72,8 @@ export interface RestartTarget {
    * since the turn. The call must follow `isOutOfUse`.
    */
   isNeeded(): Promise<boolean>;
-  /** Throws the guard's refusal if `drain` has found the drain of another run, and the service has no room for that now. */
-  confirmTakeover(): Promise<void>;
+  /** Throws a refusal if the service has no room now for a drain that was taken over, or for an instance that needs no repair. */
+  confirmTurn(): Promise<void>;
   /** Ends the drains that `drain` has begun, and no others. @returns whether the target was in use before */
   takeBack(): Promise<boolean>;
   /**

@@ -3,9 +3,11 @@
 import { Ending } from '../../client/calls/ending.ts';
 import { sleep } from '../../client/calls/facilities.ts';
 import type { ServiceView } from '../../client/discovery/service-view.ts';
+import type { Shortfall } from '../../model/drains/guard.ts';
 import { shortfallIn, shortfallText } from '../../model/drains/refusal.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';
+import { HeldBack } from './purpose.ts';
 import { hasCode, isTemporary } from './target.ts';
 
 /** The least pause between two attempts. Each attempt is a log entry, and a large service changes all the time. */
@@ -53,7 +55,7 @@ export async function takeTurn<Result>(
         stopped?.throwIfAborted();
         const shortfall = shortfallIn(error);
         if (shortfall) {
-          cause.note(shortfallText(shortfall));
+          cause.note(causeOf(error, shortfall));
           if (watch?.service !== shortfall.service) {
             watch?.changes.close();
             watch = { service: shortfall.service, changes: patience.follow(shortfall.service) };
@@ -84,4 +86,8 @@ export async function takeTurn<Result>(
     deadline.release();
     watch?.changes.close();
   }
+}
+
+function causeOf(refusal: unknown, shortfall: Shortfall): string {
+  return refusal instanceof HeldBack ? refusal.message : shortfallText(shortfall);
 }

@@ -19,14 +19,22 @@ export function addressOf({
   return main && endpointText(main);
 }
 
+type Located = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
+
+function locationOf({ metadata }: Located, address: string | undefined): string {
+  const environment = metadata.environment ?? assumedEnvironment;
+  return [environment, address, nodeNameOf({ metadata }) ?? owningNodeOf({ metadata })].join(' ').trimEnd();
+}
+
 /** Returns the environment, the address and the node of an instance. A successor with a new id must have the same ones. */
-export function siteOf(instance: Pick<InstanceRecord, 'interfaces' | 'metadata'>): string | undefined {
+export function siteOf(instance: Located): string | undefined {
   const address = addressOf(instance);
-  const environment = instance.metadata.environment ?? assumedEnvironment;
-  return (
-    address &&
-    [environment, address, nodeNameOf(instance) ?? owningNodeOf({ metadata: instance.metadata })].join(' ').trimEnd()
-  );
+  return address && locationOf(instance, address);
+}
+
+/** Returns the site of an instance without its port. It identifies no process, and only shows where one may have returned. */
+export function machineOf(instance: Located): string {
+  return locationOf(instance, endpointsOf(instance.interfaces, instance.metadata)[0]?.host);
 }
 
 /**

@@ -34,6 +34,8 @@ export class ScriptedRegistry {
   losesResponse = false;
   /** The hosts whose ports refuse connections. */
   refusingHosts: readonly string[] = [];
+  /** The hosts at whose ports a process reacts. */
+  answeringHosts: readonly string[] = [];
   readonly #records = new Map<string, InstanceRecord>();
   readonly #changes: (Pick<PastChange, 'type' | 'at' | 'reason'> & {
     revision?: number;
@@ -199,6 +201,7 @@ export class ScriptedRegistry {
       undoLine: () => 'UNDO',
       wallMs: this.time.monotonicMs,
       refuses: async ({ host }: { host: string }) => this.refusingHosts.includes(host),
+      answers: async ({ host }: { host: string }) => this.answeringHosts.includes(host),
       stopped: stopping.signal,
     };
     const follow = () => ({ next: (signal?: AbortSignal) => this.#next(signal), close: () => {} });

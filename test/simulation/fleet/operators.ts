@@ -13,6 +13,9 @@ import type { Unit } from './unit.ts';
 
 const rebootMs = 20_000;
 
+/** During these spells, the port of a place refuses the connections of `drain`. */
+const closed = ['starting', 'broken', 'crashed', 'killed', 'memory', 'stopped'] as const;
+
 /** What an operator does with a command. A time is infinite for something that the operator does not do. */
 export interface Habits {
   /** The times of `--wait` and `--stay-up`. */
@@ -36,6 +39,8 @@ export interface Stop {
   readonly stayUpMs: number;
   /** Whether the place still has the drain of an operator, or that of a restart that has failed. */
   readonly wasDrained: boolean;
+  /** Whether the process or its probes had already failed when the operator started the run. */
+  readonly hadFailed: boolean;
 }
 
 export interface Rollout {
@@ -119,9 +124,9 @@ export class Operators {
   #restart(unit: Unit, program: Program, habits: Habits): Promise<Outcome[]> {
     const { machine, place, key } = unit;
     const run = (shell = machine.spawn()) =>
-      this.#runDrain(shell, key, [place], habits, async () => {
+      this.#runDrain(shell, key, [place], habits, async (failing) => {
         if (habits.installMs > 0) await this.#fleet.sleep(habits.installMs);
-        this.#tellStop({ place, program, isReboot: false, stayUpMs: habits.stayUpMs });
+        this.#tellStop({ place, program, isReboot: false, stayUpMs: habits.stayUpMs }, failing);
         return unit.restart(program);
       });
     const shell = machine.spawn();
@@ -149,9 +154,12 @@ export class Operators {
       { node: machine.name },
       places,
       habits,
-      async () => {
+      async (failing) => {
         for (const unit of machine.units) {
-          this.#tellStop({ place: unit.place, program: programs.get(unit), isReboot: true, stayUpMs: habits.stayUpMs });
+          this.#tellStop(
+            { place: unit.place, program: programs.get(unit), isReboot: true, stayUpMs: habits.stayUpMs },
+            failing,
+          );
           unit.die('stopped');
         }
         world.after(1_000, () => {
@@ -163,9 +171,13 @@ export class Operators {
     );
   }
 
-  #tellStop(stop: Omit<Stop, 'wasDrained'>): void {
+  #tellStop(stop: Omit<Stop, 'wasDrained' | 'hadFailed'>, failing: readonly Place[]): void {
     const withoutFailure = this.#runs.filter(({ process, hasRunCommand }) => process.isAlive || !hasRunCommand);
-    this.onStop({ ...stop, wasDrained: hasDrainBeside(stop.place, withoutFailure) });
+    this.onStop({
+      ...stop,
+      hadFailed: failing.includes(stop.place),
+      wasDrained: hasDrainBeside(stop.place, withoutFailure),
+    });
   }
 
   async #runDrain(
@@ -173,11 +185,14 @@ export class Operators {
     subject: Subject,
     places: readonly Place[],
     { waitMs, stayUpMs }: Habits,
-    command: () => Promise<void>,
+    command: (failing: readonly Place[]) => Promise<void>,
   ): Promise<Outcome> {
     const isReboot = 'node' in subject;
     const name = 'node' in subject ? subject.node : places[0]?.label;
     const tell = (text: string) => this.#fleet.story.tell(`the restart of ${name} ${text}`);
+    const { truth } = this.#fleet;
+    const placeAt = (endpoint: Endpoint) => truth.at(endpointText(endpoint)).place;
+    const failing = places.filter((place) => !place.answers || place.failsProbesSinceMs < Infinity);
     const shared = {
       client,
       facilities: client.calls.facilities,
@@ -185,10 +200,8 @@ export class Operators {
       request: {},
       stayUpMs,
       wallMs: process.clock.wallMs,
-      refuses: async (endpoint: Endpoint) =>
-        this.#fleet.truth
-          .at(endpointText(endpoint))
-          .place?.has('starting', 'broken', 'crashed', 'killed', 'memory', 'stopped') === true,
+      refuses: async (endpoint: Endpoint) => placeAt(endpoint)?.has(...closed) === true,
+      answers: async (endpoint: Endpoint) => placeAt(endpoint)?.has(...closed, 'hung', 'power') === false,
       undoLine: () => 'drain --undo',
     };
     const target = 'node' in subject ? new NodeTarget(subject.node, shared) : new InstanceTarget(subject, shared);
@@ -205,7 +218,7 @@ export class Operators {
     const run = async () => {
       tell('runs its command');
       noted.hasRunCommand = true;
-      await command();
+      await command(failing);
       await new Promise<void>((resolve) => process.run(resolve));
       return { exitCode: 0, hasStarted: true };
     };

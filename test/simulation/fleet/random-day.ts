@@ -4,15 +4,24 @@ import type { SimulatedRandom } from '../random.ts';
 import { type Day, type Health, hostNames, parseDay } from './day.ts';
 import { withContainers } from './random-containers.ts';
 import { withQuietLosses } from './random-losses.ts';
-import { randomRestarts } from './random-restarts.ts';
+import { randomLongWait, randomRestarts } from './random-restarts.ts';
 
 /** Returns the text of a day. */
 export function randomDay(random: SimulatedRandom): string {
-  const day = plainDay(random);
+  const plain = plainDay(random);
+  const waits = random.fork('waits');
+  if (waits.integer(8) === 0) return randomLongWait(waits);
+  const day = waits.chance(0.5) ? withLongCuts(plain) : plain;
   return withQuietLosses(random.fork('losses'), day);
 }
 
-/** Returns a day without the additions of `random-losses.ts`. */
+/** Lets the longest cuts outlast an expiry and the minute after which a restart can pass as a repair. */
+function withLongCuts(day: string): string {
+  const longer = day.replace(/( cut \S+ for=)80/g, (_line, start) => `${start}135`);
+  return longer === day ? day : longer.replace(/\d+(?=s end)/, (end) => String(Number(end) + 55));
+}
+
+/** Returns a day without long waits, and without the additions of `random-losses.ts`. */
 export function plainDay(random: SimulatedRandom): string {
   const lines = randomFleet(random);
   const fleet = parseDay([...lines, '0s end'].join('\n'));

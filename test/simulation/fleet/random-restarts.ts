@@ -28,3 +28,26 @@ export function randomRestarts(random: SimulatedRandom): string {
     `${365 + seconds}s end`,
   ].join('\n');
 }
+
+/** A bad release has stopped at one host. The waiting hosts then fail for longer than an expiry and a further minute. */
+export function randomLongWait(random: SimulatedRandom): string {
+  const hosts = hostNames(random.pick([3, 4]));
+  const health = random.pick<Health>(['agent', 'agent', 'container', 'heartbeats', 'probes', 'both']);
+  const isHosted = health === 'agent' || health === 'container';
+  const ids = health === 'heartbeats' || health === 'both' ? random.pick(['', ' ids=new']) : '';
+  const some = hosts.slice(random.integer(hosts.length));
+  const failure = random.pick([
+    `cut ${some}`,
+    ...(health === 'heartbeats' ? [] : [`crash db ${hosts}`]),
+    ...(isHosted ? [`kill-agent ${some}`] : []),
+  ]);
+  const verb = health === 'agent' ? random.pick(['roll-out', 'reboot']) : 'roll-out';
+  return [
+    `fleet members=1 hosts=${hosts.length}`,
+    `service db health=agent on=${hosts}`,
+    `service web health=${health} on=${hosts} min_up=${hosts.length - 1} needs=db${ids}`,
+    `30s ${verb} web ${hosts} start=never wait=300`,
+    `${32 + random.integer(40)}s ${failure} for=${random.pick([100, 135])}`,
+    '250s end',
+  ].join('\n');
+}

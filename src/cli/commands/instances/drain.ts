@@ -15,7 +15,7 @@ import { meantInstance } from '../../drain/consul-ids.ts';
 import { drainInstance, InstanceTarget } from '../../drain/instance-target.ts';
 import { NodeTarget } from '../../drain/node-target.ts';
 import { type DrainFlags, type DrainPlan, planOf } from '../../drain/plan.ts';
-import { refusesConnections } from '../../drain/ports.ts';
+import { answersConnections, refusesConnections } from '../../drain/ports.ts';
 import type { DrainContext } from '../../drain/progress.ts';
 import { defaultReturnMs, noticeMs, restart } from '../../drain/restart.ts';
 import { refuseSelfRegistered } from '../../drain/self-registered.ts';
@@ -82,6 +82,7 @@ Examples:
 With a command:
   - The command runs ${noticeMs / 1_000} s after the drain. Signals are forwarded to it.
   - The drain ends when new heartbeats or checks show that the instance is up. It needs the same id or the same address as before.
+  - If the instance fails while the run waits for its turn, the run keeps waiting. Start a new run to repair it.
   - A second run for the same instance waits for the first one, and takes over if that one has died.
   - The drain outlasts a deregistration. An earlier drain or maintenance stays.
   - The instance has the time of --wait again to be up, or ${defaultReturnMs / 60_000} minutes without --wait. Otherwise it stays drained.
@@ -168,7 +169,7 @@ async function restartWithCommand(call: Call, at: string, io: CommandIo): Promis
   if (terminal.survivesHangup) child.ignore('SIGHUP');
   try {
     const undoLine = (words: readonly string[]) => `chora-manifest drain ${words.map(shellWord).join(' ')} --undo${at}`;
-    const system = { refuses: refusesConnections, wallMs: Date.now };
+    const system = { refuses: refusesConnections, answers: answersConnections, wallMs: Date.now };
     const shared = { ...surroundings, ...system, stayUpMs, stopped: child.stopped, client, request, undoLine };
     const target = 'node' in subject ? new NodeTarget(subject.node, shared) : new InstanceTarget(subject, shared);
     const run = async () => {

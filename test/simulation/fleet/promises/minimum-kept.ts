@@ -3,12 +3,12 @@
 import { checkPace, isKnown } from '../bounds.ts';
 import type { Fleet } from '../fleet.ts';
 import type { Stop } from '../operators.ts';
-import { deaths, type Place, type Program } from '../truth.ts';
+import { deaths, type Place, type Program, silences } from '../truth.ts';
 
 /** Every proof lasts at least until the next probe or heartbeat. */
 const proofMs = checkPace.interval * 1_000;
 
-/** The promise lets the restart of an instance that has been unhealthy for this long pass as a repair. */
+/** A run that was started against failing probes is a repair when they have failed for this long. */
 const repairAfterMs = 60_000;
 
 export class MinimumKept {
@@ -23,12 +23,15 @@ export class MinimumKept {
   }
 
   /** Judges a guarded restart that is about to stop the process of a place. */
-  judge({ place, program, isReboot, stayUpMs, wasDrained }: Stop): void {
+  judge({ place, program, isReboot, stayUpMs, wasDrained, hadFailed }: Stop): void {
     const { truth, story } = this.#fleet;
     const { label, minUp } = place.service;
     this.#stoppedAtMs.set(place, truth.nowMs);
-    const isRepair = wasDrained || truth.nowMs - place.failsProbesSinceMs >= repairAfterMs;
-    if (minUp === 0 || !place.answers || isRepair) return;
+    const hasFailedProbes = truth.nowMs - place.failsProbesSinceMs >= repairAfterMs && !place.has(...silences);
+    const isRepair = wasDrained || (hadFailed && (!place.answers || hasFailedProbes));
+    // A process that fails only with its dependency lives, and would answer again.
+    const lives = !place.has(...deaths.filter((each) => each !== 'dependency'));
+    if (minUp === 0 || !lives || isRepair) return;
     const places = truth.placesOf(label);
     const others = places.filter((each) => each !== place && (each.answers || this.#isExcused(each))).length;
     const stop = `a restart stops ${place.label} while ${others} others answer, and the minimum is ${minUp}`;

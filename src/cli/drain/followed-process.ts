@@ -1,0 +1,138 @@
+import { sleep } from '../../client/calls/facilities.ts';
+import { needsHeartbeats } from '../../model/checks/checks.ts';
+import { hasPeerAtAddress, sharesAddress } from '../../model/drains/addresses.ts';
+import { isGuarded } from '../../model/drains/guard.ts';
+import type { PastChange } from '../../model/history.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import type { InstanceKey } from '../../model/service.ts';
+import { proofMsOf } from './recovery.ts';
+import { isAtSiteOf, recordOf, removalsOf, successorOf } from './succession.ts';
+import type { TargetContext } from './target.ts';
+
+/** The pause between two reads that wait for a heartbeat. */
+const heartbeatLookMs = 500;
+
+export interface Look {
+  readonly instances: readonly InstanceRecord[];
+  readonly own: InstanceRecord | undefined;
+}
+
+export interface Found extends Look {
+  readonly removal?: PastChange | undefined;
+  /** The removals of the whole service. They are read only if the instance has failed or left. */
+  readonly removals?: readonly PastChange[];
+}
+
+/**
+ * What a newer id at the site of the process means. Without heartbeats, the records do not show that.
+ * - `own`: it is a successor.
+ * - `shared`: it is a peer, as behind a load balancer. This state is final.
+ * - `maybe-shared`: it could be either.
+ * - `contested`: there is such an id, and only the registry can say whether the drain has moved to it.
+ */
+type Site = 'own' | 'shared' | 'maybe-shared' | 'contested';
+
+/** Reads the instance of one process. Its id changes if a successor registers. */
+export class FollowedProcess {
+  /** The earlier ids that never expire, as of the last read. */
+  leftovers: readonly string[] = [];
+  readonly #context: TargetContext;
+  /** All ids that the process has had. */
+  readonly #ids = new Set<string>();
+  #key: InstanceKey;
+  #latest: InstanceRecord | undefined;
+  #site: Site = 'maybe-shared';
+
+  constructor(key: InstanceKey, context: TargetContext) {
+    this.#key = key;
+    this.#context = context;
+  }
+
+  get key(): InstanceKey {
+    return this.#key;
+  }
+
+  /** The latest known record of the instance, also after its removal. */
+  get latest(): InstanceRecord | undefined {
+    return this.#latest;
+  }
+
+  get sharesAddress(): boolean {
+    return this.#site === 'shared';
+  }
+
+  get hasUnclearSuccessor(): boolean {
+    return this.#site === 'contested';
+  }
+
+  /** Takes the registry's answer to whether the followed id can still hold a drain. */
+  settle(keepsDrain: boolean): void {
+    if (!keepsDrain && !this.sharesAddress) this.#site = 'own';
+    else if (this.hasUnclearSuccessor) this.#site = 'shared';
+  }
+
+  /** @param instances the instances at the moment when the followed id got its drain */
+  noteDrain(instances: readonly InstanceRecord[]): void {
+    this.settle(true);
+    const own = this.#latest;
+    const hasNeighbour = own && instances.some((each) => each.id !== own.id && isAtSiteOf(own, each));
+    if (!this.sharesAddress) this.#site = hasNeighbour ? 'maybe-shared' : 'own';
+  }
+
+  /** If the instance is not listed, the history has its address, at which a successor may serve. */
+  async find(): Promise<Found> {
+    const { client, stopped: signal } = this.#context;
+    const look = await this.#readSettled();
+    if (look.own?.status === 'unhealthy' && needsHeartbeats(look.own))
+      return { ...look, removals: await removalsOf(client, this.#key.name, signal) };
+    if (look.own) return look;
+    const query = { services: [this.#key.name], instance_id: this.#key.id, limit: 1 };
+    const [last] = (await client.history(query, { signal })).changes;
+    if (!last) return look;
+    // In a crash loop, the successor that has the drain may be gone too.
+    const changes = await removalsOf(client, this.#key.name, signal);
+    this.#follow(recordOf(last), [...look.instances, ...changes.map(recordOf)]);
+    const removal = changes.find(({ record }) => record.id === this.#key.id) ?? last;
+    return { ...(await this.read()), removal, removals: changes };
+  }
+
+  async read(): Promise<Look> {
+    const instances = await this.#context.client.getInstances(this.#key.name, {}, { signal: this.#context.stopped });
+    const listed = () => instances.find(({ id }) => id === this.#key.id);
+    const former = listed() ?? this.#latest;
+    const own = listed();
+    if (own && isGuarded(own)) this.#keep(own, instances);
+    else if (former) this.#follow(former, instances);
+    this.leftovers = instances
+      .filter((each) => each.id !== this.#key.id && this.#ids.has(each.id) && each.draining && !needsHeartbeats(each))
+      .map(({ name, id }) => `${name}/${id}`);
+    return { instances, own: listed() };
+  }
+
+  /** A newer id at the address of an instance in use is a peer or a successor. The next heartbeat, or its absence, tells which. */
+  async #readSettled(): Promise<Look> {
+    const { facilities, stopped } = this.#context;
+    for (const startMs = facilities.monotonicMs(); ; ) {
+      const { instances, own } = await this.read();
+      const isOpen = own && needsHeartbeats(own) && !this.sharesAddress && successorOf(own, instances);
+      if (!isOpen || facilities.monotonicMs() - startMs > proofMsOf(own)) return { instances, own };
+      await sleep(facilities, heartbeatLookMs, stopped);
+      stopped?.throwIfAborted();
+    }
+  }
+
+  /** An instance in use stays the target. If it sends no heartbeats, nothing can show that a newer id is more than a peer. */
+  #keep(own: InstanceRecord, others: readonly InstanceRecord[]): void {
+    this.#latest = own;
+    if (hasPeerAtAddress(own, others) || (!needsHeartbeats(own) && successorOf(own, others))) this.#site = 'shared';
+  }
+
+  #follow(former: InstanceRecord, others: readonly InstanceRecord[]): void {
+    this.#ids.add(former.id);
+    if (sharesAddress(former, others)) this.#site = 'shared';
+    const successor = !this.sharesAddress && successorOf(former, others);
+    if (successor && this.#site === 'maybe-shared' && !needsHeartbeats(former)) this.#site = 'contested';
+    this.#latest = (!this.hasUnclearSuccessor && successor) || former;
+    this.#key = { name: this.#key.name, id: this.#latest.id };
+  }
+}
