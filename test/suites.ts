@@ -274,6 +274,11 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: 'The feature level rises while a member is stopped that may be older',
   },
   {
+    file: 'process/released-packages/restart',
+    coveredBy: ['cli/drain/command-line', 'registry/drains/runs'],
+    knownBug: null,
+  },
+  {
     file: 'process/released-packages/guarded-drain',
     coveredBy: ['client/grpc/later-fields', 'process/python-client', 'process/python-stubs'],
     knownBug: null,

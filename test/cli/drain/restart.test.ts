@@ -36,6 +36,7 @@ describe('the wait for a turn', () => {
     expect(run.lines).toEqual([
       'waiting: billing needs 2 instances that are up, and only b-3 would remain. b-2 is draining.',
       'waiting: billing needs 2 instances that are up, and only b-3 would remain. b-2 is unhealthy.',
+      expect.stringMatching(/^warning: billing\/b-1 has only heartbeats.*--check http/),
       'billing/b-1 is draining; waiting 5 s for clients to notice',
     ]);
   });
@@ -189,11 +190,11 @@ describe('after the command', () => {
     });
   });
 
-  it('a process that keeps its lease counts after two heartbeats, also with a very short --wait', async () => {
+  it('a process that keeps its lease counts in the end, with a warning, also with a very short --wait', async () => {
     const run = registry.start({ waitMs: 1_000 });
     await pass(6_000);
-    for (let i = 0; i < 2; i++) await registry.heartbeat('b-1');
-    expect(run.end).toBe('done');
+    for (let i = 0; i < 6; i++) await registry.heartbeat('b-1');
+    expect([run.end, run.lines.at(-1)]).toEqual(['done', expect.stringContaining('no sign of a new process')]);
   });
 
   it('a release that registers and crashes in a loop does not count', async () => {
@@ -281,7 +282,7 @@ describe('after the command', () => {
   it('a port that refused connections even before is not awaited', async () => {
     registry.register('b-1', { interfaces: { DNS: '10.0.0.1:53' } });
     registry.refusingHosts = ['10.0.0.1'];
-    const run = registry.start();
+    const run = registry.start({ command: doing(() => registry.change('b-1', { lease_id: 99 })) });
     await pass(6_000);
     for (let i = 0; i < 2; i++) await registry.heartbeat('b-1');
     expect([run.end, run.lines[0]]).toEqual(['done', expect.stringContaining('warning: 10.0.0.1:53 already refuses')]);
@@ -391,6 +392,8 @@ describe('the restart of a node', () => {
       'done',
       [
         expect.stringContaining('warning: mail has no minimum'),
+        expect.stringContaining('warning: billing/b-1 has only heartbeats'),
+        expect.stringContaining('warning: mail/mail-1 has only heartbeats'),
         'waiting: node DB-1 must reboot, or stay up for 120 s',
         'waiting: billing/b-1 is unhealthy',
       ],
