@@ -62,6 +62,10 @@ const mistakes: ReadonlySet<string> = new Set([
 /** If the service accepts no connections after this time, a notice is printed, because its address may be wrong. */
 const readyNoticeMs = 10_000;
 
+const hangingNotice =
+  'warning: --keep-alive cannot notice if your service hangs, because the heartbeats continue. ' +
+  'To take a hanging service out of traffic, add a health check such as --check http=/health';
+
 const separatorHint = 'write -- before the command to run, such as: --keep-alive -- node server.js';
 
 interface RegisterFlags extends ConnectionFlags, RecordFlags {
@@ -270,7 +274,11 @@ async function runRegistered(
     }
     const ready = conditions.length > 0 ? Promise.all(conditions) : null;
     const registering = await startRegistration(client, registration, ready, stopping.signal, report);
-    if (!readyAt) warnUnlessListening(registration, stopping.signal, report);
+    // A `ttl` check only repeats the heartbeats of this process.
+    if ((registration.checks ?? []).every(({ type }) => type === 'ttl')) {
+      report(hangingNotice);
+      if (!readyAt) warnUnlessListening(registration, stopping.signal, report);
+    }
     let ending: Promise<void> | undefined;
     const deregister = (exitCode?: number) => {
       ending ??= endRegistration(registering, registration, child.reasonForEnd(exitCode), report);
@@ -319,16 +327,16 @@ async function whenReady(address: Address, stopping: AbortSignal, report: (text:
   }
 }
 
-/** Tries the main address once, after `readyNoticeMs`. If the members probe the instance, their checks judge it instead. */
+/** Tries the main address once, after `readyNoticeMs`. */
 function warnUnlessListening(
-  { interfaces, metadata, checks = [] }: RegistrationBody,
+  { interfaces, metadata }: RegistrationBody,
   stopping: AbortSignal,
   report: (text: string) => void,
 ): void {
   const main = endpointsOf(interfaces, metadata).find(
     ({ type }) => !/^udp$/i.test(type) && !/^udp:/i.test(interfaces[type] ?? ''),
   );
-  if (!main || checks.some(({ type }) => type !== 'ttl')) return;
+  if (!main) return;
   const address = formatAddress(main);
   const warning =
     `warning: your service accepts no connections at ${address} after ${readyNoticeMs / 1_000} s, but its heartbeats tell clients that it is up. ` +

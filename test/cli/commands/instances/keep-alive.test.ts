@@ -202,12 +202,23 @@ describe('register --keep-alive', () => {
     const skipWait = vi.fn().mockImplementationOnce(() => setImmediate(() => vi.advanceTimersByTime(10_000)));
     const onError = (text: string) => {
       if (text.includes('registered a/a-1')) skipWait();
-      if (text.includes('warning')) stop();
+      if (text.includes('accepts no connections')) stop();
     };
     const line = [...flags, '--interface', `REST=http://127.0.0.1:${port}`, '--url', url, '--', 'sleep', '20'];
     const { code, err } = await run(line, { signals, onError });
     expect(code).toBe(143);
     expect(err.includes(`add --ready-at 127.0.0.1:${port}`)).toBe(!listens);
+  });
+
+  it.each([
+    [[], 1],
+    [['--check', 'ttl'], 1],
+    [['--check', 'http=http://127.0.0.1:9000/health'], 0],
+  ])('with %j, warns %i times that it cannot notice a hanging service', async (check, count) => {
+    const { url } = await member();
+    const { code, err } = await run([...flags, ...check, '--url', url, '--', 'true']);
+    expect(code).toBe(0);
+    expect(err.match(/cannot notice if your service hangs.*--check/g) ?? []).toHaveLength(count);
   });
 
   describe('with --ready-at', () => {
@@ -242,7 +253,11 @@ describe('register --keep-alive', () => {
       const [port] = await freePorts(1);
       const registry = await member();
       const line = [...flags, '--url', registry.url, '--ready-at', `localhost:${port}`, '--'];
-      expect(await run([...line, ...command('process.exit(9)')])).toEqual({ code: 9, out: '', err: '' });
+      expect(await run([...line, ...command('process.exit(9)')])).toEqual({
+        code: 9,
+        out: '',
+        err: expect.stringMatching(/^.*cannot notice.*\n$/),
+      });
       expect(writes(registry)).toEqual([]);
     });
 
