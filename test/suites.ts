@@ -215,6 +215,11 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: 'A paused container keeps its traffic',
   })),
   {
+    file: 'process/containers/deaf-release',
+    coveredBy: ['agent/containers/port-watch'],
+    knownBug: 'A container that does not listen gets traffic',
+  },
+  {
     file: 'process/drain/rollout',
     coveredBy: ['cli/drain/restart', 'cli/drain/command-line', 'process/dns-clients'],
     knownBug: 'A restart takes a dead instance for up while its old lease is alive',

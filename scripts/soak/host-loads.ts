@@ -95,14 +95,16 @@ let containerRounds = 0;
 export async function containers({ engine, member }: World): Promise<void> {
   const [id, service] = [fresh('container'), fresh('service')];
   const ending = (['stop', 'crash', 'vanish'] as const)[containerRounds++ % 3];
-  engine.start(id, {
+  const labels = {
     'manifest.service': service,
     'manifest.tags': fresh('tag'),
     'com.docker.compose.project': fresh('project'),
     'com.docker.compose.service': service,
     'com.docker.compose.depends_on': `${fresh('missing')}:service_started:false`,
     note: randomBytes(labelBytes).toString('base64'),
-  });
+  };
+  // Nothing listens on the container's port, so only a health check can give it traffic.
+  engine.start(id, labels, { Health: { Status: 'healthy' } });
   try {
     await eventually('the instance of a container', () => expectPassing(member, service, 1));
     if (ending === 'stop') engine.emit(id, 'kill', { signal: '15' });

@@ -16,6 +16,14 @@ export interface Place {
   readonly rule: string;
 }
 
+export interface PublishedPort {
+  /** The number of the port inside the container. */
+  readonly inside: number;
+  readonly published: Endpoint;
+  /** The port at the container's own address, to which the agent may have no route. */
+  readonly direct: Endpoint | null;
+}
+
 export const composeProjectLabel = 'com.docker.compose.project';
 
 const anyAddresses = ['', '0.0.0.0', '::'];
@@ -52,6 +60,21 @@ export function placeOf(container: Networked, port: number, nodeAddress: string)
 export function probeTargetOf(container: Networked, port: number, nodeAddress: string): Endpoint | null {
   const { endpoint } = ownPlaceOf(container, port, nodeAddress);
   if (endpoint) return { ...endpoint, host: endpoint.host || nodeAddress };
+  return directEndpointOf(container, port);
+}
+
+/** Returns `null` unless callers use a published port, and can use it only with TCP. */
+export function publishedTcpPortOf(container: Networked, inside: number, nodeAddress: string): PublishedPort | null {
+  const isPublishedFor = (protocol: string) => container.NetworkSettings?.Ports?.[`${inside}/${protocol}`]?.length;
+  if (labelOf(container, 'network') || !isPublishedFor('tcp') || ['udp', 'sctp'].some(isPublishedFor)) return null;
+  const { endpoint } = ownPlaceOf(container, inside, nodeAddress);
+  // An agent that runs in a container may have another loopback than the engine.
+  if (!endpoint || isLoopback(endpoint.host)) return null;
+  const published = { ...endpoint, host: endpoint.host || nodeAddress };
+  return { inside, published, direct: directEndpointOf(container, inside) };
+}
+
+function directEndpointOf(container: Networked, port: number): Endpoint | null {
   const host = Object.values(container.NetworkSettings?.Networks ?? {})
     .map(addressIn)
     .find(Boolean);

@@ -1,17 +1,20 @@
+import { isDeepStrictEqual } from 'node:util';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { endpointText } from '../../model/endpoints.ts';
-import { engineCheckIdOf, engineSilent } from '../../model/nodes/engine-check.ts';
+import { containerStarting, engineCheckIdOf, engineSilent } from '../../model/nodes/engine-check.ts';
 import { maxCauseCharacters, type RefusedService } from '../../model/nodes/refused-services.ts';
 import type { Probe, Result } from '../services/check-runner.ts';
 import { isEngineCheck, type OwnedService, readCheck, readService } from '../services/definitions.ts';
 import type { Host } from '../services/host.ts';
 import type { Inventory } from '../services/inventory.ts';
 import type { Log } from '../services/problems.ts';
+import type { PublishedPort } from './addresses.ts';
 import { ComposeNames, type SavedNames } from './compose.ts';
 import type { InspectedContainer, ListedContainer } from './engine.ts';
 import { containerName, type PlannedService, planOf } from './plan.ts';
-import { plainReasons, resultOf } from './states.ts';
+import { PortWatch, type WatchParts } from './port-watch.ts';
+import { containerRunning, merelyRuns, plainReasons, resultOf } from './states.ts';
 
 /** The containers are listed this often, so an end whose event is lost goes unnoticed for at most this time. */
 export const compareSeconds = 10;
@@ -43,8 +46,14 @@ export class ContainerServices {
   readonly #problems = new Map<string, RefusedService>();
   /** The plan that the inventory has for each container, as JSON. */
   readonly #plans = new Map<string, string>();
+  /** The watched ports, by the id of their service. */
+  readonly #watches = new Map<string, PortWatch>();
+  readonly #watchParts: WatchParts | undefined;
+  /** An agent without saved containers may have lost its data, so the containers of its first list may be in use. */
+  #presumesTraffic = false;
 
-  constructor(host: ContainerHost, log: Log, readsVariables: boolean) {
+  constructor(host: ContainerHost, log: Log, readsVariables: boolean, watchParts?: WatchParts) {
+    this.#watchParts = watchParts;
     this.#host = host;
     this.#log = log;
     this.#readsVariables = readsVariables;
@@ -57,8 +66,18 @@ export class ContainerServices {
     return [...new Set([...registered, ...this.#problems.keys()])].filter((id) => id !== engineKey);
   }
 
-  recallNames(): void {
+  start(): void {
+    this.#presumesTraffic = this.containerIds.length === 0;
     for (const { needs = {} } of this.#host.inventory.record.services) this.#names.recall(needs);
+  }
+
+  /** All running containers are known now, so any other container is new. */
+  noteCompared(): void {
+    this.#presumesTraffic = false;
+  }
+
+  stop(): void {
+    for (const id of this.#watches.keys()) this.#unwatch(id);
   }
 
   learn(container: Pick<InspectedContainer, 'Config'>): void {
@@ -68,8 +87,10 @@ export class ContainerServices {
   /** Registers or updates a container that runs. */
   put(container: InspectedContainer): void {
     const { Id: id, State: state } = container;
+    let planned: readonly Planned[] = [];
     try {
-      this.#define(id, this.#planned(container));
+      planned = this.#planned(container);
+      this.#define(id, planned);
       this.#endProblem(id);
     } catch (error) {
       const name = containerName(container);
@@ -77,7 +98,12 @@ export class ContainerServices {
       this.#define(id, []);
       this.#beginProblem(id, service, `the container ${name} is not registered: ${errorText(error)}`);
     }
-    for (const service of this.#servicesOf(id)) this.#report(service, resultOf(state));
+    for (const service of this.#servicesOf(id)) {
+      const port = merelyRuns(state) && planned.find((each) => each.id === service.id)?.uncheckedPort;
+      if (port) this.#watch(service, port, container);
+      else this.#unwatch(service.id);
+      this.#report(service, this.#watches.get(service.id)?.result ?? resultOf(state));
+    }
   }
 
   end(id: string, reason: string): void {
@@ -172,9 +198,29 @@ export class ContainerServices {
     for (const { id } of left) next = next.withoutService(id);
     for (const each of planned) next = withPlanned(next, container, each);
     this.#plans.set(container, text);
+    for (const { id } of left) this.#unwatch(id);
     for (const { id } of left) this.#log.info({ id, reason }, 'the service of a container is deregistered');
     const changed = [...left, ...planned].map(({ id }) => id);
     void this.#host.adopt(next, changed, reason);
+  }
+
+  #watch(service: OwnedService, port: PublishedPort, { Id: id, State: state }: InspectedContainer): void {
+    const [earlier, run] = [this.#watches.get(service.id), `${id} ${state.StartedAt}`];
+    if (!this.#watchParts || (earlier?.run === run && isDeepStrictEqual(earlier.port, port))) return;
+    earlier?.end();
+    const check = this.#host.inventory.checksFor(service.id).find(isEngineCheck);
+    const known = check && (earlier?.run ?? run) === run ? this.#host.resultOf(check) : containerStarting;
+    const watch = new PortWatch(port, run, this.#presumesTraffic && !known.output ? containerRunning : known);
+    this.#watches.set(service.id, watch);
+    void watch.follow(this.#watchParts, (result) => {
+      const isDoubted = this.#problems.has(engineKey) || this.#problems.has(id);
+      this.#report(service, isDoubted && result.status === 'passing' ? engineSilent : result);
+    });
+  }
+
+  #unwatch(serviceId: string): void {
+    this.#watches.get(serviceId)?.end();
+    this.#watches.delete(serviceId);
   }
 
   #servicesOf(id: string): readonly OwnedService[] {

@@ -8,6 +8,7 @@ import { untilAborted } from '../services/member-calls.ts';
 import { type ContainerHost, ContainerServices, compareSeconds } from './container-services.ts';
 import type { Engine, EngineEvent, ListedContainer } from './engine.ts';
 import { FollowedContainer } from './followed-container.ts';
+import type { PortAccess } from './listening-test.ts';
 import { mayRegister } from './plan.ts';
 import { isOfPodman } from './states.ts';
 
@@ -15,6 +16,8 @@ export interface ContainerOptions {
   readonly engine: Engine;
   /** Whether registrator's variables count like its labels. */
   readonly readsVariables?: boolean | undefined;
+  /** Without access to the ports, a container that has no check gets traffic while it runs. */
+  readonly ports?: PortAccess | undefined;
 }
 
 const patienceMs = 10_000;
@@ -71,15 +74,21 @@ export class Follower {
     this.#readsVariables = options.readsVariables ?? false;
     this.#facilities = facilities;
     this.#stopped = host.stopped;
-    this.#services = new ContainerServices(host, log, this.#readsVariables);
+    this.#services = new ContainerServices(
+      host,
+      log,
+      this.#readsVariables,
+      options.ports && { facilities, ports: options.ports },
+    );
   }
 
   /** Runs until the host stops, and never rejects. */
   async run(): Promise<void> {
-    this.#services.recallNames();
+    this.#services.start();
     this.#stopped.addEventListener('abort', () => {
       for (const each of [this.#pause, this.#subscription, this.#expectation, ...this.#requests]) each?.abort();
       for (const container of this.#followed.values()) container.release();
+      this.#services.stop();
     });
     while (!this.#stopped.aborted) {
       if (!this.#expectation) void this.#expectList();
@@ -87,6 +96,7 @@ export class Follower {
       try {
         if (!this.#subscription) await this.#subscribe().catch(() => {});
         await this.#compare();
+        this.#services.noteCompared();
         const pauseMs = this.#subscription ? compareSeconds * 1_000 : pollMs;
         await sleep(this.#facilities, pauseMs - retryMs, this.#pause.signal);
       } catch (error) {

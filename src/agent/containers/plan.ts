@@ -5,7 +5,7 @@ import { noAddressKey } from '../../model/consul/meta.ts';
 import { type Endpoint, endpointText } from '../../model/endpoints.ts';
 import type { Body } from '../config/agent-config.ts';
 import { readService } from '../services/definitions.ts';
-import { offeredPorts, placeOf, probeTargetOf } from './addresses.ts';
+import { offeredPorts, type PublishedPort, placeOf, probeTargetOf, publishedTcpPortOf } from './addresses.ts';
 import { composeDependencies, isOneOff, type NamesOf } from './compose.ts';
 import type { InspectedContainer, Labels } from './engine.ts';
 import { labelledPorts, labelOf, labelPrefix, refuseUnknownLabels, withSharedLabels } from './labels.ts';
@@ -29,6 +29,8 @@ export interface PlannedService {
   readonly body: Body;
   /** Why the service has its address, or has none, in words. */
   readonly addressRule: string;
+  /** The published TCP port of a service for which no label asks for a check. */
+  readonly uncheckedPort: PublishedPort | null;
 }
 
 export type ContainerPlan =
@@ -132,7 +134,9 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
     ...(checks.length > 0 && { Checks: checks }),
   };
   readService(body, { isFromFile: false });
-  return { id, name, body, addressRule: rule + omitted.join('') };
+  const uncheckedPort =
+    main && endpoint && checks.length === 0 ? publishedTcpPortOf(container, main.port, nodeAddress) : null;
+  return { id, name, body, addressRule: rule + omitted.join(''), uncheckedPort };
 }
 
 function checkOf({ label, scheme, interval = defaultInterval, timeout }: WishedCheck, target: Endpoint | null): Body {

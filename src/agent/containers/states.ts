@@ -35,10 +35,17 @@ export function isAlive({ Running, Paused, Restarting }: ContainerState): boolea
   return Boolean(Running || Paused) && !Restarting;
 }
 
+export const containerRunning: Result = { status: 'passing', output: 'The container is running' };
+
+/** Whether the engine knows only that the process runs, because the container has no health check. */
+export function merelyRuns({ Paused, Health }: ContainerState): boolean {
+  return !Paused && !['starting', 'healthy', 'unhealthy'].includes(Health?.Status ?? '');
+}
+
 export function resultOf({ Paused, Health }: ContainerState): Result {
   if (Paused) return { status: 'critical', output: 'The container is paused' };
   if (Health?.Status === 'starting') return containerStarting;
-  if (Health?.Status !== 'unhealthy') return { status: 'passing', output: 'The container is running' };
+  if (Health?.Status !== 'unhealthy') return containerRunning;
   const output = Health.Log?.at(-1)?.Output?.trim();
   return { status: 'critical', output: `The container is unhealthy${output ? `: ${output}` : ''}` };
 }

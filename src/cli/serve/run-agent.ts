@@ -4,6 +4,7 @@ import { type AgentConfig, ConfigError } from '../../agent/config/agent-config.t
 import { dryRunText, problemLines, startsAnywayLine, worksCompletely } from '../../agent/config/dry-run.ts';
 import { readConfiguration } from '../../agent/config/read-configuration.ts';
 import { containerReport } from '../../agent/containers/dry-run.ts';
+import { systemPorts } from '../../agent/containers/listening-test.ts';
 import { SocketEngine } from '../../agent/containers/socket-engine.ts';
 import { HostAgent, type HostAgentOptions } from '../../agent/host-agent.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
@@ -157,7 +158,11 @@ function containersOf({
 }: AgentFlags): HostAgentOptions['containers'] {
   if (containers) {
     const open = () => new SocketEngine(containers, { readsVariables });
-    return { engine: usable('--containers (or MANIFEST_AGENT_CONTAINERS): ', open), readsVariables };
+    return {
+      engine: usable('--containers (or MANIFEST_AGENT_CONTAINERS): ', open),
+      readsVariables,
+      ports: systemPorts,
+    };
   }
   if (readsVariables) throw new CommandError('--container-variables needs --containers SOCKET', exitCodes.usage);
   return undefined;

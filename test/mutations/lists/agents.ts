@@ -90,4 +90,12 @@ export const agentMutations: readonly Mutation[] = [
     replacement: "if (Paused) return { status: 'passing'",
     caughtBy: [{ test: 'test/agent/containers/replay.test.ts', named: 'DNS and why follow each step' }],
   },
+  {
+    problem: null,
+    title: 'A container that does not listen gets traffic',
+    file: 'src/agent/containers/container-services.ts',
+    search: 'if (port) this.#watch(service, port, container);',
+    replacement: 'if (port) this.#unwatch(service.id);',
+    caughtBy: [{ test: 'test/agent/containers/port-watch.test.ts', named: 'gets traffic only while it listens' }],
+  },
 ];

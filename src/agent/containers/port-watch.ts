@@ -1,0 +1,76 @@
+import { type Facilities, sleep } from '../../client/calls/facilities.ts';
+import { containerStarting } from '../../model/nodes/engine-check.ts';
+import type { Result } from '../services/check-runner.ts';
+import type { PublishedPort } from './addresses.ts';
+import { isListening, type PortAccess } from './listening-test.ts';
+import { containerRunning } from './states.ts';
+
+const restingMs = 10_000;
+
+/** The pause between tests of a closed port is a fifth of the time for which it has been closed, but at least this. */
+const eagerMs = 250;
+
+/** A port that has worked must be closed in two tests this far apart, so that a reload of its program costs no traffic. */
+const confirmMs = 1_000;
+
+/** A new container counts as starting for this long. Afterwards, its result names the closed port. */
+const startingMs = 5_000;
+
+export interface WatchParts {
+  readonly facilities: Facilities;
+  readonly ports: PortAccess;
+}
+
+/** Tests the published port during one run of a container that has no check, and has the result of that container. */
+export class PortWatch {
+  readonly port: PublishedPort;
+  /** Identifies the container and its start. */
+  readonly run: string;
+  readonly #closed: Result;
+  readonly #ending = new AbortController();
+  #result: Result;
+
+  /** @param before the result that this run has had so far, whose effect on traffic lasts until tests contradict it */
+  constructor(port: PublishedPort, run: string, before: Result) {
+    this.port = port;
+    this.run = run;
+    this.#closed = { status: 'critical', output: `The container accepts no connections on port ${port.inside}` };
+    if (before.status !== 'critical') this.#result = containerRunning;
+    else this.#result = before.output === this.#closed.output ? this.#closed : containerStarting;
+  }
+
+  get result(): Result {
+    return this.#result;
+  }
+
+  /** Runs until `end`, and never rejects. */
+  async follow({ facilities, ports }: WatchParts, onChange: (result: Result) => void): Promise<void> {
+    const { signal } = this.#ending;
+    let isReachable = this.#result === this.#closed;
+    let closedAtMs: number | undefined;
+    while (!signal.aborted) {
+      const listens = await isListening(this.port, ports, isReachable);
+      if (signal.aborted) return;
+      const [before, nowMs] = [this.#result, facilities.monotonicMs()];
+      let pauseMs = restingMs;
+      if (listens !== false) {
+        isReachable ||= listens === true;
+        closedAtMs = undefined;
+        this.#result = containerRunning;
+      } else if (before === containerRunning && closedAtMs === undefined) {
+        closedAtMs = nowMs;
+        if (isReachable) pauseMs = confirmMs;
+      } else {
+        closedAtMs ??= nowMs;
+        if (before === containerRunning || nowMs - closedAtMs >= startingMs) this.#result = this.#closed;
+        pauseMs = Math.min(Math.max((nowMs - closedAtMs) / 5, eagerMs), restingMs);
+      }
+      if (this.#result !== before) onChange(this.#result);
+      await sleep(facilities, pauseMs, signal);
+    }
+  }
+
+  end(): void {
+    this.#ending.abort();
+  }
+}
