@@ -42,7 +42,10 @@ const forced = { force: true };
 
 async function beginRestart(id: string, request = {}): Promise<InstanceTarget> {
   const context = { client, facilities: new ManualTime(), request, stayUpMs: 0, wallMs: Date.now };
-  const target = new InstanceTarget({ name, id }, { ...context, refuses: async () => false, undoLine: () => '' });
+  const target = new InstanceTarget(
+    { name, id },
+    { ...context, refuses: async () => false, answers: async () => false, undoLine: () => '' },
+  );
   await target.drain();
   return target;
 }
