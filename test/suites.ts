@@ -215,6 +215,11 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: 'A paused container keeps its traffic',
   })),
   {
+    file: 'process/containers/deaf-release',
+    coveredBy: ['agent/containers/port-watch'],
+    knownBug: 'A container that does not listen gets traffic',
+  },
+  {
     file: 'process/drain/rollout',
     coveredBy: ['cli/drain/restart', 'cli/drain/command-line', 'process/dns-clients'],
     knownBug: 'A restart takes a dead instance for up while its old lease is alive',
@@ -272,6 +277,11 @@ export const onRequest: readonly OnRequest[] = [
       'member/membership/feature-levels',
     ],
     knownBug: 'The feature level rises while a member is stopped that may be older',
+  },
+  {
+    file: 'process/released-packages/restart',
+    coveredBy: ['cli/drain/command-line', 'registry/drains/runs'],
+    knownBug: null,
   },
   {
     file: 'process/released-packages/guarded-drain',
