@@ -2,7 +2,7 @@
 
 import { constants } from 'node:os';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
-import { containerStarting } from '../../model/nodes/engine-check.ts';
+import { containerHealthy, containerStarting } from '../../model/nodes/engine-check.ts';
 import type { Result } from '../services/check-runner.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
 
@@ -45,6 +45,7 @@ export function merelyRuns({ Paused, Health }: ContainerState): boolean {
 export function resultOf({ Paused, Health }: ContainerState): Result {
   if (Paused) return { status: 'critical', output: 'The container is paused' };
   if (Health?.Status === 'starting') return containerStarting;
+  if (Health?.Status === 'healthy') return containerHealthy;
   if (Health?.Status !== 'unhealthy') return containerRunning;
   const output = Health.Log?.at(-1)?.Output?.trim();
   return { status: 'critical', output: `The container is unhealthy${output ? `: ${output}` : ''}` };

@@ -1,7 +1,7 @@
 /** Says what each kind of evidence proves about a restarted process. docs/restart.md has this table for users. */
 
 import { type CheckRecord, needsHeartbeats } from '../../model/checks/checks.ts';
-import { engineCheckIdOf } from '../../model/nodes/engine-check.ts';
+import { containerHealthy, engineCheckIdOf } from '../../model/nodes/engine-check.ts';
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 
@@ -16,6 +16,7 @@ const evidence = {
   check: { needsOpenPort: false, gap: null },
   source: { needsOpenPort: false, gap: null },
   agent: { needsOpenPort: false, gap: null },
+  healthyContainer: { needsOpenPort: true, gap: null },
   container: {
     needsOpenPort: true,
     gap: 'has only the state of its container, which shows readiness only with a HEALTHCHECK. If it has none, add one, or the label manifest.check.http',
@@ -47,6 +48,8 @@ export function evidenceOf(record: InstanceRecord, node: InstanceRecord | undefi
   const checks = (record.checks ?? []).filter(
     ({ id, type }) => type !== 'ttl' && id !== agentCheckId && !node?.checks?.some((each) => each.id === id),
   );
-  if (checks.length > 0) return checks.every(isOfEngine) ? evidence.container : evidence.check;
+  if (!checks.every(isOfEngine)) return evidence.check;
+  if (checks.some(({ output }) => output === containerHealthy.output)) return evidence.healthyContainer;
+  if (checks.length > 0) return evidence.container;
   return sendsOwnHeartbeats(record) ? evidence.heartbeats : evidence.none;
 }

@@ -6,6 +6,9 @@ export function engineCheckIdOf(serviceId: string): string {
 
 export const containerStarting = { status: 'critical', output: 'The container is starting' } as const;
 
+/** The container's own health check passes, which shows a safe restart that it is ready. */
+export const containerHealthy = { status: 'passing', output: 'The container is healthy' } as const;
+
 /**
  * The container ran when its engine fell silent. It is presumed to be up, so it keeps all its traffic, but does not count
  * towards a minimum. The state machine recognises the text, so a change needs a feature level.

@@ -3,6 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { Fact } from '../../model/causes/explanation.ts';
 import { addressOf } from '../../model/drains/addresses.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { countText, expectAdvice, type Verdict } from '../../model/verdict.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
 import { lapseMs } from '../../roster/roster.ts';
@@ -76,7 +77,9 @@ function* describingSharedIds({ past, timeline }: Investigation, isRecent: (ms: 
     if (slice.isOver()) yield;
     if (!previous || previous.leaseId === instance.leaseId || !isServing(previous) || !isRecent(atMs)) continue;
     const [before, after] = [previous, instance].map(({ registration }) => addressOf(registration));
-    const { id } = instance.registration;
+    const { id, source } = instance.registration;
+    // A host agent or a source gives each process its own id, so another address there is only a move.
+    if (source !== undefined || nodeNameOf(instance.registration) !== undefined) continue;
     if (before && after && before !== after && timeline.includes(instance))
       byId.set(id, (byId.get(id) ?? new Set<string>()).add(quoted(before)).add(quoted(after)));
   }

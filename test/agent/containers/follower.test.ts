@@ -182,7 +182,8 @@ describe('why says only what is known about a container that', () => {
     await host.pass(10);
     const { summary } = await read(`why/${name}`);
     expect(summary).toMatch(words);
-    expect(summary).not.toMatch(/deregistered|failed/);
+    // The services of the other tests share the registry, and do fail at about the same time.
+    expect(summary).not.toMatch(/deregistered|failed(?! at about)|in turn/);
   });
 });
 
@@ -225,7 +226,7 @@ test('the check follows the health and the pauses of the container', async () =>
       'critical',
       'no disk',
     ],
-    ['health_status: healthy', { Health: { Status: 'healthy' } }, 'passing', 'running'],
+    ['health_status: healthy', { Health: { Status: 'healthy' } }, 'passing', 'is healthy'],
     ['pause', { Paused: true }, 'critical', 'paused'],
   ] as const) {
     engine.change(name, state);
