@@ -9,7 +9,7 @@ import type { Endpoint } from '../model/endpoints.ts';
  */
 export type PortState = 'open' | 'refused' | 'dropped' | 'unknown';
 
-export type PortTest = (endpoint: Endpoint) => Promise<PortState>;
+export type PortTest = (endpoint: Endpoint, mayBeProxy?: boolean) => Promise<PortState>;
 
 const connectTimeoutMs = 1_000;
 
@@ -18,8 +18,11 @@ const holdMs = 500;
 
 const statesOfErrors: Readonly<Record<string, PortState>> = { ECONNREFUSED: 'refused', ECONNRESET: 'dropped' };
 
-/** Tests whether a program listens at a TCP port. It sends nothing, and never rejects. */
-export function testPort({ host, port }: Endpoint): Promise<PortState> {
+/**
+ * Tests whether a program listens at a TCP port. It sends nothing, and never rejects.
+ * @param mayBeProxy if false, the connection is not held, which would block a server that has only one thread
+ */
+export function testPort({ host, port }: Endpoint, mayBeProxy = true): Promise<PortState> {
   return new Promise<PortState>((resolve) => {
     const socket = connect({ host, port, timeout: connectTimeoutMs });
     const end = (state: PortState): void => {
@@ -27,7 +30,7 @@ export function testPort({ host, port }: Endpoint): Promise<PortState> {
       resolve(state);
     };
     socket
-      .once('connect', () => socket.setTimeout(holdMs))
+      .once('connect', () => (mayBeProxy ? socket.setTimeout(holdMs) : end('open')))
       .once('data', () => end('open'))
       .once('end', () => end('dropped'))
       .on('error', ({ code = '' }: NodeJS.ErrnoException) => end(statesOfErrors[code] ?? 'unknown'))

@@ -71,6 +71,8 @@ export function publishedTcpPortOf(container: Networked, inside: number, nodeAdd
   // An agent that runs in a container may have another loopback than the engine.
   if (!endpoint || isLoopback(endpoint.host)) return null;
   const published = { ...endpoint, host: endpoint.host || nodeAddress };
+  // An agent in a bridge network has a node address at which no port is published, and this label corrects that.
+  if ((labelOf(container, 'address')?.value ?? published.host) !== published.host) return null;
   return { inside, published, direct: directEndpointOf(container, inside) };
 }
 

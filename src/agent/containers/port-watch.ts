@@ -29,6 +29,7 @@ export class PortWatch {
   readonly #closed: Result;
   readonly #ending = new AbortController();
   #result: Result;
+  #hasDirectRoute = true;
 
   /** @param before the result that this run has had so far, whose effect on traffic lasts until tests contradict it */
   constructor(port: PublishedPort, run: string, before: Result) {
@@ -49,7 +50,7 @@ export class PortWatch {
     let isReachable = this.#result === this.#closed;
     let closedAtMs: number | undefined;
     while (!signal.aborted) {
-      const listens = await isListening(this.port, ports, isReachable);
+      const listens = await this.#listens(ports, isReachable);
       if (signal.aborted) return;
       const [before, nowMs] = [this.#result, facilities.monotonicMs()];
       let pauseMs = restingMs;
@@ -68,6 +69,15 @@ export class PortWatch {
       if (this.#result !== before) onChange(this.#result);
       await sleep(facilities, pauseMs, signal);
     }
+  }
+
+  /** A working container is tested at its own address if the agent has a route to it, because no proxy stands there. */
+  async #listens(ports: PortAccess, isReachable: boolean): Promise<boolean | null> {
+    const direct = isReachable && this.#result === containerRunning && this.#hasDirectRoute && this.port.direct;
+    if (direct && (await ports.test(direct, false)) === 'open') return true;
+    const listens = await isListening(this.port, ports, isReachable);
+    if (direct && listens) this.#hasDirectRoute = false;
+    return listens;
   }
 
   end(): void {

@@ -31,7 +31,8 @@ const evidence = {
   },
 } as const satisfies Record<string, Evidence>;
 
-const isOfEngine = ({ id, type }: CheckRecord): boolean => type === 'reported' && id.startsWith(engineCheckIdOf(''));
+export const isOfEngine = ({ id, type }: CheckRecord): boolean =>
+  type === 'reported' && id.startsWith(engineCheckIdOf(''));
 
 /** Whether the process or its wrapper sends the heartbeats, and not a host agent. Such a process registers when it starts. */
 export function sendsOwnHeartbeats(record: InstanceRecord): boolean {

@@ -6,6 +6,7 @@ import { whyNotCounted } from '../../model/drains/guard.ts';
 import { type Endpoint, endpointsOf, endpointText } from '../../model/endpoints.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { testPort } from '../../probes/open-port.ts';
+import { isOfEngine } from './evidence.ts';
 
 const answerTimeoutMs = 3_000;
 
@@ -59,6 +60,8 @@ export async function untestableAddressOf(
   // A sole instance has no peer to compare with, and none to which a bad release could spread.
   if (isUp && (!record.draining || instances.length === 1)) return address;
   const peers = instances.filter((each) => whyNotCounted(each) === null && addressOf(each) !== address);
+  // Without a serving peer, nothing shows whether a container uses TCP. Its agent tests a published port that does.
+  if (record.checks?.some(isOfEngine) && instances.every((each) => whyNotCounted(each) !== null)) return address;
   const refusals = await Promise.all(peers.slice(0, maxComparedPeers).map((each) => addressIf(each, refuses)));
   return refusals.length > 0 && !refusals.includes(null) ? address : null;
 }

@@ -56,20 +56,18 @@ export class Purpose {
   async note(seen: Sighting): Promise<void> {
     const state = this.#state;
     if (state.kind === 'planned') return;
-    if (!seemsToWork(seen)) {
-      this.#state = { kind: 'repair' };
-      return;
-    }
     const { record } = seen;
     const nowMs = this.#context.facilities.monotonicMs();
     const sinceMs = state.kind === 'repair' && state.up?.leaseId === record.lease_id ? state.up.sinceMs : nowMs;
+    const isUp = seemsToWork(seen);
+    // A failure wakes the run, so an instance that is down now has been up until now.
     const works =
       state.kind === 'undecided'
-        ? !(await this.#onlySeemsToWork(record))
+        ? isUp && !(await this.#onlySeemsToWork(record))
         : nowMs - sinceMs >= Math.max(shortFailureMs, proofMsOf(record));
     this.#state = works
       ? { kind: 'planned', wasInUse: !record.draining }
-      : { kind: 'repair', up: { leaseId: record.lease_id, sinceMs } };
+      : { kind: 'repair', ...(isUp && { up: { leaseId: record.lease_id, sinceMs } }) };
   }
 
   /** @throws HeldBack if the run must not ask for its turn, because the registry would take it for a repair */

@@ -21,8 +21,9 @@ afterAll(() => member.stop());
 /** Returns a host that has not started yet, and whose connections end as `network` says. */
 function hostWith(published: PortState, direct: PortState = 'unknown', isLocal = true) {
   const [host, engine, name] = [new TestHost(member), new ScriptedEngine(), `app${++services}`];
-  const network = { published, direct, connections: 0 };
-  const connect = async (to: { readonly host: string }): Promise<PortState> => {
+  const network = { published, direct, connections: 0, held: 0 };
+  const connect = async (to: { readonly host: string }, mayBeProxy = true): Promise<PortState> => {
+    if (mayBeProxy) network.held++;
     network.connections++;
     return to.host === ownAddress ? network.direct : network.published;
   };
@@ -80,6 +81,7 @@ test.each<[string, Partial<InspectedContainer>]>([
   ['a health check', { State: { Status: 'running', Running: true, Health: { Status: 'healthy' } } }],
   ['a probe', { Config: { Labels: { 'manifest.check.http': '/' } } }],
   ['a labelled network', { Config: { Labels: { 'manifest.network': 'back' } } }],
+  ['a labelled address', { Config: { Labels: { 'manifest.address': '192.0.2.9' } } }],
   ['a port for UDP', { NetworkSettings: { Ports: { '80/udp': bound } } }],
   ['a port for UDP and TCP', { NetworkSettings: { Ports: { '80/udp': bound, '80/tcp': bound } } }],
   ['no port', { NetworkSettings: {} }],
@@ -90,6 +92,15 @@ test.each<[string, Partial<InspectedContainer>]>([
   await host.pass(2);
   expect((await changes())[0]?.record.status).toBe('up');
   expect(network.connections).toBe(0);
+});
+
+test('the agent holds no connection to a working container that it reaches directly', async () => {
+  const { host, network, run, hasTrafficAfter } = hostWith('open', 'open');
+  await host.start();
+  run();
+  expect([await hasTrafficAfter(45), network.held]).toEqual([true, 1]);
+  Object.assign(network, { published: 'dropped', direct: 'refused' });
+  expect(await hasTrafficAfter(12)).toBe(false);
 });
 
 test('an upgrade of the agent, its restart, and one failed test write nothing about a working container', async () => {

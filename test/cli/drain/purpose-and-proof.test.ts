@@ -63,6 +63,19 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
       expect(run.commands).toBe(commands);
     });
 
+    it('is no repair after its instance has recovered for more than a minute', async () => {
+      registry.refusingHosts = [host];
+      const run = start();
+      await pass(1_000);
+      registry.refusingHosts = [];
+      await pass(49_000);
+      registry.change('b-2', { status: 'unhealthy' });
+      await pass(50_000);
+      fail();
+      await pass(80_000);
+      expect(run.commands).toBe(0);
+    });
+
     it('repairs a process that answers and fails its check', async () => {
       registry.answeringHosts = [host];
       fail();
@@ -103,6 +116,19 @@ describe.each([{ id: 'b-1' }, { node: 'db-1' }])('the restart of %j', (subject) 
       [expect.stringContaining('manifest.check.http')],
     ]);
   });
+});
+
+it('repairs a container for UDP when no peer serves', async () => {
+  for (const id of ['b-2', 'b-3']) registry.deregister(id);
+  const register = () => registry.register('b-1', { interfaces, checks: [ofAgent, ofEngine] });
+  registry.refusingHosts = [host];
+  register();
+  registry.change('b-1', { status: 'unhealthy', checks: [ofAgent, { ...ofEngine, status: 'critical' }] });
+  const run = registry.start();
+  await pass(6_000);
+  register();
+  for (let i = 0; i < 65 && !run.end; i++) await registry.heartbeat('b-1');
+  expect(String(run.end)).toBe('done');
 });
 
 it('the heartbeats of the old process prove nothing while it stops', async () => {

@@ -146,8 +146,8 @@ export const restartMutations: readonly Mutation[] = [
     problem: null,
     title: 'A container that never listens ends its restart',
     file: 'src/cli/drain/evidence.ts',
-    search: 'evidence.container : evidence.check',
-    replacement: 'evidence.check : evidence.check',
+    search: 'return evidence.container;',
+    replacement: 'return evidence.check;',
     caughtBy: [{ test: 'test/cli/drain/purpose-and-proof.test.ts', named: 'a container' }],
   },
   {
