@@ -5,12 +5,14 @@ const sharedModules =
 
 /** The page of a service needs all of these small modules, and they compress better together. */
 const instanceModules =
-  /\/src\/(model\/(endpoints|traffic|drains\/min-up|drains\/minimum-texts)|ui\/(pages\/(problem-summary|cli-program)|parts\/(commands|lists\/change-list)))\.tsx?$/;
+  /\/src\/(model\/(endpoints|traffic|stored\/fields|drains\/min-up|drains\/minimum-texts)|ui\/(pages\/(problem-summary|cli-program)|parts\/(commands|lists\/(change|whole)-list)))\.tsx?$/;
 
 export default defineConfig({
   root: import.meta.dirname,
   // The paths are relative, so that a reverse proxy can serve the UI under any path.
   base: './',
+  // This removes the parts of the client that only Node.js can run.
+  define: { 'globalThis.process': 'undefined' },
   build: {
     outDir: '../../dist/ui',
     emptyOutDir: true,
@@ -28,6 +30,7 @@ export default defineConfig({
           groups: [
             { name: 'index', test: sharedModules, priority: 1 },
             { name: 'instances', test: instanceModules },
+            { name: 'requests', test: /\/src\/ui\/access\/ask-member\.ts$/ },
           ],
         },
         // docs.css gets no hash in its name, because the page of the API reference links to it by that name.

@@ -12,6 +12,7 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import type { Position } from '../registry/command-executor.ts';
 import { deadline } from '../registry/leases.ts';
+import { rostersLevel } from '../registry/levels.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { lapseMs } from '../roster/roster.ts';
 import { countsOfEnvironments } from './environments.ts';
@@ -201,7 +202,11 @@ export function* makingOverview(
     if (slice.isOver()) yield;
     if (!detailed.has(summary.service)) problems.push({ ...summary, ...noDetails });
   }
-  const hasGap = history.startRevision > now.foundingRevision && history.startMs > wallMs - lapseMs;
+  // Only a snapshot without rosters lacks the failures from before it.
+  const hasGap =
+    now.featureLevel < rostersLevel &&
+    history.startRevision > now.foundingRevision &&
+    history.startMs > wallMs - lapseMs;
   const overview: Overview = {
     at: formatTimestamp(wallMs),
     services: catalog.services,

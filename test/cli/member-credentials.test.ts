@@ -61,6 +61,7 @@ const runs: Readonly<Record<string, readonly [args: string, exitCode?: number]>>
   get: ['web'],
   wait: ['web'],
   why: ['web'],
+  expect: ['web 1'],
   search: ['invoices'],
   import: [`consul ${otherUrl}`],
   lock: ['taken --no-wait -- true', 7],

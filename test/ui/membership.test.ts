@@ -82,13 +82,8 @@ describeInBrowser('a page that stays open while the members change', () => {
       await page.addInitScript('delete globalThis.SharedWorker');
       for (const i of [0, 1]) await page.route(`${cluster.url(i)}/**`, (route) => route.abort());
       await page.reload();
-      await headline(page, '103 instances of 101 services.').waitFor();
-      expect(await page.locator('h1').textContent()).not.toContain('All services');
-      await page
-        .getByText(/^Failures before \d\d:\d\d:\d\d can be missing here/)
-        .getByRole('link')
-        .click();
-      expect(await page.getByLabel('Change', { exact: true }).inputValue()).toBe('expired');
+      await headline(page, 'web is down.').waitFor();
+      expect(await overviewAt(2)).toMatchObject({ problems, failures_known_since: null });
     } finally {
       await cluster.stop();
     }

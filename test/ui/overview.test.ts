@@ -286,7 +286,7 @@ describeInBrowser('the overview', () => {
     }
     await using page = await openUi(registry.url);
     await page.getByText('1 of usually 3 instances serves').waitFor();
-    await page.getByText('web-2 is removed in 50 min.').waitFor();
+    await page.getByText('The next one is removed in 50 min.').waitFor();
   });
 
   it('shows a service that starts again and again, also in the moments in which it is up', async () => {

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { related } from '../../src/model/dependencies.ts';
+import { withHttpLibraries } from '../harness/http-libraries.ts';
 import { outputOf, projectDirectory, runPython } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { describeInBrowser, expectAccessible, headline, looks, openUi } from './browser.ts';
@@ -569,7 +570,7 @@ describeInBrowser('the page of a service', () => {
     }
 
     // The packages are not published, so the programs must not need an installed one.
-    expect(await runPython(['-c', await programOf('Python')])).toContain('200 7 invoices');
+    expect(await runPython(['-c', await programOf('Python')], withHttpLibraries)).toContain('200 7 invoices');
     const node = spawn(process.execPath, ['--input-type=module', '--eval', await programOf('TypeScript')], {
       cwd: projectDirectory,
     });

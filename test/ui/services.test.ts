@@ -155,7 +155,8 @@ describeInBrowser('the services page', () => {
     // The place of its version is still below the pointer when the service is gone.
     const gatewayRow = page.getByRole('row', { name: 'gateway' });
     await gatewayRow.locator('.version').hover();
-    for (const { id } of await registry.getInstances('gateway')) await registry.deregister({ name: 'gateway', id });
+    for (const { id } of await registry.getInstances('gateway'))
+      await registry.deregister({ name: 'gateway', id, reason: 'retired' });
     await page.locator('.removed').getByText('gateway').waitFor();
     await gatewayRow.locator('.version').hover({ position: { x: 5, y: 5 } });
     await expectNames(page, 'pdf', 'gateway', 'mail', 'billing', 'accounts', 'ads');

@@ -33,6 +33,7 @@ const writingCommands: readonly string[] = [
   'update',
   'drain',
   'deregister',
+  'expect',
   'import',
   'lock',
   'whoami',

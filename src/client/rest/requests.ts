@@ -130,7 +130,9 @@ export function send(
   };
   const trusted = /^https:/i.test(url) && caIn(ca);
   // A member never redirects. A redirect comes from another server, for example to a login page.
-  return trusted ? fetchTrusting(trusted, address, sent) : fetch(address, { ...sent, redirect: 'manual', ...uncached });
+  return globalThis.process && trusted
+    ? fetchTrusting(trusted, address, sent)
+    : fetch(address, { ...sent, redirect: 'manual', ...uncached });
 }
 
 /** Only proxies send a date in `Retry-After`. A date counts as one second. */

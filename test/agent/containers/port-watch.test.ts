@@ -156,7 +156,7 @@ test('a port that opens while the engine is silent leaves the warning', async ()
 });
 
 test.each(['container', 'agent'])('a port costs one connection in 10 s, until the %s ends', async (ended) => {
-  const { host, engine, name, network, run } = hostWith('open');
+  const { host, engine, name, network, run } = hostWith('open', 'open');
   run();
   await host.start();
   await host.pass(29);

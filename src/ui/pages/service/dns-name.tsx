@@ -3,7 +3,7 @@ import type { InstanceRecord } from '../../../model/records.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { useResponse } from '../../access/use-response.ts';
 import { CopyButton } from '../../parts/copy.tsx';
-import type { ConsulEntry } from './consul-facts.tsx';
+import type { ConsulEntry } from './consul-entries.ts';
 import './sections.css';
 
 /** Like a Consul agent, a member reports its DNS port at `/v1/agent/self`. The port is -1 if it serves no DNS. */

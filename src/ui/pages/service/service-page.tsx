@@ -33,7 +33,7 @@ import type { Page } from '../page.ts';
 import { countSentencesOf, remarksOf } from '../problem-summary.ts';
 import type { Action } from './actions/actions.ts';
 import { LoadedDialog } from './actions/loaded-dialog.tsx';
-import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
+import { useConsulEntries } from './consul-entries.ts';
 import { DnsName } from './dns-name.tsx';
 import { Headline } from './headline.tsx';
 import { onDemand } from './on-demand.tsx';
@@ -42,6 +42,7 @@ import { Instances } from './service-instances.tsx';
 import { ServingChart } from './serving-chart.tsx';
 import './service.css';
 
+const ConsulFacts = onDemand(async () => (await import('./consul-facts.tsx')).ConsulFacts);
 const CopiesIn = onDemand(async () => (await import('./copies.tsx')).CopiesIn);
 const Drains = onDemand(async () => (await import('./drains.tsx')).Drains);
 const Expectation = onDemand(async () => (await import('./expectation.tsx')).Expectation);
@@ -171,7 +172,7 @@ function Service({ name, query }: ServiceProps) {
               <XdsAddress name={name} instances={instances} consul={consul} />
             )}
           </Commands>
-          <ConsulFacts entries={consul} isSynced={instances.every(({ source }) => source)} />
+          {consul.length > 0 && <ConsulFacts entries={consul} isSynced={instances.every(({ source }) => source)} />}
           <Dependencies name={name} isKnown graph={graph} />
           <Watchers name={name} />
         </div>

@@ -1,0 +1,48 @@
+import type { InstanceRecord } from '../../../model/records.ts';
+import { askMember } from '../../access/ask-member.ts';
+import { useResponse } from '../../access/use-response.ts';
+import { useSources } from '../../parts/sources.ts';
+
+/** Manifest's own API does not show what a client of Consul's API registered, so this module reads Consul's API. */
+
+/** The fields of an element of `/v1/health/service/NAME` that the page shows. */
+export interface ConsulEntry {
+  readonly Service: { readonly ID: string; readonly Service: string; readonly Tags: readonly string[] | null };
+  readonly Checks: readonly { readonly Type: string; readonly Notes: string }[];
+}
+
+/** Several names in Consul, such as `a_b` and `a.b`, can have the same native name. The page reads at most this many. */
+const maxNames = 5;
+
+/** `toRegistration` in `model/consul/mapping.ts` ends each id, and each name that is too long, with this hash. */
+const hashAtEnd = /-[0-9a-f]{12}$/;
+
+function hasNativeName(consulName: string, name: string): boolean {
+  const cleaned = consulName.toLowerCase().replace(/[^a-z0-9-]/g, '-');
+  const isShortened = cleaned.length > name.length && hashAtEnd.test(name);
+  return isShortened ? cleaned.startsWith(name.replace(hashAtEnd, '')) : cleaned === name;
+}
+
+async function readEntries(name: string): Promise<readonly ConsulEntry[]> {
+  const all = Object.keys(await askMember<object>({ method: 'GET', path: '/v1/catalog/services' }));
+  // Consul's API ignores the letter case of a name, so two spellings would return the same instances twice.
+  const names = new Set(all.filter((each) => hasNativeName(each, name)).map((each) => each.toLowerCase()));
+  const read = (each: string) =>
+    askMember<ConsulEntry[]>({ method: 'GET', path: `/v1/health/service/${encodeURIComponent(each)}` });
+  return (await Promise.all([...names].slice(0, maxNames).map(read))).flat();
+}
+
+/** Returns the instances of a service that were registered through Consul's API or synced from Consul, as that API shows them. */
+export function useConsulEntries(name: string, instances: readonly InstanceRecord[] | null): readonly ConsulEntry[] {
+  // A sync from another Manifest can pass on instances from Consul too, so only Kubernetes is ruled out.
+  const sources = new Set(useSources().flatMap(({ name, kind }) => (kind === 'kubernetes' ? [] : name)));
+  const mayBeFromConsul = ({ id, permanent, source }: InstanceRecord): boolean =>
+    source === undefined ? permanent === true && hashAtEnd.test(id) : sources.has(source);
+  const fromConsul = instances?.filter(mayBeFromConsul) ?? [];
+  const revision = fromConsul.reduce((latest, each) => Math.max(latest, each.revision), 0);
+  const key = fromConsul.length > 0 ? `${name} ${fromConsul.length} ${revision}` : null;
+  const entries = useResponse(key, () => readEntries(name)) ?? [];
+  // Consul's API also lists native instances, which it shows under their native ids.
+  const nativeIds = new Set(entries.length > 0 ? instances?.map(({ id }) => id) : []);
+  return entries.filter(({ Service }) => hasNativeName(Service.Service, name) && !nativeIds.has(Service.ID));
+}
