@@ -5,7 +5,7 @@
 
 import type { VacancyKind } from '../model/verdict.ts';
 import type { Occupant } from './places.ts';
-import { flappingMs, withFailure, withRecentFailures } from './relapses.ts';
+import { flappingMs, isEndedBy, withFailure, withRecentFailures } from './relapses.ts';
 import { isGone, isLost, lapseMs, memoryMs, patienceMs, type Roster, type Vacancy } from './roster.ts';
 import type { Sighting } from './sightings.ts';
 
@@ -16,7 +16,7 @@ export const maxExpectedPlaces = 1_000;
 const togetherMs = 5_000;
 
 export type Input = { readonly atMs: number } & (
-  | ({ readonly type: 'arrival'; readonly version: string } & Occupant)
+  | ({ readonly type: 'arrival'; readonly version: string; readonly registeredAtMs: number } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */
   | { readonly type: 'absence'; readonly seen: Sighting; readonly hasServed: boolean }
   /** A serving instance has registered again. `ended` is its former process, if that has ended without a word. */
@@ -45,7 +45,7 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
       claim(roster, input.seen, hasTwin);
       break;
     case 'renewal':
-      keepRelapsesOf(roster, input.version);
+      roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, { ...input, registeredAtMs: atMs }));
       if (input.ended) relapse(roster, input.ended);
       break;
     case 'listed':
@@ -67,11 +67,11 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
 const isFailure = (seen: Sighting): boolean => (seen.fate === 'unhealthy' || isLost(seen)) && !seen.drain;
 
 function arrive(roster: Roster, arrival: Extract<Input, { type: 'arrival' }>, hasTwin: HasTwin): Vacancy | undefined {
-  const { id, atMs, version } = arrival;
+  const { id, atMs } = arrival;
   if (roster.serving++ === 0) roster.servingSinceMs = atMs;
   roster.last = undefined;
   roster.starters.delete(id);
-  keepRelapsesOf(roster, version);
+  if (roster.relapses.length > 0) roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, arrival));
   const vacancy = placeFor(roster, arrival, hasTwin);
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
   if (note) roster.notes.delete(note.of.id);
@@ -105,11 +105,6 @@ function keepAsLast(roster: Roster, seen: Sighting): void {
 
 function relapse(roster: Roster, seen: Sighting): void {
   roster.relapses = withFailure(roster.relapses, seen);
-}
-
-/** Another version ends a crash loop, so that a rollback ends the alarm. */
-function keepRelapsesOf(roster: Roster, version: string): void {
-  if (roster.relapses.length > 0) roster.relapses = roster.relapses.filter((each) => each.version === version);
 }
 
 /** Notes what has become of an instance that did not serve before either. */

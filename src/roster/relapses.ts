@@ -33,6 +33,12 @@ export function withFailure(all: readonly Series[], seen: Sighting): readonly Se
   ];
 }
 
+/** A process with another version ends a series, as in a rollback. A peer that only returns from a drain does not. */
+export function isEndedBy(series: Series, started: { id?: string; version: string; registeredAtMs: number }): boolean {
+  const isNew = started.registeredAtMs >= series.sinceMs || started.id === series.failures.at(-1)?.id;
+  return isNew && started.version !== series.version;
+}
+
 export function withRecentFailures(all: readonly Series[], isRecent: (atMs: number) => boolean): readonly Series[] {
   return all.flatMap((series) => {
     const failures = series.failures.filter(({ atMs }) => isRecent(atMs));

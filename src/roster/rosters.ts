@@ -79,7 +79,14 @@ export class Rosters {
     if (!serves) return this.#tell(roster, { type: 'absence', atMs, seen: sightingOf(event), hasServed });
     if (previous && hasServed) return this.#renew(roster, event, previous);
     const site = roster.isAtRest ? undefined : siteOf(registration);
-    return this.#tell(roster, { type: 'arrival', atMs, id: registration.id, version: registration.version, site });
+    return this.#tell(roster, {
+      type: 'arrival',
+      atMs,
+      id: registration.id,
+      version: registration.version,
+      site,
+      registeredAtMs: instance.registeredAtMs,
+    });
   }
 
   #renew(roster: Roster, event: RegistryEvent, previous: Instance): undefined {

@@ -106,6 +106,20 @@ test('instances flap side by side, also after the single failure of another one'
   expect(overview().problems).toMatchObject([{ kind: 'flapping', affected: ['b', 'c'] }]);
 });
 
+test('a rollback ends a crash loop, and a peer that returns from a drain does not', () => {
+  run('ab');
+  stage.start('web/a', { version: '2.0.0' });
+  for (let crash = 0; crash < 3; crash++) {
+    stage.crash('web/a');
+    for (const draining of [true, false]) stage.drain('web/b', draining);
+    stage.start('web/a', { version: '2.0.0' });
+  }
+  expect(stage.verdict().state).toBe('flapping');
+  stop('a');
+  stage.start('web/c');
+  expect(stage.verdict().state).toBe('up');
+});
+
 test('a drained instance may be killed', () => {
   run('ab');
   stage.drain('web/a');
