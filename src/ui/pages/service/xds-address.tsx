@@ -4,7 +4,7 @@ import { isXdsLabel } from '../../../model/xds/label.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
-import type { ConsulEntry } from './consul-facts.tsx';
+import type { ConsulEntry } from './consul-entries.ts';
 import './sections.css';
 
 const reasons: Readonly<Record<XdsObstacle, string>> = {
