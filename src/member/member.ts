@@ -7,6 +7,7 @@ import { DataLossError } from '../raft/data-loss.ts';
 import { memberIds } from '../raft/membership.ts';
 import { Raft } from '../raft/raft.ts';
 import type { NodeId, RaftStanding, RaftStatus } from '../raft/types.ts';
+import { objectCache } from '../registry/catalog/object-cache.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { lapseMs } from '../roster/roster.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
@@ -316,6 +317,7 @@ export class Member {
     this.#parts.checks.tick(elapsedMs);
     this.#parts.snapshots.tick();
     this.#parts.localCluster.tick();
+    objectCache.tick(elapsedMs);
     this.#parts.historyCopier?.tick(nowMs, () => this.#peers());
     if (nowMs - this.#lastReportMs >= reportEveryMs) {
       this.#lastReportMs = nowMs;

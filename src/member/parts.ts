@@ -8,6 +8,7 @@ import { adviceOf } from '../model/advice/findings.ts';
 import type { RegistryError } from '../model/errors.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Entry } from '../raft/types.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import { CheckKeeper } from './checks/check-keeper.ts';
 import type { MemberContext } from './context/member-context.ts';
@@ -177,11 +178,15 @@ export class Parts implements StateMachine {
     if (this.replica.caughtUpAtMs === null && event.revision % eventsPerPage === 0)
       this.#context.facilities.archive?.postpone();
     this.watches.applied(event);
-    this.local.applied(event);
-    this.replacements.applied(event);
-    this.proposals.changed(event);
+    const { type, instance, previous } = outlineOf(event);
+    // These parts follow registrations, and reading the instance of a change of status would parse it.
+    if (type !== 'status') {
+      this.local.applied(event);
+      this.replacements.applied(event);
+      this.proposals.changed(event);
+    }
     const { metrics } = this.#context.facilities;
-    if (event.previous?.leaseId !== event.instance.leaseId) {
+    if (previous?.leaseId !== instance.leaseId) {
       this.leases.registered(event.instance);
       this.checks.registered(event.instance);
       return;
@@ -190,8 +195,8 @@ export class Parts implements StateMachine {
     if (this.replica.caughtUpAtMs === null) return;
     // The metrics count local leases, so that the loss of another region does not look like a mass expiry here.
     if (!isLocalEvent(event)) return;
-    if (event.type === 'expired') metrics.expired('removed', 1);
-    else if (event.type === 'status' && event.instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
+    if (type === 'expired') metrics.expired('removed', 1);
+    else if (type === 'status' && instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
   }
 
   #resetHistory(): void {

@@ -1,5 +1,6 @@
 import type { Command, Instance, Tombstone } from '../model/machine.ts';
 import type { Status } from '../model/records.ts';
+import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../registry/commands.ts';
 import { firstLevel } from '../registry/levels.ts';
 import { defaultRegistryLimits, RequestMemory, Tombstones } from '../registry/memories.ts';
@@ -55,7 +56,7 @@ class OldState {
   constructor(snapshot: RegistryCapture | null) {
     const { term = 0, revision = 0, nextLeaseId = 1, wallMs = 0, leaseMs = 0 } = snapshot?.header ?? {};
     this.#now = { term, revision, nextLeaseId, wallMs, leaseMs };
-    for (const instance of snapshot?.instances ?? []) this.#add(instance);
+    for (const instance of snapshot?.instances ?? []) this.#add(instanceOf(instance));
     for (const tombstone of snapshot?.tombstones ?? []) this.#tombstones.add(tombstone);
     for (const request of snapshot?.requests ?? []) this.#requests.remember(request);
   }

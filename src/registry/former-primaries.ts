@@ -7,8 +7,9 @@
 import type { Sliced } from '../base/slices.ts';
 import { isProbed } from '../model/checks/checks.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
-import type { Instance } from '../model/machine.ts';
 import { isNodeInstance } from '../model/nodes/nodes.ts';
+import type { Outline } from '../model/outline.ts';
+import { wholeOf } from '../model/outline.ts';
 import type { Registration } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
@@ -27,15 +28,16 @@ export function* findingFormerPrimaries(
 ): Sliced<ReadonlySet<number>> {
   // Only an unknown instance has a presumption, so on an ordinary day the expiry of a session needs no search.
   if (lostLocks.size === 0 || (!isColdStart && catalog.counts().unknown === 0)) return new Set();
-  const isDoubted = (instance: Instance): boolean => {
-    const { registration, presumed, leaderToken } = instance;
+  const isDoubted = (instance: Outline): boolean => {
+    const { presumed, leaderToken } = instance;
     if (!(presumed || isColdStart) || !isTakenAsUp(instance)) return false;
+    const registration = wholeOf(instance.registration);
     // A leader still holds its own election, the locks of a source's instances are in another system, and nobody calls a node.
     if (leaderToken !== undefined || registration.source || isNodeInstance(registration)) return false;
     const fromMs = leaseMs - unobservedMs(registration);
     return sessionNodesOf(registration).some((node) => lostLocks.isLostSince(node, instance, fromMs));
   };
-  const doubted: Instance[] = [];
+  const doubted: Outline[] = [];
   const served = new Set<string>();
   let count = 0;
   for (const instance of catalog.byService()) {
@@ -46,7 +48,7 @@ export function* findingFormerPrimaries(
   return new Set(doubted.filter((instance) => served.has(groupOf(instance))).map(({ leaseId }) => leaseId));
 }
 
-function groupOf({ registration: { name, metadata } }: Instance): string {
+function groupOf({ registration: { name, metadata } }: Outline): string {
   return `${name} ${electionOf(metadata.environment)}`;
 }
 

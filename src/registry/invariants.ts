@@ -1,9 +1,6 @@
 /**
  * These rules hold between any two log entries, at every feature level. Only the tests and the simulator check them.
  * All members apply the same log, so an assertion in production would stop all of them at once, and again at each start.
- *
- * The checks must leave no trace in the state. They therefore read the entries of a catalog, and avoid `find` and `all`,
- * which make the next heartbeat copy the instance.
  */
 
 import { statusOfChecks } from '../model/checks/checks.ts';
@@ -32,7 +29,7 @@ interface Inspection {
 export function brokenInvariants(state: RegistryState, executor: CommandExecutor): string[] {
   const instances: Instance[] = [];
   for (const catalog of [state.catalog, ...Array.from(state.copies.all(), ([, copies]) => copies)])
-    for (const service of catalog.allServices()) for (const { instance } of service.entries()) instances.push(instance);
+    for (const service of catalog.allServices()) for (const instance of service.instances()) instances.push(instance);
   const broken: string[] = [];
   const assert: Inspection['assert'] = (holds, rule, subject) => {
     if (!holds) broken.push(`${rule}: ${JSON.stringify(subject)}`);
@@ -113,7 +110,7 @@ function assertSessions({ state: { keys, sessions, catalog, isGrantingPaused }, 
   for (const session of sessions.all()) {
     for (const key of keys.heldBy(session.id)) holders.set(key, session.id);
     for (const { name, id, check } of session.checks) {
-      const instance = catalog.entry(name, id)?.instance;
+      const instance = catalog.find(name, id);
       const result = instance?.checks?.find((_, at) => instance.registration.checks?.[at]?.id === check);
       const isAlive = result !== undefined && result.status !== 'critical' && !isExcused(result);
       assert(isAlive, 'A session ends when one of its checks fails or is removed', session);
@@ -185,18 +182,18 @@ function assertDrains({ state, instances, assert }: Inspection): void {
   }
   for (const { name } of state.catalog.allServices())
     for (const tombstone of state.drainedTombstones(name))
-      assert(!state.catalog.entry(name, tombstone.id), 'A returning instance takes its drain back', tombstone);
+      assert(!state.catalog.outlineOf(name, tombstone.id), 'A returning instance takes its drain back', tombstone);
 }
 
 function assertRosters({ state, assert }: Inspection): void {
   for (const service of state.catalog.allServices()) {
     let uncounted = 0;
-    for (const { instance } of service.entries())
+    for (const instance of service.instances())
       if (isServing(instance) && !isNodeInstance(instance.registration)) uncounted++;
     for (const roster of state.rosters.of(service.name)) {
       uncounted -= roster.serving;
       for (const { of } of roster.vacancies.all()) {
-        const instance = service.find(of.id)?.instance;
+        const instance = service.find(of.id);
         assert(
           isGone(of) || (!!instance && !isServing(instance)),
           'The instance of a vacancy has left, or is listed and does not serve',

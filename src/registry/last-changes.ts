@@ -1,4 +1,4 @@
-import type { RegistryEvent } from '../model/machine.ts';
+import type { EventOutline } from '../model/outline.ts';
 
 /** The form in which a snapshot stores `LastChanges`. All numbers are revisions. */
 export interface StoredChanges {
@@ -54,7 +54,7 @@ export class LastChanges {
     revision,
     instance,
     serviceSize,
-  }: Pick<RegistryEvent, 'type' | 'revision' | 'instance' | 'serviceSize'>): void {
+  }: Pick<EventOutline, 'type' | 'revision' | 'instance' | 'serviceSize'>): void {
     if (type !== 'status') this.#registrations = revision;
     if (serviceSize === 0) this.#extinction = revision;
     const isRemoval = type === 'deregistered' || type === 'expired';

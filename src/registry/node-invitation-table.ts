@@ -5,7 +5,7 @@ import {
   invitationIdOf,
   type StoredNodeInvitation,
 } from '../model/access/node-invitations.ts';
-import { owningNodeOf, owningNodeOfSession } from '../model/access/node-limits.ts';
+import { owningNodeOfSession } from '../model/access/node-limits.ts';
 import type { CommandResult, InviteNodesCommand, NodeInvitationCommand } from '../model/machine.ts';
 import { isTokenOfNode, matchesPattern, rightsOf, type StoredToken } from '../model/tokens.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
@@ -65,7 +65,7 @@ export class NodeInvitationTable {
   /** A silent node counts too, because it may only be rebooting. The copies of a source belong to no node. */
   #ownsAnything(node: string): boolean {
     for (const service of this.#catalog.allServices()) {
-      for (const { instance } of service.entries()) if (owningNodeOf(instance.registration) === node) return true;
+      for (const instance of service.outlines()) if (instance.registration.owningNode === node) return true;
     }
     return this.#sessions.all().some((session) => owningNodeOfSession(session) === node);
   }

@@ -1,20 +1,21 @@
 import { type Sliced, slice } from '../base/slices.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
+import type { RegistryEvent } from '../model/machine.ts';
+import type { Outline } from '../model/outline.ts';
 import type { Vacancy } from './roster.ts';
 import { type ListedOf, Rosters } from './rosters.ts';
 import { isRemoval } from './sightings.ts';
 
 /** Builds the rosters of an earlier time, from the instances of that time and the events that followed. */
 export class Replay {
-  readonly #listed = new Map<string, Map<string, { readonly instance: Instance }>>();
+  readonly #listed = new Map<string, Map<string, Outline>>();
   readonly rosters = new Rosters((service) => this.#listed.get(service)?.values() ?? []);
 
   /** @param initial the instances that the service had before its first event */
-  *beginning(service: string, initial: Iterable<Instance>, atMs: number): Sliced<void> {
-    const listed = new Map<string, { readonly instance: Instance }>();
+  *beginning(service: string, initial: Iterable<Outline>, atMs: number): Sliced<void> {
+    const listed = new Map<string, Outline>();
     for (const instance of initial) {
       if (slice.isOver()) yield;
-      listed.set(instance.registration.id, { instance });
+      listed.set(instance.registration.id, instance);
     }
     this.#listed.set(service, listed);
     yield* this.rosters.seeding(service, atMs);
@@ -24,7 +25,7 @@ export class Replay {
   take(event: RegistryEvent): Vacancy | undefined {
     const { name, id } = event.instance.registration;
     if (isRemoval(event)) this.#listed.get(name)?.delete(id);
-    else this.#listed.get(name)?.set(id, event);
+    else this.#listed.get(name)?.set(id, event.instance);
     this.rosters.pass(event.atMs);
     return this.rosters.take(event);
   }
@@ -35,13 +36,11 @@ export class Replay {
  * @param events the latest local events before the state that `listedOf` shows, with the oldest first
  */
 export function* recalling(events: readonly RegistryEvent[], listedOf: ListedOf): Sliced<Rosters> {
-  const initial = new Map<string, Map<string, Instance>>();
+  const initial = new Map<string, Map<string, Outline>>();
   for (const { instance, previous } of events.toReversed()) {
     if (slice.isOver()) yield;
     const { name, id } = instance.registration;
-    const listed =
-      initial.get(name) ??
-      new Map(Array.from(listedOf(name), (each) => [each.instance.registration.id, each.instance]));
+    const listed = initial.get(name) ?? new Map(Array.from(listedOf(name), (each) => [each.registration.id, each]));
     initial.set(name, listed);
     if (previous) listed.set(id, previous);
     else listed.delete(id);

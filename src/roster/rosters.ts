@@ -1,7 +1,9 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import { siteOf } from '../model/drains/addresses.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
-import { isNodeInstance } from '../model/nodes/nodes.ts';
+import { isNodeInstance, standsForNodes } from '../model/nodes/nodes.ts';
+import type { EventOutline } from '../model/outline.ts';
+import { type Outline, wholeOf } from '../model/outline.ts';
 import { assumedEnvironment, type Environment } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import { type HasTwin, type Input, next } from './next.ts';
@@ -15,7 +17,7 @@ import { linesOf, type StoredRoster, sortUnclaimed, withLine } from './stored-ro
 const maxRemembered = 50_000;
 
 /** Returns the local instances of a service, as they are directly after the latest event. */
-export type ListedOf = (service: string) => Iterable<{ readonly instance: Instance }>;
+export type ListedOf = (service: string) => Iterable<Outline>;
 
 export type ReadonlyRosters = Pick<Rosters, 'of' | 'unsettledServices'>;
 
@@ -52,16 +54,8 @@ export class Rosters {
 
   /** Takes the event of a local instance. @returns the vacancy that the event has closed */
   take(event: RegistryEvent): Vacancy | undefined {
+    if (!concernsRosters(event)) return undefined;
     const { instance, previous, atMs } = event;
-    // A restart of the registry gives every instance two events that change nothing here.
-    if (
-      event.type === 'status' &&
-      previous &&
-      isTakenAsUp(previous) &&
-      isTakenAsUp(instance) &&
-      previous.maintenance === instance.maintenance
-    )
-      return undefined;
     const { registration } = instance;
     if (isNodeInstance(registration)) return void this.#boot(bootedHostsOf(event), atMs);
     const [hasServed, serves] = [isServing(previous), !isRemoval(event) && isServing(instance)];
@@ -69,11 +63,11 @@ export class Rosters {
     if (previous && environmentOf(previous) !== environmentOf(instance)) {
       // The minimum moves with its instance.
       const seen = {
-        ...sightingOf({ ...event, type: 'deregistered', instance: previous, reason: undefined }),
+        ...sightingOf({ ...fieldsOf(event), type: 'deregistered', instance: previous, reason: undefined }),
         minUp: undefined,
       };
       this.#tell(this.#rosterOf(previous), { type: 'absence', atMs, seen, hasServed });
-      return this.take({ ...event, previous: null });
+      return this.take({ ...fieldsOf(event), previous: null });
     }
     const roster = this.#rosterOf(instance);
     if (!serves) return this.#tell(roster, { type: 'absence', atMs, seen: sightingOf(event), hasServed });
@@ -95,7 +89,7 @@ export class Rosters {
       return void this.#tell(roster, { type: 'renewal', atMs: event.atMs, version, ended: undefined });
     // Only a new process has a reason to register the same version again, unless the registry has just restarted.
     if (event.instance.leaseId === previous.leaseId || permanent || source || previous.presumed) return;
-    const ended = sightingOf({ ...event, type: 'deregistered', instance: previous });
+    const ended = sightingOf({ ...fieldsOf(event), type: 'deregistered', instance: previous });
     this.#tell(roster, { type: 'renewal', atMs: event.atMs, version, ended });
   }
 
@@ -127,12 +121,16 @@ export class Rosters {
 
   /** Begins the rosters of a service whose past is unknown, from its listed instances. */
   *seeding(service: string, nowMs: number): Sliced<void> {
-    for (const { instance } of this.#listedOf(service)) {
+    for (const instance of this.#listedOf(service)) {
       if (slice.isOver()) yield;
-      if (isNodeInstance(instance.registration)) continue;
+      if (standsForNodes(service) && isNodeInstance(wholeOf(instance.registration))) continue;
       const roster = this.#rosterOf(instance);
       if (!isServing(instance))
-        this.#tell(roster, { type: 'listed', atMs: nowMs, seen: sightingOfListed(instance, nowMs) });
+        this.#tell(roster, {
+          type: 'listed',
+          atMs: nowMs,
+          seen: sightingOfListed({ ...instance, registration: wholeOf(instance.registration) }, nowMs),
+        });
       else if (roster.serving++ === 0 || instance.registeredAtMs < roster.servingSinceMs)
         roster.servingSinceMs = instance.registeredAtMs;
     }
@@ -161,7 +159,7 @@ export class Rosters {
     return [...this.#byService.values()].flat();
   }
 
-  #rosterOf(instance: Instance): Roster {
+  #rosterOf(instance: Outline): Roster {
     return this.#roster(instance.registration.name, environmentOf(instance));
   }
 
@@ -228,9 +226,20 @@ export class Rosters {
   }
 }
 
+/** A restart of the registry gives every instance two events that change no roster. */
+export function concernsRosters({ type, instance, previous }: EventOutline): boolean {
+  if (type !== 'status' || !previous) return true;
+  return !isTakenAsUp(previous) || !isTakenAsUp(instance) || previous.maintenance !== instance.maintenance;
+}
+
+/** A spread would miss the fields of an event that are getters. */
+function fieldsOf({ type, revision, atMs, instance, previous, reason }: RegistryEvent): RegistryEvent {
+  return { type, revision, atMs, instance, previous, reason };
+}
+
 const isAtRest = (roster: Roster): boolean => roster.isAtRest;
 
-function environmentOf({ registration }: Instance): Environment {
+function environmentOf({ registration }: Outline): Environment {
   return registration.metadata.environment ?? assumedEnvironment;
 }
 

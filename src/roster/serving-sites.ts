@@ -1,5 +1,6 @@
-import { siteOf } from '../model/drains/addresses.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
+import { siteOfOutline } from '../model/drains/addresses.ts';
+import type { RegistryEvent } from '../model/machine.ts';
+import type { Outline } from '../model/outline.ts';
 import { isServing } from '../model/traffic.ts';
 import type { Occupant } from './places.ts';
 import { isRemoval } from './sightings.ts';
@@ -9,8 +10,8 @@ export class ServingSites {
   readonly #siteOfId = new Map<string, string>();
   readonly #counts = new Map<string, number>();
 
-  constructor(listed: Iterable<{ readonly instance: Instance }>) {
-    for (const { instance } of listed) this.#add(instance);
+  constructor(listed: Iterable<Outline>) {
+    for (const instance of listed) this.#add(instance);
   }
 
   hasOtherThan({ id, site = '' }: Occupant): boolean {
@@ -25,8 +26,8 @@ export class ServingSites {
     if (!isRemoval(event)) this.#add(event.instance);
   }
 
-  #add(instance: Instance): void {
-    const site = isServing(instance) ? siteOf(instance.registration) : undefined;
+  #add(instance: Outline): void {
+    const site = isServing(instance) ? siteOfOutline(instance) : undefined;
     if (site === undefined) return;
     this.#siteOfId.set(instance.registration.id, site);
     this.#count(site, 1);

@@ -9,6 +9,7 @@ import { membersService } from '../model/members-service.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
 import { claimOf } from '../model/nodes/name-claims.ts';
 import { nodeNameOf } from '../model/nodes/nodes.ts';
+import type { Outline } from '../model/outline.ts';
 import type { Environment } from '../model/records.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../model/traffic.ts';
 import type { Failure, Fate } from '../model/verdict.ts';
@@ -53,7 +54,7 @@ export function isLoss({ type, reason }: RegistryEvent): boolean {
 }
 
 /** Returns whether the source of an instance reports that it drains, as Kubernetes does for a pod that terminates. */
-export function isTerminating({ registration: { reported } }: Instance): boolean {
+export function isTerminating({ registration: { reported } }: Outline): boolean {
   return reported?.draining === true && !reported.maintenance;
 }
 

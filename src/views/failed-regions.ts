@@ -2,9 +2,11 @@ import { type Sliced, slice, sorting } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
+import type { Outline } from '../model/outline.ts';
 import type { FailedRegion } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
@@ -111,8 +113,8 @@ export class FailedRegions {
 function* failuresOf(
   service: ListedService | undefined,
   expired: readonly RegistryEvent[],
-): Iterable<readonly [Instance, FailureKind | null]> {
+): Iterable<readonly [Instance, FailureKind] | readonly [Outline, null]> {
   for (const { instance } of expired) yield [instance, 'expired'];
   if (!service?.counts.unhealthy) return;
-  for (const { instance } of service.entries()) yield [instance, instance.status === 'unhealthy' ? 'unhealthy' : null];
+  for (const row of service.outlines()) yield row.status === 'unhealthy' ? [instanceOf(row), 'unhealthy'] : [row, null];
 }

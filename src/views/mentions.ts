@@ -6,6 +6,7 @@ import { type Drained, drainedInstanceOf, isListedBefore, maxDrained } from '../
 import { holdersOf } from '../model/maintenance.ts';
 import { membersService } from '../model/members-service.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
+import { wholeOf } from '../model/outline.ts';
 import type { Overview, ServiceNote } from '../model/overview.ts';
 import { countText, expectAdvice, failureText, startingText, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
@@ -46,10 +47,10 @@ export class Mentions {
     const { name: service } = listed;
     // Nodes and members have reports of their own.
     if (standsForNodes(service) || service === membersService) return;
-    for (const { instance } of listed.draining > 0 ? listed.entries() : []) {
+    for (const instance of listed.draining > 0 ? listed.outlines() : []) {
       const { registration, maintenance } = instance;
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
-      if (isOwn) this.#drained.take({ registration, maintenance });
+      if (isOwn) this.#drained.take({ registration: wholeOf(registration), maintenance });
       if (slice.isOver()) yield;
     }
     for (const verdict of verdictsOf(whole)) {

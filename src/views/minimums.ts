@@ -155,7 +155,7 @@ function* findingUnreplaced(
 ): Sliced<readonly Tombstone[]> {
   const { environment = assumedEnvironment } = verdict;
   let addedMs = 0;
-  for (const { instance } of tombstones.length > 0 ? service.entries() : []) {
+  for (const instance of tombstones.length > 0 ? service.outlines() : []) {
     if (environmentOf(instance) === environment) addedMs = Math.max(addedMs, instance.registeredAtMs);
     if (slice.isOver()) yield;
   }
@@ -206,7 +206,7 @@ function* findingLabel(catalog: ReadonlyCatalog, { name, id }: Tombstone): Slice
 
 function* counting(service: ListedService, isThere: (instance: Instance) => boolean): Sliced<number> {
   let size = 0;
-  for (const { instance } of service.entries()) {
+  for (const instance of service.instances()) {
     if (isThere(instance)) size++;
     if (slice.isOver()) yield;
   }
@@ -230,7 +230,7 @@ function* findingCauses(
       drains.set(id, event);
   }
   const draining: { readonly instance: Instance; readonly event: RegistryEvent | undefined }[] = [];
-  for (const { instance } of service.entries()) {
+  for (const instance of service.instances()) {
     if (isThere(instance) && whyNotCounted(instance) === 'draining')
       draining.push({ instance, event: drains.get(instance.registration.id) });
     if (slice.isOver()) yield;

@@ -18,6 +18,7 @@ import {
   standsForNodes,
 } from '../model/nodes/nodes.ts';
 import { type RefusedService, refusalText, refusedServicesOf } from '../model/nodes/refused-services.ts';
+import { wholeOf } from '../model/outline.ts';
 import type { Overview } from '../model/overview.ts';
 import { isServing } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
@@ -63,7 +64,7 @@ export function* findingNodeProblems(
     const services = details.kind === 'conflict' || details.kind === 'refused' ? 0 : (losses.get(node) ?? 0);
     worst.take({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
   };
-  for (const { instance } of agents.counts.unhealthy + losses.size > 0 ? agents.entries() : []) {
+  for (const instance of agents.counts.unhealthy + losses.size > 0 ? agents.instances() : []) {
     if (slice.isOver()) yield;
     const node = nodeNameOf(instance.registration) ?? '';
     const failedMs =
@@ -78,7 +79,7 @@ export function* findingNodeProblems(
     else if (check && failedNodeOf(instance) !== undefined)
       add(instance, check.sinceMs, { kind: 'check', check: check.id });
   }
-  for (const { instance } of agents.entries()) {
+  for (const instance of agents.instances()) {
     if (slice.isOver()) yield;
     const refused = refusedServicesOf(instance.registration);
     if (refused.length === 0 || silentSince(instance) !== undefined) continue;
@@ -89,7 +90,7 @@ export function* findingNodeProblems(
   }
   for (const { id, address, firstMs } of rivals) {
     if (slice.isOver()) yield;
-    const instance = agents.find(id)?.instance;
+    const instance = agents.find(id);
     if (instance && silentSince(instance) === undefined)
       add(instance, firstMs, { kind: 'conflict', claimed_from: address });
   }
@@ -176,9 +177,9 @@ function* countingLosses(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<string, n
   const counts = new Map<string, number>();
   for (const service of [...catalog.unhealthy]) {
     const nodes = new Set<string>();
-    for (const { instance } of standsForNodes(service.name) ? [] : service.entries()) {
+    for (const instance of standsForNodes(service.name) ? [] : service.outlines()) {
       if (slice.isOver()) yield;
-      const node = instance.status === 'unhealthy' ? nodeNameOf(instance.registration) : undefined;
+      const node = instance.status === 'unhealthy' ? nodeNameOf(wholeOf(instance.registration)) : undefined;
       if (node !== undefined) nodes.add(node);
     }
     for (const node of nodes) counts.set(node, (counts.get(node) ?? 0) + 1);

@@ -9,6 +9,7 @@ import { standingOf } from '../model/traffic.ts';
 import { type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import type { Position } from '../registry/command-executor.ts';
 import { deadline } from '../registry/leases.ts';
@@ -159,9 +160,10 @@ export function* makingOverview(
     const failedMsOf = (instance: Instance) => beforeRestart.get(instance.leaseId) ?? unhealthySince(instance);
     let unhealthyMs = sinceMs;
     let removalMs = Number.POSITIVE_INFINITY;
-    for (const instance of instances) {
+    for (const row of instances) {
       if (slice.isOver()) yield;
-      if (!standingOf(instance).hasFailed) continue;
+      if (!standingOf(row).hasFailed) continue;
+      const instance = instanceOf(row);
       ids.take(instance.registration.id);
       unhealthyMs = Math.min(unhealthyMs, failedMsOf(instance));
       // An instance that is unhealthy only because of a probe is not removed at its next lease deadline.
@@ -372,7 +374,7 @@ function kindOf(
 ): ProblemKind {
   const { flapping } = failures;
   // Flapping instances do not count as unhealthy here, or the kind would alternate between `flapping` and `unhealthy`.
-  const flappingNow = [...flapping].filter((id) => service.find(id)?.instance.status === 'unhealthy');
+  const flappingNow = [...flapping].filter((id) => service.find(id)?.status === 'unhealthy');
   const hasFailed = verdicts.some((each) => each.state === 'degraded' || isOut(each));
   if (hasFailed && service.counts.unhealthy > flappingNow.length) return 'unhealthy';
   if (hasLost(failures)) return 'expired';
@@ -448,7 +450,7 @@ function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDepen
     flapping: [...flapping],
   };
   return {
-    instances: service?.sorted() ?? ([] as readonly Instance[]),
+    instances: service?.sortedOutlines(true) ?? [],
     failed: failed[kind],
     sinceMs: failures.sinceMs,
     last,

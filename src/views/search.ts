@@ -4,6 +4,7 @@ import { isNodeInstance, nodeNameOf, standsForNodes } from '../model/nodes/nodes
 import type { SearchHit } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { instanceOf } from '../registry/catalog/packed-registration.ts';
 
 /**
  * Above this length, a search text counts as expensive. A substring search can take time in proportion to the product
@@ -79,8 +80,8 @@ class TextSearch {
     for (const service of services) {
       const { name } = service;
       if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
-      const entry = service.find(this.#text);
-      if (entry) this.#addInstance(entry.instance);
+      const named = service.find(this.#text);
+      if (named) this.#addInstance(named);
       if (standsForNodes(name)) yield* this.#inNodes(service);
       if (slice.isOver()) yield;
       for (const kind of sharedKinds) {
@@ -109,8 +110,10 @@ class TextSearch {
   /** Fills the result up to its limit with instances whose id, address or version contains the text. */
   *inInstances(services: Iterable<ListedService>): Sliced<void> {
     for (const service of services) {
-      for (const instance of service.sorted()) {
-        if (instance.registration.id !== this.#text) this.#addInstance(instance);
+      for (const row of service.sortedOutlines()) {
+        const { id, version } = row.registration;
+        const mayMatch = this.#isIn(id) || this.#isIn(version) || row.registration.mayHaveAddressWith(this.#lowerCase);
+        if (mayMatch && id !== this.#text) this.#addInstance(instanceOf(row));
         if (this.isFull) return;
         if (slice.isOver(this.#step)) yield;
       }
@@ -119,7 +122,7 @@ class TextSearch {
 
   /** The hit for a node is its own instance, with the node's name as the match. */
   *#inNodes(agents: ListedService): Sliced<void> {
-    for (const { instance } of agents.entries()) {
+    for (const instance of agents.instances()) {
       const { registration, status } = instance;
       const match = nodeNameOf(registration);
       if (match !== undefined && this.#isIn(match))

@@ -31,7 +31,7 @@ export class Silences {
   *adding(service: ListedService | undefined, removals: readonly RegistryEvent[]): Sliced<void> {
     for (const { unhealthy } of service ? (yield* tallying(service)).values() : []) {
       for (const id of unhealthy) {
-        const instance = service?.find(id)?.instance;
+        const instance = service?.find(id);
         if (instance) this.#add(instance);
         if (slice.isOver()) yield;
       }
@@ -72,7 +72,7 @@ function* describingMass(
   const instances = [...failed];
   for (const service of catalog.allServices()) {
     if (slice.isOver()) yield;
-    for (const { instance } of service.counts.unknown > 0 ? service.entries() : []) {
+    for (const instance of service.counts.unknown > 0 ? service.instances() : []) {
       if (slice.isOver()) yield;
       if (isSpared(instance) && isTakenAsUp(instance) && !isNodeInstance(instance.registration))
         instances.push(instance);

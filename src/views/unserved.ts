@@ -2,7 +2,9 @@ import { type Sliced, slice } from '../base/slices.ts';
 import { leaderLookupOf } from '../model/advice/unserved.ts';
 import { endpointsOf } from '../model/endpoints.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
+import type { RegistryEvent } from '../model/machine.ts';
+import type { Outline } from '../model/outline.ts';
+import { wholeOf } from '../model/outline.ts';
 import type { Unserved } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
 import {
@@ -27,16 +29,16 @@ const always = () => true;
  * Whether an interface can return an instance at all. A service without any such instance, for example a command, is not
  * missing at that interface.
  */
-const canList: Readonly<Record<TrafficInterface, (instance: Instance) => boolean>> = {
+const canList: Readonly<Record<TrafficInterface, (instance: Outline) => boolean>> = {
   clients: always,
   dns: hasPort,
-  xds: ({ registration }) => xdsEndpointOf(registration.interfaces) !== null,
+  xds: ({ registration }) => xdsEndpointOf(wholeOf(registration).interfaces) !== null,
   consul: hasPort,
   prometheus: hasPort,
   mcp: always,
 };
 
-type IsIncluded = (instance: Instance) => boolean;
+type IsIncluded = (instance: Outline) => boolean;
 
 /** Finds the interfaces, and the lookups of a leader, that return none of a service's instances in an environment. */
 export function* findingUnserved(
@@ -51,7 +53,7 @@ export function* findingUnserved(
 }
 
 /** Returns whether this instance alone gives every interface something to return. @param size that of its service */
-export function isReturnedEverywhere(instance: Instance, size: number): boolean {
+export function isReturnedEverywhere(instance: Outline, size: number): boolean {
   const { drain, health } = conditionOf(instance);
   return !drain && traffic[health].consul === 'passing' && (size === 1 || hasPort(instance));
 }
@@ -60,7 +62,7 @@ function* examining(service: ListedService, isIncluded: IsIncluded): Sliced<Unse
   const states = new Set<TrafficState>();
   let lacking = trafficInterfaces;
   const applicable = new Set<TrafficInterface>();
-  for (const { instance } of service.entries()) {
+  for (const instance of service.outlines()) {
     if (slice.isOver()) yield;
     if (!isIncluded(instance)) continue;
     if (isReturnedEverywhere(instance, service.size)) return null;
@@ -84,7 +86,7 @@ function* examiningCandidates(service: ListedService, isIncluded: IsIncluded): S
   const obstacles = new Map<string, Set<TrafficState>>();
   const elections = new Map<string, string>();
   const served = new Set<string | undefined>();
-  for (const { instance } of service.entries()) {
+  for (const instance of service.outlines()) {
     if (instance.registration.candidate && isIncluded(instance)) {
       const { environment } = instance.registration.metadata;
       const lookup = leaderLookupOf(environment);
@@ -125,6 +127,7 @@ function inElectionOf(environment: Environment | undefined): IsIncluded {
   return ({ registration }) => electionOf(registration.metadata.environment) === electionOf(environment);
 }
 
-function hasPort({ registration }: Instance): boolean {
-  return registration.compat !== undefined || endpointsOf(registration.interfaces).length > 0;
+function hasPort({ registration }: Outline): boolean {
+  const { compat, interfaces } = wholeOf(registration);
+  return compat !== undefined || endpointsOf(interfaces).length > 0;
 }

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/model/machine.ts';
 import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/model/records.ts';
+import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
@@ -91,6 +92,10 @@ export function bytesOf(capture: RegistryCapture): Buffer {
 
 export function captureOf(state: RegistryState): RegistryCapture {
   return inOneGo(state.capturing());
+}
+
+export function instancesIn(capture: RegistryCapture): Instance[] {
+  return Array.from(capture.instances, instanceOf);
 }
 
 export function stateOf(capture: RegistryCapture, limits: Partial<RegistryLimits> = {}): RegistryState {

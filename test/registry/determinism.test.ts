@@ -112,7 +112,7 @@ test('states that differ in anything that is remembered have different hashes', 
   const others = [
     { ...capture, header: { ...capture.header, leaseMs: capture.header.leaseMs + 1 } },
     { ...capture, header: { ...capture.header, nextLeaseId: capture.header.nextLeaseId + 1 } },
-    { ...capture, instances: [{ ...instance, leaseRenewedAtMs: 7 }, ...capture.instances.slice(1)] },
+    { ...capture, instances: [{ ...instance, leaseRenewedAtMs: 7 }, ...[...capture.instances].slice(1)] },
     { ...capture, tombstones: [{ ...tombstone, cause: tombstone.cause === 'expired' ? 'deregistered' : 'expired' }] },
     { ...capture, requests: [{ ...request, requestId: 'another' }, ...capture.requests.slice(1)] },
   ] as const;

@@ -58,7 +58,7 @@ test.each<[string, Partial<Instance>]>([
   const machine = new LockDriver();
   machine.register('web', 'web-1');
   const capture = captureOf(machine.state);
-  const instances = capture.instances.map((instance) => ({ ...instance, ...damage }));
+  const instances = Array.from(capture.instances, (instance) => ({ ...instance, ...damage }));
   expect(() => stateOf({ ...capture, instances })).toThrow(rule);
 });
 

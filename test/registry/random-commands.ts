@@ -208,7 +208,7 @@ export class RandomLog {
       (state) => {
         const leader = this.random.boolean() ? state.catalog.select({ leader: true }, 1, 0).instances[0] : undefined;
         const { name, id } = leader?.registration ?? this.#key();
-        const listed = state.catalog.entry(name, id)?.instance.leaderToken;
+        const listed = state.catalog.find(name, id)?.leaderToken;
         return { name, id, leaderToken: listed ?? this.random.oneOf(this.#leases) + 1 };
       },
     ],
@@ -396,7 +396,7 @@ export class RandomLog {
 
   /** Few random keys name an instance with checks, so half of the results are for the oldest such instance. */
   #checkedKey(state: RegistryState) {
-    const instances = this.#leases.map((leaseId) => state.catalog.entryOfLease(leaseId)?.instance.registration);
+    const instances = this.#leases.map((leaseId) => state.catalog.byLease(leaseId)?.registration);
     const checked = instances.find((each) => each?.checks?.some(({ id }) => id === 'ttl'));
     return checked && this.random.boolean() ? { name: checked.name, id: checked.id } : this.#key();
   }
@@ -435,14 +435,14 @@ export class RandomLog {
 
   #report(state: RegistryState, leaseId: number): CheckReport {
     const position = this.random.integer(2);
-    const current = state.catalog.entryOfLease(leaseId)?.instance.checks?.[position]?.revision ?? 0;
+    const current = state.catalog.byLease(leaseId)?.checks?.[position]?.revision ?? 0;
     const revision = this.random.integer(4) === 0 ? Math.max(0, current - 1) : current;
     return { leaseId, position, revision, ...this.#result(), removes: this.random.boolean() };
   }
 
   #someLeases(state: RegistryState): number[] {
     // By looking only: what the state has handed out, it treats with more care.
-    const listed = this.#leases.filter((id) => state.catalog.entryOfLease(id));
+    const listed = this.#leases.filter((id) => state.catalog.byLease(id));
     const gone = Array.from({ length: this.random.integer(3) }, () => this.random.oneOf(this.#leases) + 1);
     const bare = Array.from(state.bareLeases.all(), ({ leaseId }) => leaseId).filter(
       () => this.random.integer(8) === 0,
@@ -453,9 +453,7 @@ export class RandomLog {
 
   #expiry(state: RegistryState, leaseId: number): ExpiryItem {
     const lastHeartbeatIndex =
-      state.catalog.entryOfLease(leaseId)?.instance.lastHeartbeatIndex ??
-      state.bareLeases.get(leaseId)?.renewedIndex ??
-      0;
+      state.catalog.byLease(leaseId)?.lastHeartbeatIndex ?? state.bareLeases.get(leaseId)?.renewedIndex ?? 0;
     const heartbeatIndex = this.random.integer(4) === 0 ? Math.max(0, lastHeartbeatIndex - 1) : lastHeartbeatIndex;
     return {
       leaseId,

@@ -8,6 +8,7 @@ import type { Member } from '../../src/member/member.ts';
 import type { Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
 import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
 import type { ServedOptions } from '../../src/model/service.ts';
+import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { type Host, Hosts } from './hosts.ts';
@@ -160,7 +161,7 @@ export class DrainsRun {
   /** Registers the missing instances, and sends heartbeats for most of those that are not up. */
   #report(): void {
     const listed = this.#listed();
-    for (const { id, environment } of natives.filter(({ id }) => !this.#state.catalog.entry('web', id))) {
+    for (const { id, environment } of natives.filter(({ id }) => !this.#state.catalog.find('web', id))) {
       const metadata = environment === 'staging' ? { environment, min_up: 1 } : { environment, min_up: minimums.web };
       const body = { name: 'web', id, version: '1.0.0', interfaces: { CLI: 'x' }, metadata };
       this.#call((registry, options) => registry.register(JSON.parse(JSON.stringify(body)), options));
@@ -170,7 +171,7 @@ export class DrainsRun {
         const node = { name, address: `10.0.0.${at + 1}`, meta: {}, version: '1.0.0' };
         const service = { Name, Port: 80, Meta: { min_up: String(minimum) } };
         const hosted = toHostedRegistration({ node, service, checks: [], maintenance: null });
-        if (!this.#state.catalog.entry(Name, hosted.body.id))
+        if (!this.#state.catalog.find(Name, hosted.body.id))
           this.#call(({ compat }, options) => compat.registerHosted(hosted, options));
       }
     }
@@ -201,7 +202,7 @@ export class DrainsRun {
   }
 
   #listed(): Instance[] {
-    return [...this.#state.catalog.byService(Object.keys(minimums))];
+    return Array.from(this.#state.catalog.byService(Object.keys(minimums)), instanceOf);
   }
 
   #checkNewEntries(): void {

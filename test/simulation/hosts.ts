@@ -6,6 +6,7 @@ import { Member } from '../../src/member/member.ts';
 import type { Probes } from '../../src/model/checks/probes.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import type { MemberRole } from '../../src/model/member-role.ts';
+import { wholeOf } from '../../src/model/outline.ts';
 import type { Registration } from '../../src/model/records.ts';
 import { CaptureDecoder, type RegistryCapture } from '../../src/registry/snapshot.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
@@ -350,5 +351,5 @@ export async function captureIn(backup: Buffer): Promise<RegistryCapture> {
 }
 
 async function instancesIn(backup: Buffer): Promise<readonly Listed[]> {
-  return (await captureIn(backup)).instances.map(({ registration }) => registration);
+  return Array.from((await captureIn(backup)).instances, ({ registration }) => wholeOf(registration));
 }

@@ -2,8 +2,8 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { backUpDirectory, readBackupFile, restoreBackup, saveBackup } from '../../../src/member/backup/backup-files.ts';
-import type { Instance } from '../../../src/model/machine.ts';
 import { registrationFromJson, written } from '../../../src/model/stored/logged-registration.ts';
+import { instanceOf } from '../../../src/registry/catalog/packed-registration.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../../src/registry/snapshot.ts';
 import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
 import { fillText } from '../load/template.ts';
@@ -49,7 +49,8 @@ export async function restoreFleet(stage: Stage, system: System, count: number):
 /** Adds further instances of each service, with the records that their registrations would have. */
 function extended(capture: RegistryCapture, count: number): RegistryCapture {
   const { header } = capture;
-  const firstOf = new Map(capture.instances.map((instance) => [instance.registration.name, instance]));
+  const instances = Array.from(capture.instances, instanceOf);
+  const firstOf = new Map(instances.map((instance) => [instance.registration.name, instance]));
   const templates = records.map(({ name, id, interfaces, metadata }) => {
     const first = firstOf.get(name);
     if (!first) throw new Error(`The backup has no instance of ${name}.`);
@@ -59,7 +60,6 @@ function extended(capture: RegistryCapture, count: number): RegistryCapture {
       json: written({ ...registration, id, interfaces, metadata: { ...registration.metadata, ...metadata } }),
     };
   });
-  const instances: Instance[] = [...capture.instances];
   let { revision, nextLeaseId } = header;
   for (let number = servicesCount; number < count; ) {
     for (const { first, json } of templates) {

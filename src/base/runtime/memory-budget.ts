@@ -55,6 +55,8 @@ export interface MemoryBudget {
   readonly sharedMetadata: number;
   /** The limit for the index of the search by task. */
   readonly taskIndex: number;
+  /** The parsed registrations of the rows that are being read. */
+  readonly objects: number;
 }
 
 export function memoryBudget(heapBytes: number): MemoryBudget {
@@ -74,6 +76,7 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
     listings: heapBytes / 64,
     sharedMetadata: heapBytes / 64,
     taskIndex: heapBytes / 16,
+    objects: heapBytes / 16,
   };
 }
 

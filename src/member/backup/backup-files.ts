@@ -8,7 +8,13 @@ import { firstIndexAfterBackup, indexOfRevision } from '../../model/consul/index
 import { decodeMembership } from '../../raft/membership.ts';
 import { revisionAtFounding } from '../../registry/founding-numbers.ts';
 import { latestLevel } from '../../registry/levels.ts';
-import { type CaptureHeader, headerOf, type SnapshotHeader, withHeader } from '../../registry/snapshot.ts';
+import {
+  CaptureDecoder,
+  type CaptureHeader,
+  headerOf,
+  type SnapshotHeader,
+  withHeader,
+} from '../../registry/snapshot.ts';
 import { DurableStorage } from '../../storage/durable-storage.ts';
 import { DamagedDirectoryError } from '../../storage/failures.ts';
 import { type DataFile, DiskFiles, type Files } from '../../storage/files.ts';
@@ -192,6 +198,20 @@ async function openUnused(files: Files): Promise<DurableStorage> {
   throw new UsedDirectoryError(`${files.place} has the data of ${nodeId}.`, nodeId);
 }
 
+/** A member trusts the texts of its own snapshot. So each record of a backup is read once before it becomes that snapshot. */
+async function verifyContents(file: BackupFile): Promise<void> {
+  const decoder = new CaptureDecoder();
+  const verify = (read: () => void): void => {
+    try {
+      read();
+    } catch (error) {
+      throw new BackupError(`${file.path} cannot be restored. ${(error as Error).message} Use another backup.`);
+    }
+  };
+  await readBackupFile(file, (chunk) => verify(() => decoder.push(chunk)));
+  verify(() => decoder.finish());
+}
+
 export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
   const backup = await readBackupFile(file);
   if (backup.header.format > latestLevel) {
@@ -199,6 +219,7 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
       `The backup has feature level ${backup.header.format}, and this release supports levels up to ${latestLevel}. Restore it with the release that the cluster ran, or with a later one.`,
     );
   }
+  await verifyContents(file);
   const numbers = numbersOfRestore(backup.header, wallMs);
   const storage = await openUnused(files);
   try {

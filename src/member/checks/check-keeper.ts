@@ -331,7 +331,7 @@ export class CheckKeeper {
   }
 
   #instanceOf(leaseId: number): Instance | undefined {
-    return this.#context.state.catalog.entryOfLease(leaseId)?.instance;
+    return this.#context.state.catalog.byLease(leaseId);
   }
 
   #stateOf({ leaseId, position }: CheckPlace): CheckState | undefined {

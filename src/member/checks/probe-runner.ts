@@ -87,7 +87,7 @@ export class ProbeRunner {
   }
 
   async #probeHere({ leaseId, position }: CheckPlace): Promise<ProbeResult | null> {
-    const { origin, checks } = this.#context.state.catalog.entryOfLease(leaseId)?.instance.registration ?? {};
+    const { origin, checks } = this.#context.state.catalog.byLease(leaseId)?.registration ?? {};
     const check = checks?.[position];
     if (!origin || !check || !isProbed(check) || !this.#probers().canProbe(origin)) return null;
     const { address, hosts, member } = origin;

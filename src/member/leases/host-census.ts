@@ -1,9 +1,10 @@
 /** Counts the hosts whose heartbeats are overdue, and the hosts whose heartbeats still arrive. */
 
 import { needsHeartbeats } from '../../model/checks/checks.ts';
-import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
+import type { Outline } from '../../model/outline.ts';
+import { wholeOf } from '../../model/outline.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { isRenewed } from './lease-extension.ts';
@@ -47,7 +48,7 @@ export function* countingHosts(state: RegistryState, nowMs: number): Generator<v
   let count = 0;
   for (const instance of instancesIn(state)) {
     if (++count % instancesPerStep === 0) yield;
-    const host = isSender(instance, state) ? hostOf(instance.registration) : undefined;
+    const host = isSender(instance, state) ? hostOf(wholeOf(instance.registration)) : undefined;
     if (host === undefined) continue;
     const times = hosts.get(host) ?? { heardMs: Number.NEGATIVE_INFINITY, dueMs: Number.POSITIVE_INFINITY };
     // A cold start renews a lease without a heartbeat.
@@ -79,18 +80,18 @@ export function* suspectingSilence(state: RegistryState, nowMs: number): Generat
   return overdue >= (senders > instancesPerStep ? senders / 10 : leastSilentHosts);
 }
 
-function* instancesIn({ catalog }: RegistryState): Iterable<Instance> {
-  for (const service of catalog.allServices()) for (const { instance } of service.entries()) yield instance;
+function* instancesIn({ catalog }: RegistryState): Iterable<Outline> {
+  for (const service of catalog.allServices()) for (const instance of service.outlines()) yield instance;
 }
 
 /** The heartbeats of the members' own instances cross no network, so they prove nothing. */
-function isSender(instance: Instance, { position }: RegistryState): boolean {
+function isSender(instance: Outline, { position }: RegistryState): boolean {
   const { registration, lastHeartbeatMs } = instance;
   if (!needsHeartbeats(registration) || registration.source || registration.name === membersService) return false;
   if (isTakenAsUp(instance) || isRenewed(instance)) return true;
   return position.wallMs - lastHeartbeatMs < registration.ttl.unhealthy_after * 1_000 + togetherMs;
 }
 
-function dueMsOf({ leaseRenewedAtMs, registration: { ttl } }: Instance): number {
+function dueMsOf({ leaseRenewedAtMs, registration: { ttl } }: Outline): number {
   return leaseRenewedAtMs + Math.min(overdueIntervals * ttl.heartbeat_interval, ttl.unhealthy_after) * 1_000;
 }

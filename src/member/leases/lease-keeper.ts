@@ -1,4 +1,5 @@
-import type { Command, ExpiryItem, Instance } from '../../model/machine.ts';
+import type { Command, ExpiryItem } from '../../model/machine.ts';
+import type { Outline } from '../../model/outline.ts';
 import type { RaftStatus } from '../../raft/types.ts';
 import { maxCommandBytes } from '../../registry/commands.ts';
 import { type Deadline, deadline, deadlineOfBare } from '../../registry/leases.ts';
@@ -45,7 +46,7 @@ interface Leadership {
    * Iterates over the instances whose leases are not in the wheel yet, in the order of registration; `null` when it is
    * done.
    */
-  inherited: Iterator<Instance> | null;
+  inherited: Iterator<Outline> | null;
   /** Does the same for the leases without an instance. */
   inheritedBare: Iterator<BareLease> | null;
   nowMs: number;
@@ -106,7 +107,7 @@ export class LeaseKeeper {
   }
 
   /** Schedules a new lease. Every listed lease is in the wheel exactly once; renewals do not move it. */
-  registered(instance: Instance): void {
+  registered(instance: Outline): void {
     if (instance.registration.source) return;
     if (this.#leadership?.inherited === null) schedule(this.#leadership, instance.leaseId, deadline(instance));
   }
@@ -179,7 +180,7 @@ export class LeaseKeeper {
 
   #begin(term: number, state: RegistryState): Leadership {
     const nowMs = state.position.leaseMs;
-    const inherited = state.catalog.all()[Symbol.iterator]();
+    const inherited = state.catalog.outlines()[Symbol.iterator]();
     const wheel = new DeadlineWheel(nowMs);
     const { massSilenceGraceSeconds = 0 } = this.#context.settings;
     const leadership: Leadership = {
@@ -244,7 +245,7 @@ function fateOf(
   leaseId: number,
   due: Deadline,
 ): Fate | 'removed' {
-  const instance = state.catalog.entryOfLease(leaseId)?.instance;
+  const instance = state.catalog.byLease(leaseId);
   return instance && due.to === 'unhealthy' ? silence.fateOf(instance, due.atLeaseMs, state, nowMs) : due.to;
 }
 
@@ -266,8 +267,8 @@ const bareDeadline = (lease: BareLease): Deadline => deadlineOfBare(lease, maxTi
 
 /** Returns `undefined` if the lease has ended. */
 function deadlineIn(state: RegistryState, leaseId: number): Deadline | undefined {
-  const entry = state.catalog.entryOfLease(leaseId);
-  if (entry) return deadline(entry.instance);
+  const instance = state.catalog.outlineOfLease(leaseId);
+  if (instance) return deadline(instance);
   const lease = state.bareLeases.get(leaseId);
   return lease && bareDeadline(lease);
 }

@@ -468,7 +468,7 @@ export async function readSnapshot(
 ): Promise<RegistryState> {
   const reader = storage.openSnapshot();
   if (!reader) return new RegistryState({}, supportedLevel);
-  const decoder = new CaptureDecoder(supportedLevel);
+  const decoder = new CaptureDecoder(supportedLevel, 'own');
   try {
     for (let chunk = 0; chunk < reader.snapshot.chunkCount; chunk++) {
       await scheduler.inSlices(decoder.pushing(await reader.chunk(chunk)));

@@ -103,7 +103,7 @@ export class GuardedDrains {
     await this.#writes.readiness.catchUp(options);
     if (this.#hasRuns) return null;
     const { catalog, position } = this.#context.state;
-    const { draining, weight } = catalog.entry(name, id)?.instance.maintenance ?? inService;
+    const { draining, weight } = catalog.find(name, id)?.maintenance ?? inService;
     return { name, id, draining, weight, revision: position.revision };
   }
 
@@ -121,7 +121,7 @@ export class GuardedDrains {
 
   #minimumFor({ name, id, min_up = 0 }: SetMaintenanceCommand): number {
     const { catalog } = this.#context.state;
-    const instance = catalog.entry(name, id)?.instance;
+    const instance = catalog.find(name, id);
     if (!instance || !isGuarded(instance)) return 0;
     return Math.max(min_up, minimumOf(instancesOfService(catalog, name), environmentOf(instance)));
   }

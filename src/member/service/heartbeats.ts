@@ -5,10 +5,12 @@ import { RegistryError } from '../../model/errors.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
 import { harmlessDelayMs, mayWaitForPace } from '../../model/leases/heartbeat-delays.ts';
 import type { Instance, RenewedLease } from '../../model/machine.ts';
+import type { Outline } from '../../model/outline.ts';
 import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { ownedBySource } from '../../model/sources/source-errors.ts';
 import { parseHeartbeatTarget, parseHeartbeatTargets } from '../../model/validation/validation.ts';
+import type { Row } from '../../registry/catalog/rows.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { extensionOf, isRenewed } from '../leases/lease-extension.ts';
@@ -83,7 +85,7 @@ export class Heartbeats {
     const renewing: number[] = [];
     const waitsMs = leases.map((lease) => {
       const leaseId = this.#leaseOf(lease, options);
-      const instance = leaseId === null ? undefined : catalog.entryOfLease(leaseId)?.instance;
+      const instance = leaseId === null ? undefined : catalog.outlineOfLease(leaseId);
       const { renews, askAgainMs } = extensionOf(instance, lease, position.leaseMs);
       if (instance && renews) renewing.push(instance.leaseId);
       return askAgainMs;
@@ -150,7 +152,7 @@ export class Heartbeats {
     const known = found.filter((leaseId) => leaseId !== null);
     if (known.length === 0) return beats;
     const { catalog } = this.#state();
-    const outdated = new Set(known.filter((leaseId) => awaitsItsAgent(catalog.entryOfLease(leaseId)?.instance)));
+    const outdated = new Set(known.filter((leaseId) => awaitsItsAgent(catalog.outlineOfLease(leaseId))));
     const renewed = await this.#renewInLog(known, options);
     const open: Beat[] = [];
     let next = 0;
@@ -203,7 +205,7 @@ export class Heartbeats {
     let { sender } = options;
     for (const leaseId of leaseIds) {
       this.#scheduler.backlog.renewed(leaseId, client);
-      const instance = catalog.entryOfLease(leaseId)?.instance;
+      const instance = catalog.outlineOfLease(leaseId);
       const ttl = instance?.registration.ttl;
       if (!instance || !mayWait(instance, position.leaseMs)) sender = undefined;
       harmlessMs = Math.min(harmlessMs, ttl ? harmlessDelayMs(ttl) : 0);
@@ -217,18 +219,15 @@ export class Heartbeats {
    * kind of renewal finds its lease here, so this is where heartbeats meet the boundaries of environments and nodes.
    */
   #leaseOf({ name, id, lease_id }: HeartbeatTarget, { environments, onNode }: ServedOptions): number | null {
-    const { catalog } = this.#state();
-    if (environments) {
-      const registration = catalog.registrationOf(name, id);
-      if (!registration || !isWithin(environments, registration)) return null;
-    }
-    const leaseId = catalog.leaseIdOf(name, id);
-    const listed = leaseId === null ? undefined : catalog.entryOfLease(leaseId)?.instance.registration;
-    if (listed?.source) return null;
-    if (onNode && listed && crossingTo(onNode, 'instance', owningNodeOf(listed))) return null;
+    const instance = this.#state().catalog.outlineOf(name, id);
+    if (!instance) return null;
+    const { leaseId, registration: listed } = instance;
+    if (environments && !isWithin(environments, listed)) return null;
+    if (listed.source) return null;
+    if (onNode && crossingTo(onNode, 'instance', listed.owningNode)) return null;
     if (lease_id !== undefined) return lease_id === leaseId ? leaseId : null;
     // Without a lease id, a replaced process would get the leader token of the process that has its id now.
-    return listed?.confirms_handover ? null : leaseId;
+    return listed.confirms_handover ? null : leaseId;
   }
 
   notRenewable(
@@ -278,7 +277,7 @@ export class Heartbeats {
  * The heartbeat of an unhealthy instance does not wait for the pace, because readers wait for the change. An `unknown`
  * instance does wait: after a restart all instances are `unknown`, and the members need the pace most.
  */
-function mayWait(instance: Instance, leaseMs: number): boolean {
+function mayWait(instance: Outline, leaseMs: number): boolean {
   const isRoutine = instance.status === 'unknown' || isRenewed(instance);
   return isRoutine && mayWaitForPace(instance.registration.ttl, leaseMs - instance.leaseRenewedAtMs);
 }
@@ -288,8 +287,8 @@ function mayWait(instance: Instance, leaseMs: number): boolean {
  * unknown. Its heartbeat then fails, which makes it send the instance again. The lease is renewed nevertheless, so that
  * no node looks dead while thousands of agents do so.
  */
-function awaitsItsAgent(instance: Instance | undefined): boolean {
-  if (!instance?.checks || !instance.registration.compat?.consul.hosted) return false;
+function awaitsItsAgent(instance: Row | undefined): boolean {
+  if (!instance?.checks || !instance.registration.isHosted) return false;
   return instance.checks.some(({ status }) => status === 'unknown');
 }
 

@@ -1,4 +1,5 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
+import { collecting, mapped } from '../../base/lazy-list.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Sliced } from '../../base/slices.ts';
@@ -12,6 +13,8 @@ import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { LongPoll, ServedOptions } from '../../model/service.ts';
 import type { SourceRecord } from '../../model/sources/sources.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { ListedService } from '../../registry/catalog/listed-service.ts';
+import { instanceOf } from '../../registry/catalog/packed-registration.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { Readiness } from './readiness.ts';
@@ -41,11 +44,6 @@ function servicesIn({ name, standIn }: ServiceScope): string[] {
 /** The nearest region depends on the status of instances, so such a listing must follow changes of status too. */
 function ignoresStatus(scope: ListingScope): boolean {
   return scope.of === 'registrations' && scope.datacenter !== nearestDatacenter;
-}
-
-/** Most scopes have one region, whose list needs no copy. */
-function joined([first = [], ...others]: readonly (readonly Instance[])[]): readonly Instance[] {
-  return others.length === 0 ? first : first.concat(...others);
 }
 
 /**
@@ -168,10 +166,7 @@ export class Listings {
     return made.finally(() => this.#inProgress.get(key)?.made === made && this.#inProgress.delete(key));
   }
 
-  /**
-   * Builds a response in slices. The first slice reads the instances, so later changes do not affect the response. Only a
-   * list of all services may read its further regions later, which makes the response newer than its index, never older.
-   */
+  /** Builds a response in slices. The first slice fixes the instances, so later changes do not affect the response. */
   *#making<T>(scope: ListingScope, view: ListingView<T>): Sliced<T> {
     const { catalog, position } = this.#context.state;
     const environment = scope.of === 'service' ? this.#context.settings.defaultEnvironment : undefined;
@@ -180,26 +175,30 @@ export class Listings {
       const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
       return yield* make(leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []));
     }
-    if (scope.of === 'service') return yield* make(this.#instancesOf(scope));
-    const lists: (readonly Instance[])[] = [];
-    for (const each of this.#catalogsOf(scope)) lists.push(yield* each.reading());
-    return yield* make(joined(lists));
+    if (scope.of === 'service') return yield* make(yield* this.#reading(scope));
+    return yield* make(yield* collecting(this.#catalogsOf(scope).map((each) => mapped(each.frozen(), instanceOf))));
   }
 
-  #instancesOf(scope: ServiceScope): readonly Instance[] {
+  *#reading(scope: ServiceScope): Sliced<readonly Instance[]> {
     const { name, standIn } = scope;
-    const read = (service: string) =>
-      joined(this.#catalogsOf(scope).map((each) => each.service(service)?.sorted() ?? []));
-    const own = read(name);
+    const reading = (service: string) =>
+      collecting(this.#catalogsOf(scope).map((each) => each.service(service)?.sorted() ?? []));
+    const own = yield* reading(name);
     if (own.length > 0 || standIn === undefined) return own;
-    return read(standIn).map((instance) => ({ ...instance, registration: { ...instance.registration, name } }));
+    return (yield* reading(standIn)).map((instance) => ({
+      ...instance,
+      registration: { ...instance.registration, name },
+    }));
   }
 
   /** A change of status can end a leadership, and so change the tags of a service with candidates. */
   #waitsThroughStatus(scope: ListingScope): boolean {
     if (scope.of !== 'service') return ignoresStatus(scope);
     if (!scope.hidesStatus || scope.datacenter === nearestDatacenter) return false;
-    return !this.#instancesOf(scope).some(({ registration }) => registration.candidate);
+    const listedAs = (name = ''): ListedService[] =>
+      this.#catalogsOf(scope).flatMap((each) => each.service(name) ?? []);
+    const own = listedAs(scope.name);
+    return !(own.length > 0 ? own : listedAs(scope.standIn)).some(({ hasCandidates }) => hasCandidates);
   }
 
   #sizeOf(scope: ListingScope): number {

@@ -96,7 +96,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     storesExternalNodes: () => this.#context.state.position.featureLevel >= externalNodesLevel,
     setCheck: (update, options) => this.#setCheck(update, options),
     drain: async ({ name, id }, reason, options, force) => {
-      const instance = this.#context.state.catalog.entry(name, id)?.instance;
+      const instance = this.#context.state.catalog.find(name, id);
       // Without a host agent or a run, the end of the maintenance ends every drain.
       const isApart = reason ?? instance?.registration.compat?.consul.hosted ?? instance?.maintenance?.run;
       const why = isApart ? ({ holder: 'maintenance', ...(reason && { reason: asOutput(reason) }) } as const) : {};

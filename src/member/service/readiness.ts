@@ -90,8 +90,7 @@ export class Readiness {
   /** See `Following.mayNameLeader`. For a service without candidates, the label `leader` is only a tag. */
   mayNameLeader(service: string): boolean {
     if (!this.#isFromDisk) return true;
-    const instances = this.#context.state.catalog.service(service)?.sorted() ?? [];
-    return !instances.some(({ registration }) => registration.candidate);
+    return !this.#context.state.catalog.service(service)?.hasCandidates;
   }
 
   /** Returns the maximum age of the data that this member reads now; `null` for a linearizable read. */

@@ -7,6 +7,7 @@ import { endpointsOf, endpointText } from '../endpoints.ts';
 import type { Instance } from '../machine.ts';
 import { holdersOf } from '../maintenance.ts';
 import { agentCheckId, nodeNameOf } from '../nodes/nodes.ts';
+import { type Outline, wholeOf } from '../outline.ts';
 import { assumedEnvironment, type InstanceRecord } from '../records.ts';
 import { environmentOf, minimumOf } from './guard.ts';
 
@@ -30,6 +31,11 @@ function locationOf({ metadata }: Located, address: string | undefined): string 
 export function siteOf(instance: Located): string | undefined {
   const address = addressOf(instance);
   return address && locationOf(instance, address);
+}
+
+/** Works like `siteOf`. Use it in a loop over a service, because it parses only what it needs. */
+export function siteOfOutline({ registration }: Outline): string | undefined {
+  return siteOf(registration.locate?.() ?? wholeOf(registration));
 }
 
 /** Returns the site of an instance without its port. It identifies no process, and only shows where one may have returned. */

@@ -3,14 +3,15 @@
  * it to instances, and the reports apply it to records.
  */
 
-import type { Instance } from '../machine.ts';
 import { instanceLabel } from '../nodes/instance-names.ts';
 import { isNodeInstance, nodeNameOf } from '../nodes/nodes.ts';
+import type { Outline } from '../outline.ts';
+import { type RegistrationOutline, wholeOf } from '../outline.ts';
 import { assumedEnvironment, type Environment, type InstanceRecord } from '../records.ts';
 import { conditionOfAny, standingOf } from '../traffic.ts';
 import { minUpOf } from './min-up.ts';
 
-export type AnyInstance = Instance | InstanceRecord;
+export type AnyInstance = Outline | InstanceRecord;
 
 export { maxMinUp, minUpOf } from './min-up.ts';
 
@@ -114,7 +115,8 @@ export function shortfallOf(
     if (!first || minimum === 0) continue;
     const counts = (each: AnyInstance): boolean =>
       isLocalIn(each, environment) && !isLeaving(each) && whyNotCounted(each) === null;
-    if (instances.filter(counts).length < minimum) return countOf(registrationOf(first), instances, ids, requested);
+    if (instances.filter(counts).length < minimum)
+      return countOf(wholeOf(registrationOf(first)), instances, ids, requested);
   }
   return null;
 }
@@ -134,7 +136,7 @@ export function countOf(
   const counting = others.filter((each) => whyNotCounted(each) === null);
   const uncounted = others.filter((each) => whyNotCounted(each) !== null);
   const [firstCounting, firstUncounted] = [firstById(counting), firstById(uncounted)];
-  const labels = [subject, ...[...firstCounting, ...firstUncounted].map(registrationOf)]
+  const labels = [subject, ...[...firstCounting, ...firstUncounted].map(registrationOf).map(wholeOf)]
     .map((each) => [each.id, isNodeInstance(each) ? `node ${nodeNameOf(each)}` : instanceLabel(each)] as const)
     .filter(([id, label]) => id !== label && label.length <= maxLabelCharacters);
   return {
@@ -151,7 +153,7 @@ export function countOf(
   };
 }
 
-function registrationOf(instance: AnyInstance): Pick<InstanceRecord, 'name' | 'id' | 'metadata' | 'datacenter'> {
+function registrationOf(instance: AnyInstance): RegistrationOutline {
   return 'registration' in instance ? instance.registration : instance;
 }
 
@@ -175,7 +177,7 @@ function asUncounted(instance: AnyInstance): UncountedInstance {
   return { id: registrationOf(instance).id, why, ...since };
 }
 
-function beginOf(instance: Instance, why: WhyNotCounted): number | undefined {
+function beginOf(instance: Outline, why: WhyNotCounted): number | undefined {
   const { registration, maintenance, checks, lastHeartbeatMs } = instance;
   if (why === 'draining') return maintenance?.drainedAtMs;
   if (checks) {

@@ -2,6 +2,7 @@ import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../machine.ts';
+import type { MetadataOutline, RegistrationOutline } from '../outline.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
 import { carriesTag, isForLeaderOfProduction, isInEnvironment } from '../selector/selector.ts';
@@ -33,10 +34,18 @@ export function matchesAs(
 
 /** Tests all conditions except `leader`, which a registration does not show. */
 export function matchesRegistration(registration: Registration, status: FilterStatus, filter: InstanceFilter): boolean {
-  const { name, id, interfaces, metadata } = registration;
-  if (filter.services !== undefined && !filter.services.includes(name)) return false;
   if (filter.status !== undefined && filter.status !== status) return false;
-  if (filter.instance_id !== undefined && filter.instance_id !== id) return false;
+  if (filter.instance_id !== undefined && filter.instance_id !== registration.id) return false;
+  return matchesShared(registration, filter);
+}
+
+/** Tests the conditions that the instances of one version of a service usually meet or miss together. */
+export function matchesShared(
+  registration: Omit<RegistrationOutline, 'id'> & Pick<Registration, 'interfaces'>,
+  filter: InstanceFilter,
+): boolean {
+  const { name, interfaces, metadata } = registration;
+  if (filter.services !== undefined && !filter.services.includes(name)) return false;
   if (filter.source !== undefined && filter.source !== registration.source) return false;
   if (!isInDatacenter(registration, filter)) return false;
   if (filter.name !== undefined && !name.startsWith(filter.name)) return false;
@@ -45,7 +54,7 @@ export function matchesRegistration(registration: Registration, status: FilterSt
   if (filter.interface !== undefined && !Object.hasOwn(interfaces, filter.interface)) return false;
   if (filter.dependency !== undefined && !metadata.dependencies?.includes(filter.dependency)) return false;
   if (filter.version !== undefined && !isWithin(registration.version, filter.version, filter)) return false;
-  if (filter.metadata !== undefined && !hasAll(metadata, filter.metadata)) return false;
+  if (filter.metadata !== undefined && !hasMetadata(metadata, filter.metadata)) return false;
   return filter.tags?.every((tag) => carriesTag(metadata, tag)) ?? true;
 }
 
@@ -139,12 +148,12 @@ export function isWithin(version: string, asked: string, filter?: InstanceFilter
   return within;
 }
 
-function hasAll(metadata: Metadata, asked: Readonly<Record<string, MetadataValue>>): boolean {
+export function hasMetadata(metadata: MetadataOutline, asked: Readonly<Record<string, MetadataValue>>): boolean {
   return Object.entries(asked).every(([key, given]) => {
     const value = String(given);
     if (key === 'tags') return carriesTag(metadata, value);
     if (!Object.hasOwn(metadata, key)) return false;
-    const own = metadata[key];
+    const own = (metadata as Metadata)[key];
     return Array.isArray(own) ? own.some((item) => isSaid(item, value)) : isSaid(own, value);
   });
 }

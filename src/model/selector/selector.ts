@@ -8,7 +8,8 @@
 
 import { electionOf } from '../locks/election-groups.ts';
 import type { Instance } from '../machine.ts';
-import type { Environment, Metadata, Registration } from '../records.ts';
+import type { MetadataOutline } from '../outline.ts';
+import type { Environment, Registration } from '../records.ts';
 import type { InstanceFilter } from '../service.ts';
 import { environments } from '../validation/registration-schemas.ts';
 
@@ -62,7 +63,7 @@ function reservedIn(labels: readonly string[]): Pick<Selector, 'environments' | 
 }
 
 /** Returns whether an instance meets the filter `environment` of Manifest's own APIs, for which no tag counts. */
-export function isInEnvironment({ environment }: Metadata, wanted: string | undefined): boolean {
+export function isInEnvironment({ environment }: MetadataOutline, wanted: string | undefined): boolean {
   return wanted === undefined || wanted === environment;
 }
 
@@ -72,12 +73,12 @@ export function isForLeaderOfProduction(filter: Pick<InstanceFilter, 'leader' | 
 }
 
 /** Returns whether a tag in lower case names another environment than that of its instance. Such a tag never counts. */
-export function isForeignTag(tag: string, { environment }: Metadata): boolean {
+export function isForeignTag(tag: string, { environment }: MetadataOutline): boolean {
   return environment !== undefined && tag !== environment && namesEnvironment(tag);
 }
 
 /** Returns whether an instance meets the filter `tag` of Manifest's own APIs. */
-export function carriesTag(metadata: Metadata, tag: string): boolean {
+export function carriesTag(metadata: MetadataOutline, tag: string): boolean {
   return metadata.tags?.includes(tag) === true && !isForeignTag(tag, metadata);
 }
 

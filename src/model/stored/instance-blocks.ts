@@ -1,4 +1,5 @@
 import type { Instance } from '../machine.ts';
+import type { Outline, RegistrationOutline } from '../outline.ts';
 import type { Registration, Status } from '../records.ts';
 import { type Counts, type Extras, extrasOf, storedInstance } from './instance-lines.ts';
 import {
@@ -13,7 +14,7 @@ import type { End } from './metadata-interner.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
 
 /*
- * From feature level 10 on, snapshots and pages of the history store instances in blocks. The first line of a block is
+ * Pages of the history from feature level 10 on, and snapshots of levels 10 and 11, store instances in blocks. The first line of a block is
  * one JSON array with the status, the form and the `Counts` of all its instances. Each count is the difference to the
  * instance before it. One line for each instance follows, with its registration and, after a tab, its `Additions`.
  *
@@ -38,10 +39,54 @@ const forms = {
   repeated: -3,
 } as const;
 
-/** The encoder forgets its ends when it knows this many, because a larger map blocks the event loop when it grows. */
-const mostKnownEnds = 32_768;
+/** `TextNumbers` forgets its texts when it knows this many, because a larger map blocks the event loop when it grows. */
+const mostKnownTexts = 32_768;
 
-type Additions = Extras & { readonly set?: readonly [draining: 0 | 1, weight: number] };
+/** Numbers the texts that a snapshot or a page writes only once, in the order of their first use. */
+export class TextNumbers {
+  readonly #known = new Map<string, number>();
+  #count = 0;
+
+  /** Returns the number of a text, or `undefined` if the text gets the next number now and so must be written. */
+  take(text: string): number | undefined {
+    const known = this.#known.get(text);
+    if (known !== undefined) return known;
+    if (this.#known.size === mostKnownTexts) this.#known.clear();
+    this.#known.set(text, this.#count++);
+    return undefined;
+  }
+}
+
+/** The two parts of a registration's text. The end is empty if the registration shares none. */
+export interface RegistrationTexts {
+  readonly start: string;
+  readonly end: string;
+}
+
+export function textsOfRegistration(registration: Registration): RegistrationTexts {
+  const end = endOf(registration);
+  return end ? { start: startOf(registration), end: end.text } : { start: registrationToJson(registration), end: '' };
+}
+
+export type Additions = Extras & { readonly set?: readonly [draining: 0 | 1, weight: number] };
+
+export function additionsOf(instance: Outline): Additions | undefined {
+  const { maintenance } = instance;
+  const extras = extrasOf(instance);
+  return maintenance ? { ...extras, set: [maintenance.draining ? 1 : 0, maintenance.weight] } : extras;
+}
+
+/** @throws Error as `storedInstance` */
+export function withAdditions<Known extends RegistrationOutline>(
+  registration: Known,
+  status: Status,
+  counts: Counts,
+  additions: Additions | undefined,
+): Outline<Known> {
+  if (!additions) return storedInstance(registration, status, counts);
+  const { set, ...extras } = additions;
+  return storedInstance(registration, status, counts, extras, set?.[0], set?.[1]);
+}
 
 const zero: Counts = {
   leaseId: 0,
@@ -60,21 +105,21 @@ export const beginsBlock = (line: string): boolean => line.startsWith('["');
  * objects they share, because members compare the hashes of their snapshots.
  */
 export class BlockEncoder {
-  readonly #numbersOfEnds = new Map<string, number>();
-  #ends = 0;
+  readonly #ends = new TextNumbers();
   #values: (Status | number)[] = [];
   #lines: string[] = [];
   #last = zero;
 
   /** @param isRepeated whether the instance that was added before has the same registration */
   add(instance: Instance, isRepeated = false): void {
-    const { registration, maintenance } = instance;
-    const form = isRepeated ? forms.repeated : this.#formOf(registration);
-    const text = isRepeated ? '' : form < 0 ? registrationToJson(registration) : startOf(registration);
-    const extras = extrasOf(instance);
-    const additions: Additions | undefined = maintenance
-      ? { ...extras, set: [maintenance.draining ? 1 : 0, maintenance.weight] }
-      : extras;
+    this.addOutline(instance, isRepeated ? null : textsOfRegistration(instance.registration));
+  }
+
+  /** @param texts those of the registration, or `null` if the instance that was added before has the same registration */
+  addOutline(instance: Outline, texts: RegistrationTexts | null): void {
+    const form = !texts ? forms.repeated : texts.end ? (this.#ends.take(texts.end) ?? forms.newEnd) : forms.whole;
+    const text = !texts ? '' : form < 0 ? texts.start + texts.end : texts.start;
+    const additions = additionsOf(instance);
     // A registration that has a tab as white space also gets additions, so that the last tab always begins them.
     const hasTab = additions || (form < 0 && text.includes('\t'));
     this.#lines.push(hasTab ? `${text}\t${JSON.stringify(additions ?? {})}\n` : `${text}\n`);
@@ -99,16 +144,6 @@ export class BlockEncoder {
     this.#values = [];
     this.#lines = [];
     return lines;
-  }
-
-  #formOf(registration: Registration): number {
-    const end = endOf(registration);
-    if (!end) return forms.whole;
-    const known = this.#numbersOfEnds.get(end.text);
-    if (known !== undefined) return known;
-    if (this.#numbersOfEnds.size === mostKnownEnds) this.#numbersOfEnds.clear();
-    this.#numbersOfEnds.set(end.text, this.#ends++);
-    return forms.newEnd;
   }
 }
 
@@ -146,9 +181,8 @@ export class BlockDecoder {
     const registration = whole(() => this.#registrationIn(text, form));
     if (form === forms.newEnd) this.#ends.push(endOf(registration) ?? line);
     this.#lastRegistration = registration;
-    if (text.length === line.length) return storedInstance(registration, status, this.#counts);
-    const { set, ...extras } = parsed<Additions>(line.slice(text.length + 1));
-    return storedInstance(registration, status, this.#counts, extras, set?.[0], set?.[1]);
+    const additions = text.length === line.length ? undefined : parsed<Additions>(line.slice(text.length + 1));
+    return withAdditions(registration, status, this.#counts, additions);
   }
 
   /** Passes over an instance without parsing it. If the next instance repeats its registration, skip that one too. */

@@ -1,6 +1,7 @@
 import { checkStatuses } from '../checks/checks.ts';
 import type { Instance } from '../machine.ts';
 import { defaultWeight, drainHolders, type StoredMaintenance, storedMaintenance } from '../maintenance.ts';
+import type { Outline, RegistrationOutline } from '../outline.ts';
 import { presumptions, type Registration, type Status } from '../records.ts';
 import { registrationFromJson, registrationToJson } from './logged-registration.ts';
 import { checkCounts, parsed, whole } from './stored-values.ts';
@@ -35,8 +36,11 @@ type Own = readonly [
 export type Extras = Omit<Instance, keyof Counts | 'registration' | 'status' | 'maintenance'> &
   Omit<StoredMaintenance, 'draining' | 'weight'>;
 
+const noExtras: Extras = {};
+
 /** Returns the extras in a fixed order, or `undefined` if the instance has none. */
-export function extrasOf({ checks, maintenance, leaderToken, presumed }: Instance): Extras | undefined {
+export function extrasOf({ checks, maintenance, leaderToken, presumed }: Outline): Extras | undefined {
+  if (!checks && !maintenance && leaderToken === undefined) return presumed && { presumed };
   // A new field of `Instance` fails to compile until it is listed here, which stores it in lines and in blocks.
   const extras: { readonly [Field in keyof Required<Extras>]: Extras[Field] } = {
     checks,
@@ -85,26 +89,24 @@ export function instanceIn(text: string, known?: Registration): Instance {
  * Assembles an instance from its stored values.
  * @throws Error if the values contradict each other
  */
-export function storedInstance(
-  registration: Registration,
+export function storedInstance<Known extends RegistrationOutline>(
+  registration: Known,
   status: Status,
   counts: Counts,
   extras?: Extras,
   draining: 0 | 1 = 0,
   weight = defaultWeight,
-): Instance {
+): Outline<Known> {
   checkCounts(draining, weight);
-  const [checks, reason, note] = [extras?.checks, extras?.reason, extras?.note];
-  const [drainedAtMs, holders] = [extras?.drainedAtMs, extras?.holders];
+  const { checks, reason, note, drainedAtMs, holders, run, nodeRun } = extras ?? noExtras;
   if (drainedAtMs !== undefined) checkCounts(drainedAtMs);
-  const [run, nodeRun] = [extras?.run, extras?.nodeRun];
   checkRun(run);
   checkRun(nodeRun);
   if (holders?.some((each) => !drainHolders.includes(each)))
     throw new Error('The snapshot is damaged: a drain has an unknown holder.');
   if (checks?.length !== registration.checks?.length || checks?.some((state) => !checkStatuses.includes(state?.status)))
     throw new Error('The snapshot is damaged: the checks of an instance have no state.');
-  const instance: Instance = {
+  const instance: Outline<Known> = {
     // The fields have the same order as in `CommandExecutor`, so that V8 uses one hidden class for all instances, and
     // restored instances print the same as others.
     registration,

@@ -1,3 +1,4 @@
+import type { RegistrationOutline } from '../outline.ts';
 import type { Registration } from '../records.ts';
 
 /*
@@ -73,7 +74,10 @@ export function estimateCatalogMemory(services: number, values: number, valuesOf
 }
 
 /** Estimates the memory of a registration's index entries, assuming that no other instance has any of its values. */
-export function estimateIndexMemory({ interfaces, metadata }: Registration): number {
+export function estimateIndexMemory({
+  interfaces,
+  metadata,
+}: Pick<Registration, 'interfaces'> & Pick<RegistrationOutline, 'metadata'>): number {
   const { tags = [], dependencies = [] } = metadata;
   // The 4 stands for the version, the environment, the region and the owner.
   const values = tags.length + dependencies.length + Object.keys(interfaces).length + 4;

@@ -55,8 +55,8 @@ export class MetadataInterner {
 
   /** Returns the end of a registration's text of any length, or `null` if the text has none. */
   endOf(json: string): End | null {
-    const at = json.indexOf(begin);
-    return at < 0 ? null : this.#end(json.slice(at));
+    const at = positionOfEnd(json);
+    return at === undefined ? null : this.#end(json.slice(at));
   }
 
   #end(text: string): End | null {
@@ -68,6 +68,12 @@ export class MetadataInterner {
     this.#last = end;
     return end;
   }
+}
+
+/** Returns where the end of a registration's text begins, if it has one. */
+export function positionOfEnd(json: string): number | undefined {
+  const at = json.indexOf(begin);
+  return at < 0 ? undefined : at;
 }
 
 /** Parses the text before an end, and adds the fields of that end. */

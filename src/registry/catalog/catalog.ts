@@ -1,28 +1,40 @@
+/**
+ * The catalog has the registered instances, and the indexes over them.
+ *
+ * Most instances are hardly ever read, while each of them is loaded at every start and renewed every few seconds. As a tree
+ * of objects, an instance would cost time at each start and in each garbage collection. So an instance is a *row*
+ * (`rows.ts`): six numbers, a state, and the unparsed text of its registration (`packed-registration.ts`). The fields that
+ * indexes and heartbeats need are in a *profile*, which similar instances share (`profiles.ts`). An `Outline` is what a
+ * row shows without parsing. An `Instance` is made only for a reader, and is cached (`object-cache.ts`).
+ *
+ * These rules hold:
+ * - Whatever the catalog returns is a copy that never changes. A heartbeat writes only three numbers of the row.
+ * - No result depends on the slot of a row, or on which objects are cached or shared. Members differ in all of these.
+ * - A search or a snapshot sees the state at its first step, however often it pauses.
+ */
+
+import type { LazyList } from '../../base/lazy-list.ts';
 import { inOneGo, longStep, type Sliced, slice } from '../../base/slices.ts';
 import { lowerBound, SortedKeys } from '../../base/sorted-keys.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import type { Instance } from '../../model/machine.ts';
-import { HealthyFirst } from '../../model/maintenance.ts';
-import { matches } from '../../model/queries/filters.ts';
+import type { Outline } from '../../model/outline.ts';
+import { wholeOf } from '../../model/outline.ts';
 import type { QueryableStatus, Registration } from '../../model/records.ts';
-import type {
-  CatalogConditions,
-  CatalogQuery,
-  InstanceFilter,
-  InstanceKey,
-  ServiceSummary,
-} from '../../model/service.ts';
-import { memoryOf } from '../../model/stored/logged-registration.ts';
+import type { CatalogQuery, InstanceFilter, InstanceKey, ServiceSummary } from '../../model/service.ts';
 import { estimateCatalogMemory } from '../../model/stored/memory-estimate.ts';
 import { CheckedInstances } from './checked-instances.ts';
 import { Dependents } from './dependents.ts';
 import { LeaseTable } from './lease-table.ts';
-import { type Entry, handOut, ListedService } from './listed-service.ts';
+import { type CatalogParts, ListedService } from './listed-service.ts';
+import { objectCache } from './object-cache.ts';
+import { instanceOf, type PackedRegistration, pack } from './packed-registration.ts';
 import { Page, type Selection } from './page.ts';
 import { Postings } from './postings.ts';
 import type { Renewal } from './renewal.ts';
 import { RestartingInstances } from './restarting-instances.ts';
-import { type TakenService, takenFrom } from './taken-services.ts';
+import { type Row, Rows } from './rows.ts';
+import { hasConditions, searchingFew, searchingInOrder, searchingService, takesWholeServices } from './searches.ts';
 import { ValueIndexes } from './value-indexes.ts';
 
 /** The most candidates that a search takes from an index. With more, a scan of all instances in order is as fast. */
@@ -46,15 +58,8 @@ export interface ServicesSelection {
 /** The catalog without the methods that change its instances. */
 export type ReadonlyCatalog = Omit<Catalog, 'add' | 'renew' | 'replace' | 'remove'>;
 
-/**
- * The registered instances and the indexes over them.
- *
- * A search finds its page in one of two ways. If the narrowest index has few candidates, they are filtered and sorted.
- * Otherwise the instances are scanned in order, and the scan stops at the end of the page if the indexes give the
- * number of matches. Both ways run in slices. Instances and the services' lists are copy-on-write, so whatever a search
- * takes before its first pause is one consistent state.
- */
 export class Catalog {
+  readonly #rows = new Rows();
   readonly #byLease = new LeaseTable();
   readonly #services = new Map<string, ListedService>();
   readonly #names = new SortedKeys();
@@ -70,7 +75,7 @@ export class Catalog {
   readonly #byValue: ValueIndexes;
   /** The estimated memory of all registrations, without their index entries. */
   #registrationBytes = 0;
-  readonly #ofServices = { values: 0 };
+  readonly #ofServices: CatalogParts = { rows: this.#rows, dependents: this.dependents, values: 0 };
   readonly #maxCandidates: number;
 
   constructor(maxCandidates = defaultMaxCandidates) {
@@ -81,7 +86,7 @@ export class Catalog {
   }
 
   get size(): number {
-    return this.#byLease.size;
+    return this.#rows.size;
   }
 
   /** The estimated heap of the instances and their indexes. Equal states give equal estimates. */
@@ -91,7 +96,7 @@ export class Catalog {
 
   counts(): StatusCounts {
     const { up, unhealthy, unknown } = this.#byStatus;
-    return { total: this.#byLease.size, up: up.size, unhealthy: unhealthy.size, unknown: unknown.size };
+    return { total: this.size, up: up.size, unhealthy: unhealthy.size, unknown: unknown.size };
   }
 
   /** Number of instances in a region. */
@@ -109,58 +114,62 @@ export class Catalog {
    * last.
    */
   *all(): Iterable<Instance> {
-    for (const entry of this.#byLease.values()) yield handOut(entry);
+    for (const row of this.outlines()) yield instanceOf(row);
+  }
+
+  /** Works like `all`, and parses nothing. */
+  *outlines(): Iterable<Row> {
+    for (const slot of this.#byLease.slots()) yield this.#rows.at(slot);
   }
 
   /**
-   * Yields the instances of all services, or of the given services, by name and id. Instances may be replaced during
+   * Yields the outlines of all services, or of the given services, by name and id. Instances may be replaced during
    * the iteration, but not added or removed.
    */
-  *byService(services?: readonly string[]): Iterable<Instance> {
+  *byService(services?: readonly string[]): Iterable<Row> {
     for (const service of this.#inOrder({ services })) {
       // The change of one candidate can change another candidate, so each instance is read when its turn comes.
-      for (const entry of service.entriesById()) yield handOut(entry);
+      for (const slot of service.slotsById()) yield this.#rows.at(slot);
     }
   }
 
-  /** Collects all instances by ascending lease id, in slices. The result is the state at the first step. */
-  reading(): Sliced<Instance[]> {
-    return this.#byLease.reading();
+  /** Returns all rows by ascending lease id. Later changes do not affect the list. */
+  frozen(): LazyList<Row> {
+    const [rows, slots] = [this.#rows.frozen(), this.#byLease.frozen()];
+    return {
+      length: this.size,
+      *[Symbol.iterator]() {
+        for (const slot of slots) yield rows.at(slot);
+      },
+    };
   }
 
   byLease(leaseId: number): Instance | undefined {
-    const entry = this.entryOfLease(leaseId);
-    return entry && handOut(entry);
+    const row = this.outlineOfLease(leaseId);
+    return row && instanceOf(row);
   }
 
   find(name: string, id: string): Instance | undefined {
-    const entry = this.entry(name, id);
-    return entry && handOut(entry);
-  }
-
-  /**
-   * The caller must not keep the entry's instance, because a heartbeat may change it in place. `byLease` is safe to
-   * keep.
-   */
-  entryOfLease(leaseId: number): Readonly<Entry> | undefined {
-    return this.#byLease.get(leaseId);
-  }
-
-  /**
-   * The caller must not keep the entry's instance, because a heartbeat may change it in place. `find` is safe to keep.
-   */
-  entry(name: string, id: string): Readonly<Entry> | undefined {
     return this.#services.get(name)?.find(id);
   }
 
-  /** Returns `null` if the instance is not registered. This is cheaper than `find`, which matters for heartbeats. */
-  leaseIdOf(name: string, id: string): number | null {
-    return this.entry(name, id)?.instance.leaseId ?? null;
+  outlineOfLease(leaseId: number): Row | undefined {
+    const slot = this.#byLease.slotOf(leaseId);
+    return slot === undefined ? undefined : this.#rows.at(slot);
   }
 
-  /** This is cheaper than `find`, which makes the next heartbeat copy the instance. */
+  outlineOf(name: string, id: string): Row | undefined {
+    return this.#services.get(name)?.outlineOf(id);
+  }
+
+  /** Returns `null` if the instance is not registered. */
+  leaseIdOf(name: string, id: string): number | null {
+    const slot = this.#services.get(name)?.slotOf(id);
+    return slot === undefined ? null : this.#rows.leaseIdAt(slot);
+  }
+
   registrationOf(name: string, id: string): Registration | undefined {
-    return this.entry(name, id)?.instance.registration;
+    return this.find(name, id)?.registration;
   }
 
   /** Runs `selecting` to its end without pausing. */
@@ -239,51 +248,71 @@ export class Catalog {
   }
 
   /** Adds an instance with a new lease. Any earlier lease of the same instance must have been removed. */
-  add(instance: Instance): void {
-    const { name } = instance.registration;
+  add(instance: Instance | Outline): void {
+    const { name, id } = instance.registration;
     let service = this.#services.get(name);
     if (!service) {
-      service = new ListedService(name, this.dependents, this.#ofServices);
+      service = new ListedService(name, this.#ofServices);
       this.#services.set(name, service);
       this.#names.add(name);
       this.dependents.listingChanged(name);
     }
-    const entry = service.add(instance);
+    if (service.slotOf(id) !== undefined) throw new Error(`The instance '${name}/${id}' is listed twice.`);
+    const registration = packFor(service, instance);
+    const slot = this.#rows.add(instance, registration);
+    const row = this.#rows.at(slot);
+    service.add(row, slot);
     this.#untidy.add(service);
     this.#noteHealth(service);
-    this.#byLease.add(instance.leaseId, entry);
-    this.#byStatus[instance.status].add(instance.leaseId);
-    this.#byValue.add(instance.registration, instance.leaseId);
-    this.checked.add(instance);
-    this.restarting.add(instance);
-    this.#registrationBytes += memoryOf(instance.registration);
+    this.#byLease.add(row.leaseId, slot);
+    this.#byStatus[row.status].add(row.leaseId);
+    this.#byValue.add(registration.profile, row.leaseId);
+    this.checked.add(row);
+    this.restarting.add(row);
+    this.#registrationBytes += registration.memoryBytes;
   }
 
   /** Renews a lease; its status stays. */
-  renew(entry: Readonly<Entry>, renewal: Renewal): void {
-    this.#byLease.beforeChange(entry.instance.leaseId);
-    entry.service.renew(entry, renewal);
+  renew(leaseId: number, renewal: Renewal): void {
+    this.#rows.renew(this.#slotOf(leaseId), renewal);
   }
 
   /** Replaces an instance by its next version under the same lease. */
-  replace(before: Instance, after: Instance): void {
-    const entry = this.#byLease.get(after.leaseId);
-    if (!entry) throw new Error(`Lease ${after.leaseId} is not listed.`);
-    this.#byLease.beforeChange(after.leaseId);
-    entry.service.replace(entry, after);
+  replace(previous: Outline, next: Outline): void {
+    const slot = this.#slotOf(next.leaseId);
+    const before = this.#rows.at(slot);
+    const service = this.#serviceOf(before);
+    this.#rows.write(
+      slot,
+      next,
+      previous.registration === next.registration ? before.registration : packFor(service, next),
+    );
+    const after = this.#rows.at(slot);
+    service.replace(before, after);
     this.checked.replace(before, after);
     this.restarting.remove(before);
     this.restarting.add(after);
     if (before.registration !== after.registration) {
-      this.#untidy.add(entry.service);
-      this.#byValue.remove(before.registration, after.leaseId);
-      this.#byValue.add(after.registration, after.leaseId);
-      this.#registrationBytes += memoryOf(after.registration) - memoryOf(before.registration);
+      this.#untidy.add(service);
+      this.#byValue.remove(before.registration.profile, after.leaseId);
+      this.#byValue.add(after.registration.profile, after.leaseId);
+      this.#registrationBytes += after.registration.memoryBytes - before.registration.memoryBytes;
     }
     if (before.status === after.status) return;
-    this.#noteHealth(entry.service);
+    this.#noteHealth(service);
     this.#byStatus[before.status].remove(after.leaseId);
     this.#byStatus[after.status].add(after.leaseId);
+  }
+
+  /** Changing an instance that is not listed would corrupt the counts permanently. */
+  #slotOf(leaseId: number): number {
+    const slot = this.#byLease.slotOf(leaseId);
+    if (slot === undefined) throw new Error(`Lease ${leaseId} is not listed.`);
+    return slot;
+  }
+
+  #serviceOf({ registration }: Row): ListedService {
+    return this.#services.get(registration.name) as ListedService;
   }
 
   #noteHealth(service: ListedService): void {
@@ -291,14 +320,14 @@ export class Catalog {
     else this.#unhealthy.delete(service);
   }
 
-  remove({ leaseId, registration, status }: Instance): void {
-    const entry = this.#services.get(registration.name)?.find(registration.id);
-    // Removing an instance that is not listed would corrupt the counts permanently.
-    if (entry?.instance.leaseId !== leaseId) throw new Error(`Lease ${leaseId} is not listed.`);
-    const { service } = entry;
-    service.remove(entry);
-    this.checked.remove(entry.instance);
-    this.restarting.remove(entry.instance);
+  remove({ leaseId }: Outline): void {
+    const slot = this.#slotOf(leaseId);
+    const row = this.#rows.at(slot);
+    const { registration, status } = row;
+    const service = this.#serviceOf(row);
+    service.remove(row, slot);
+    this.checked.remove(row);
+    this.restarting.remove(row);
     this.#untidy.add(service);
     this.#noteHealth(service);
     if (service.size === 0) {
@@ -307,10 +336,11 @@ export class Catalog {
       this.#untidy.delete(service);
       this.dependents.listingChanged(service.name);
     }
-    this.#byLease.delete(leaseId);
+    this.#byLease.delete(leaseId, slot);
+    this.#rows.remove(slot);
     this.#byStatus[status].remove(leaseId);
-    this.#byValue.remove(registration, leaseId);
-    this.#registrationBytes -= memoryOf(registration);
+    this.#byValue.remove(registration.profile, leaseId);
+    this.#registrationBytes -= registration.memoryBytes;
   }
 
   /**
@@ -343,13 +373,11 @@ export class Catalog {
    */
   *completing(): Sliced<void> {
     let left = this.size;
-    // A map's iterator reflects changes during a pause, so it never yields an instance that was removed.
-    for (const { instance } of this.#byLease.values()) {
+    for (const { leaseId, registration, status } of this.outlines()) {
       if (this.#incomplete.size === 0 || left-- === 0) return;
-      const { leaseId, registration, status } = instance;
       this.#byStatus[status].restore(leaseId);
-      this.dependents.restore(registration);
-      this.#byValue.restore(registration, leaseId);
+      this.dependents.restore(registration.profile);
+      this.#byValue.restore(registration.profile, leaseId);
       if (slice.isOver()) yield;
     }
   }
@@ -359,17 +387,14 @@ export class Catalog {
    * result is the state at the first step.
    */
   *selectingOf(name: string, filter: InstanceFilter): Sliced<Instance[]> {
-    const found = new HealthyFirst<Instance>();
     const service = this.#services.get(name);
-    for (const instance of service ? instancesOf(service, filter) : []) {
-      if (slice.isOver()) yield;
-      if (matches(instance, filter)) found.add(instance, instance.status, instance.maintenance?.draining);
-    }
-    return found.all();
+    return service ? yield* searchingService(service, filter) : [];
   }
 
   /**
    * Finds a page of matching instances, sorted by name and id, in slices. The result is the state at the first step.
+   * If the narrowest index has few candidates, they are filtered and sorted. Otherwise the rows are scanned in order, and
+   * the scan stops at the end of the page if the indexes give the number of matches.
    */
   *selecting(filter: InstanceFilter, limit: number, offset: number, after?: InstanceKey): Sliced<Selection> {
     const total = this.#knownTotal(filter);
@@ -378,57 +403,11 @@ export class Catalog {
     // This estimates how many instances a scan visits if matches are spread evenly. An index is used if it has fewer.
     const looksInOrder = total === null ? this.size : ((offset + limit + 1) / total) * this.size;
     const few = this.#fewCandidates(filter, looksInOrder);
-    if (few) yield* this.#searchFew(few, filter, page);
-    else if (total === null) yield* this.#searchInOrder(this.#inOrder(filter), filter, page, false);
-    else yield* this.#searchInOrder(this.#inOrder(filter, after?.name), filter, page, true);
-    return total === null ? page.selection() : { ...page.selection(), total };
-  }
-
-  *#searchFew(few: readonly Instance[], filter: InstanceFilter, page: Page): Sliced<void> {
-    const byService = new Map<string, Instance[]>();
-    for (const instance of few) {
-      if (slice.isOver()) yield;
-      if (!matches(instance, filter)) continue;
-      const { name } = instance.registration;
-      const others = byService.get(name);
-      if (others) others.push(instance);
-      else byService.set(name, [instance]);
-    }
-    for (const [name, found] of [...byService].sort(byKey)) page.takeService(name, found);
-  }
-
-  /**
-   * Scans services in order, and adds their matching instances to the page.
-   * @param services the services by name. The iterator is read only before the first pause.
-   * @param untilFull stops the scan when the page is full, because the total number of matches is already known
-   */
-  *#searchInOrder(
-    services: Iterable<ListedService>,
-    filter: InstanceFilter,
-    page: Page,
-    untilFull: boolean,
-  ): Sliced<void> {
-    const isMetByAll = takesWholeServices(filter);
-    const passesWhole = untilFull && isMetByAll;
-    const unread: Iterator<TakenService> = services[Symbol.iterator]();
-    /** The remaining services with their lists, captured just before the first pause. */
-    let taken: Iterator<TakenService> | null = null;
-    for (let next = unread.next(); !next.done; next = (taken ?? unread).next()) {
-      const { name, size } = next.value;
-      if (passesWhole && page.passes(name, size)) continue;
-      const list = next.value.sorted();
-      // Only the first service can be the cursor's. No pause has happened by then, so the live position is valid.
-      const isCursors = untilFull && name === page.after?.name;
-      const begin = isCursors ? (this.#services.get(name)?.positionAfter(page.after.id) ?? 0) : 0;
-      for (const instance of begin === 0 ? list : list.slice(begin)) {
-        if (slice.isOver()) {
-          taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY);
-          yield;
-        }
-        if (isMetByAll || matches(instance, filter)) page.take(instance);
-        if (untilFull && page.isFull) return;
-      }
-    }
+    if (few) yield* searchingFew(this.#rows, few, filter, page);
+    else if (total === null) yield* searchingInOrder(this.#rows, this.#inOrder(filter), filter, page, false);
+    else yield* searchingInOrder(this.#rows, this.#inOrder(filter, after?.name), filter, page, true);
+    const selection = yield* page.selection();
+    return total === null ? selection : { ...selection, total };
   }
 
   /** Returns the number of matches if the sizes of services and indexes give it without a scan, or else `null`. */
@@ -445,18 +424,18 @@ export class Catalog {
     return this.#byValue.countOf(filter);
   }
 
-  /** Returns the unsorted candidates from the narrowest index; `null` if no index narrows them to at most `most`. */
-  #fewCandidates(filter: InstanceFilter, most: number): Instance[] | null {
+  /** Returns the slots of the candidates from the narrowest index; `null` if no index narrows them to at most `most`. */
+  #fewCandidates(filter: InstanceFilter, most: number): number[] | null {
     const { status, instance_id } = filter;
     if (instance_id !== undefined) {
-      return [...this.#inOrder(filter)].flatMap((service) => instancesOf(service, filter));
+      return [...this.#inOrder(filter)].flatMap((service) => service.slotOf(instance_id) ?? []);
     }
     const byValue = this.#byValue.narrowest(filter);
     const byStatus = status === undefined || status === 'serving' ? null : this.#byStatus[status].members;
     const lists = byStatus && (!byValue || byStatus.length < byValue.size) ? [byStatus] : byValue?.lists;
     const size = lists?.reduce((sum, { length }) => sum + length, 0) ?? Number.POSITIVE_INFINITY;
     if (!lists || size > Math.min(most, this.#maxCandidates)) return null;
-    return lists.flatMap((leaseIds) => this.#byLease.instancesOf(leaseIds));
+    return lists.flatMap((leaseIds) => leaseIds.map((leaseId) => this.#slotOf(leaseId)));
   }
 
   /**
@@ -474,22 +453,10 @@ export class Catalog {
   }
 }
 
-/** Whether every instance of a service matches when its name does. */
-function takesWholeServices({ name: _name, services: _services, ...others }: InstanceFilter): boolean {
-  return !hasConditions(others);
-}
-
-function hasConditions(filter: InstanceFilter | CatalogConditions): boolean {
-  return Object.values(filter).some((condition) => condition !== undefined);
-}
-
-function byKey<T>([a]: readonly [string, T], [b]: readonly [string, T]): number {
-  return a < b ? -1 : 1;
-}
-
-/** Returns a service's instances sorted by id, or only the instance that the filter's `instance_id` names. */
-function instancesOf(service: ListedService, { instance_id }: InstanceFilter): readonly Instance[] {
-  if (instance_id === undefined) return service.sorted();
-  const entry = service.find(instance_id);
-  return entry ? [handOut(entry)] : [];
+/** A new registration is often read at once, so its object stays in the cache for a moment. */
+function packFor(service: ListedService, { registration }: Outline): PackedRegistration {
+  const packed = pack(registration, (profileText) => service.similarTo(profileText));
+  if (packed !== registration)
+    objectCache.keepBriefly(packed, { registration: wholeOf(registration), instance: undefined });
+  return packed;
 }

@@ -1,5 +1,5 @@
-import type { Registration } from '../../model/records.ts';
 import { Postings } from './postings.ts';
+import type { Profile } from './profiles.ts';
 
 /** The limit of each posting list of dependents. A service with far more dependents only has them counted. */
 const maxKept = 200;
@@ -44,7 +44,7 @@ export class Dependents {
   }
 
   /** Adds a registration's service back to the lists of dependents that had kept only a count. */
-  restore({ name, metadata }: Registration): void {
+  restore({ name, metadata }: Profile): void {
     for (const service of metadata.dependencies ?? []) if (service !== name) this.#of.get(service)?.restore(name);
   }
 

@@ -1,108 +1,75 @@
-import { type Sliced, slice } from '../../base/slices.ts';
-import type { Instance } from '../../model/machine.ts';
-import { type Entry, handOut } from './listed-service.ts';
-
-/** Blocks are small, because a change may have to copy its block first. */
 const leasesPerBlock = 64;
 
-interface Block {
-  readonly entries: Map<number, Entry>;
-  /** The view of this block that sliced readers share; `null` if no reader has taken one since the last change. */
-  reading: Reading | null;
-}
+/** An item of a block is one small integer with the slot of a row and the position of its lease id in the block. */
+const slotIn = (item: number): number => Math.floor(item / leasesPerBlock);
+const offsetIn = (item: number): number => item % leasesPerBlock;
 
 /**
- * The instances of one block at one point in time. They are copied lazily: on the first read, or before the block
- * changes.
- */
-class Reading {
-  readonly #entries: ReadonlyMap<number, Entry>;
-  #instances: readonly Instance[] | null = null;
-
-  constructor(entries: ReadonlyMap<number, Entry>) {
-    this.#entries = entries;
-  }
-
-  instances(): readonly Instance[] {
-    this.#instances ??= Array.from(this.#entries.values(), handOut);
-    return this.#instances;
-  }
-}
-
-/**
- * All entries by ascending lease id. They are in copy-on-write blocks, so that a snapshot can read them in slices while
- * the state changes. A single map of a million entries would also block the event loop whenever it grows.
+ * Finds the slot of a lease, and lists the slots by ascending lease id. The leases are in blocks, because a single map of a
+ * million entries would block the event loop whenever it grows. Only the last block changes in place.
  */
 export class LeaseTable {
-  readonly #blocks = new Map<number, Block>();
+  readonly #blocks = new Map<number, number[]>();
   /** The first lease id. Keys are offsets from it, because a map finds small integers several times faster. */
-  #first = 0;
-  #size = 0;
+  #first: number | undefined;
 
-  get size(): number {
-    return this.#size;
-  }
-
-  get(leaseId: number): Entry | undefined {
-    const key = leaseId - this.#first;
-    return this.#blocks.get(blockOf(key))?.entries.get(key);
-  }
-
-  instancesOf(leaseIds: readonly number[]): readonly Instance[] {
-    const instances: Instance[] = [];
-    for (const leaseId of leaseIds) {
-      const entry = this.get(leaseId);
-      if (entry) instances.push(handOut(entry));
+  slotOf(leaseId: number): number | undefined {
+    const key = leaseId - (this.#first ?? 0);
+    const block = this.#blocks.get(blockOf(key));
+    if (!block) return undefined;
+    const offset = key - blockOf(key) * leasesPerBlock;
+    // In a block without gaps, the first guess is right.
+    for (let at = Math.min(offset, block.length - 1); at >= 0; at--) {
+      const item = block[at] as number;
+      if (offsetIn(item) === offset) return slotIn(item);
     }
-    return instances;
+    return undefined;
   }
 
   /** @param leaseId must be greater than all lease ids that were added before */
-  add(leaseId: number, entry: Entry): void {
-    if (this.#blocks.size === 0) this.#first = leaseId;
-    this.beforeChange(leaseId);
+  add(leaseId: number, slot: number): void {
+    this.#first ??= leaseId;
     const key = leaseId - this.#first;
+    const item = slot * leasesPerBlock + ((key - blockOf(key) * leasesPerBlock) | 0);
     const block = this.#blocks.get(blockOf(key));
-    if (block) block.entries.set(key, entry);
-    else this.#blocks.set(blockOf(key), { entries: new Map([[key, entry]]), reading: null });
-    this.#size++;
+    if (block) block.push(item);
+    else this.#blocks.set(blockOf(key), [item]);
   }
 
-  delete(leaseId: number): void {
-    this.beforeChange(leaseId);
-    const key = leaseId - this.#first;
-    const block = this.#blocks.get(blockOf(key));
-    if (!block?.entries.delete(key)) return;
-    if (block.entries.size === 0) this.#blocks.delete(blockOf(key));
-    this.#size--;
+  delete(leaseId: number, slot: number): void {
+    const number = blockOf(leaseId - (this.#first ?? 0));
+    const others = this.#blocks.get(number)?.filter((item) => slotIn(item) !== slot) ?? [];
+    if (others.length > 0) this.#blocks.set(number, others);
+    else this.#blocks.delete(number);
   }
 
-  /** Preserves the block's current state for its readers. Call this before the instance of an entry changes. */
-  beforeChange(leaseId: number): void {
-    const block = this.#blocks.get(blockOf(leaseId - this.#first));
-    if (!block?.reading) return;
-    block.reading.instances();
-    block.reading = null;
-  }
-
-  /** The iteration may continue after a change, and yields new entries last. */
-  *values(): Iterable<Entry> {
-    for (const { entries } of this.#blocks.values()) yield* entries.values();
-  }
-
-  /** Collects all instances in slices. The result is the state at the first step. */
-  *reading(): Sliced<Instance[]> {
-    const blocks = Array.from(this.#blocks.values(), (block) => {
-      block.reading ??= new Reading(block.entries);
-      return block.reading;
-    });
-    const all: Instance[] = [];
-    for (const block of blocks) {
-      const instances = block.instances();
-      for (const instance of instances) all.push(instance);
-      if (slice.isOver(instances.length)) yield;
+  /** The iteration may continue after a change, and yields new leases last. */
+  *slots(): Iterable<number> {
+    let next = Number.NEGATIVE_INFINITY;
+    for (const number of this.#blocks.keys()) {
+      const first = number * leasesPerBlock;
+      let block: readonly number[] | undefined;
+      for (let at = 0; ; at++) {
+        const current = this.#blocks.get(number);
+        if (current !== block) [block, at] = [current, 0];
+        const item = block?.[at];
+        if (item === undefined) break;
+        if (first + offsetIn(item) < next) continue;
+        next = first + offsetIn(item) + 1;
+        yield slotIn(item);
+      }
     }
-    return all;
+  }
+
+  /** Returns the slots as they are now. Later changes do not affect the result. */
+  frozen(): Iterable<number> {
+    const blocks = [...this.#blocks.values()];
+    blocks.push([...(blocks.pop() ?? [])]);
+    return {
+      *[Symbol.iterator]() {
+        for (const block of blocks) for (const item of block) yield slotIn(item);
+      },
+    };
   }
 }
 

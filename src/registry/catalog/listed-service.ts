@@ -1,11 +1,15 @@
-import { lowerBound } from '../../base/sorted-keys.ts';
+import { type LazyList, mapped } from '../../base/lazy-list.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { Environment, Metadata, Status } from '../../model/records.ts';
+import type { Outline } from '../../model/outline.ts';
+import type { Environment, Status } from '../../model/records.ts';
 import type { CatalogConditions, ServiceSummary } from '../../model/service.ts';
 import type { Dependents } from './dependents.ts';
-import { type Renewal, renewed } from './renewal.ts';
+import { IdOrder } from './id-order.ts';
+import { instanceOf } from './packed-registration.ts';
+import type { Profile } from './profiles.ts';
+import type { Row, RowReader } from './rows.ts';
 import { newestFirst } from './sorted-versions.ts';
 import { ValueCounts } from './value-counts.ts';
 import { formatTimestamp } from './views.ts';
@@ -21,78 +25,35 @@ const maxValues = 20;
  */
 const maxDependencies = 1_000;
 
-/** The value of `Entry.madeAfter` when a reader may have kept the instance, so that it must not be changed in place. */
-const isKept = -1;
+/** A reader copies the rows of a service up to this size. Freezing the table would make heartbeats copy their pages. */
+const mostCopiedRows = 2_000;
 
-/** The values of `Entry.position` for an entry that is not in the sorted list yet, and for a removed entry. */
-const isNew = -1;
-const isRemoved = -2;
-
-/**
- * A removal rebuilds the sorted list only once the removed entries reach both this number and this share of the
- * service.
- */
-const sweepFrom = 64;
-const sweepShare = 1 / 8;
-
-/**
- * One registration's slot in the catalog. It lasts as long as the lease, so a heartbeat touches no index.
- *
- * A heartbeat changes the instance in place unless a reader has received it since the last heartbeat. Every member
- * applies every heartbeat, and a new object for each would fill the old generation and cause the longest GC pauses in a
- * large fleet. So do not keep a reference to `instance`: use `handOut` to get an instance that is safe to keep.
- */
-export interface Entry {
-  readonly id: string;
-  instance: Instance;
-  /**
-   * The service's `#timesGiven` when `instance` was created, or `isKept`. While both are equal, no reader has the
-   * instance.
-   */
-  madeAfter: number;
-  readonly service: ListedService;
-  /** The index in the service's sorted list as of its last rebuild, or `isNew` or `isRemoved`. */
-  position: number;
+/** What all services of a catalog share. */
+export interface CatalogParts {
+  readonly rows: RowReader;
+  readonly dependents: Dependents;
+  /** The sum of the distinct tags, versions and other values of all services. */
+  values: number;
 }
 
-/** Returns the entry's instance and marks it as shared, so that this object is never changed again. */
-export function handOut(entry: Entry): Instance {
-  entry.madeAfter = isKept;
-  return entry.instance;
+/** A profile that rows of the service have. Its values are counted only once. */
+interface ProfileUse {
+  readonly profile: Profile;
+  rows: number;
+  /** The end of the latest registration's text, which the next registration can probably share. */
+  end: string;
 }
 
-/**
- * The instances of one service, and their aggregated counts and summaries.
- *
- * The list sorted by id is copy-on-write: readers get the array itself, and the next change copies it. So a reader can
- * capture a consistent state of all services for the cost of one reference each.
- */
+/** The rows of one service, and their aggregated counts and summaries. */
 export class ListedService {
   readonly name: string;
-  readonly #entries = new Map<string, Entry>();
-  /**
-   * The entries sorted by id, as of the last rebuild. It still has the entries removed since then, and lacks the new
-   * ones.
-   */
-  #order: readonly Entry[] = [];
-  /** The ids that were added since `#order` was last rebuilt. */
-  #added: string[] = [];
+  readonly #ids: IdOrder;
   readonly #counts: Record<Status, number> = { up: 0, unknown: 0, unhealthy: 0 };
   #draining = 0;
   #candidates = 0;
-  /** The number of distinct metadata objects that declare a minimum. */
+  /** The number of profiles that declare a minimum. */
   #minimums = 0;
-  /** The instances sorted by id; `null` after an instance was added or removed. */
-  #sorted: Instance[] | null = null;
-  /** Whether a reader has received `#sorted`, so that it must be copied before a change. */
-  #isShared = false;
-  /** How often `sorted` has given the list, and with it all its instances, to a reader. */
-  #timesGiven = 0;
-  /**
-   * The number of instances that use each metadata object. Most share one object, whose values are then counted only
-   * once.
-   */
-  readonly #sharers = new Map<Metadata, number>();
+  readonly #profiles = new Map<string, ProfileUse>();
   readonly #dependencies = new ValueCounts();
   readonly #versions = new ValueCounts();
   readonly #interfaces = new ValueCounts();
@@ -100,8 +61,7 @@ export class ListedService {
   readonly #regions = new ValueCounts();
   readonly #environments: Partial<Record<string, Record<Status, number>>> = {};
   readonly #tags = new ValueCounts();
-  readonly #dependents: Dependents;
-  readonly #total: { values: number };
+  readonly #parts: CatalogParts;
   /** The time of the last change, by the leader's wall clock; `null` until this process has applied a change. */
   #changedMs: number | null = null;
   #revision = 0;
@@ -110,15 +70,14 @@ export class ListedService {
   /** The cached result of the last `summaryIn` call. */
   #part: { readonly of: ServiceSummary; readonly environment: string; readonly summary: ServiceSummary } | null = null;
 
-  /** @param total a counter that all services share. It sums their distinct tags, versions and other values. */
-  constructor(name: string, dependents: Dependents, total: { values: number }) {
+  constructor(name: string, parts: CatalogParts) {
     this.name = name;
-    this.#total = total;
-    this.#dependents = dependents;
+    this.#parts = parts;
+    this.#ids = new IdOrder(parts.rows);
   }
 
   get size(): number {
-    return this.#entries.size;
+    return this.#ids.slots.size;
   }
 
   /** The highest revision that an instance of this service has had in this process. */
@@ -158,45 +117,44 @@ export class ListedService {
     return healthOf(this.#counts);
   }
 
-  find(id: string): Entry | undefined {
-    return this.#entries.get(id);
+  slotOf(id: string): number | undefined {
+    return this.#ids.slots.get(id);
   }
 
-  /** Yields the entries in no particular order, also across changes. The caller must not keep their instances. */
-  entries(): Iterable<Readonly<Entry>> {
-    return this.#entries.values();
+  find(id: string): Instance | undefined {
+    const row = this.outlineOf(id);
+    return row && instanceOf(row);
   }
 
-  /** Adds an instance, whose id must not be listed yet. */
-  add(instance: Instance): Entry {
-    const { id } = instance.registration;
-    const entry: Entry = { id, instance, madeAfter: isKept, service: this, position: isNew };
-    this.#entries.set(id, entry);
-    this.#added.push(id);
-    this.#revision = Math.max(this.#revision, instance.revision);
-    this.#sorted = null;
-    this.#count(instance, 1);
-    this.#draining += drained(instance);
-    return entry;
+  outlineOf(id: string): Row | undefined {
+    const slot = this.slotOf(id);
+    return slot === undefined ? undefined : this.#parts.rows.at(slot);
   }
 
-  /** Applies a heartbeat. The instance is changed in place unless a reader may have kept it. */
-  renew(entry: Entry, renewal: Renewal): void {
-    if (entry.madeAfter === this.#timesGiven) {
-      const own: Writable<Instance> = entry.instance;
-      own.lastHeartbeatMs = renewal.lastHeartbeatMs;
-      own.leaseRenewedAtMs = renewal.leaseRenewedAtMs;
-      own.lastHeartbeatIndex = renewal.lastHeartbeatIndex;
-      return;
-    }
-    this.replace(entry, renewed(entry.instance, renewal));
-    entry.madeAfter = this.#timesGiven;
+  /** Yields the instances in the order of their leases. The iteration may continue after a change. */
+  *instances(): Iterable<Instance> {
+    for (const slot of this.#ids.slots.values()) yield instanceOf(this.#parts.rows.at(slot));
   }
 
-  replace(entry: Entry, after: Instance): void {
-    const before = entry.instance;
-    entry.instance = after;
-    entry.madeAfter = isKept;
+  /** Works like `instances`, and parses nothing. */
+  *outlines(): Iterable<Row> {
+    for (const slot of this.#ids.slots.values()) yield this.#parts.rows.at(slot);
+  }
+
+  /** Returns what a new registration with this profile can share with the listed ones. */
+  similarTo(profileText: string): Pick<ProfileUse, 'profile' | 'end'> | undefined {
+    return this.#profiles.get(profileText);
+  }
+
+  /** Adds a row, whose id must not be listed yet. */
+  add(row: Row, slot: number): void {
+    this.#ids.add(row.registration.id, slot);
+    this.#revision = Math.max(this.#revision, row.revision);
+    this.#count(row, 1);
+    this.#draining += drained(row);
+  }
+
+  replace(before: Row, after: Row): void {
     this.#revision = Math.max(this.#revision, after.revision);
     const draining = drained(after) - drained(before);
     this.#draining += draining;
@@ -208,10 +166,6 @@ export class ListedService {
       this.#countStatus(after, 1);
       this.#countStatus(before, -1);
     }
-    if (this.#sorted === null) return;
-    if (this.#isShared) this.#sorted = [...this.#sorted];
-    this.#isShared = false;
-    this.#sorted[entry.position] = after;
   }
 
   /** Records the time of a change that clients can see in one of the instances. */
@@ -220,30 +174,31 @@ export class ListedService {
     this.#summary = null;
   }
 
-  remove(entry: Entry): void {
-    this.#entries.delete(entry.id);
-    entry.position = isRemoved;
-    this.#sorted = null;
-    this.#count(entry.instance, -1);
-    this.#draining -= drained(entry.instance);
-    // Removed entries take memory until the sorted list is rebuilt.
-    const outdated = this.#order.length + this.#added.length - this.size;
-    if (outdated >= Math.max(sweepFrom, this.size * sweepShare)) this.putInOrder();
+  remove(row: Row, slot: number): void {
+    this.#ids.remove(row.registration.id, slot);
+    this.#count(row, -1);
+    this.#draining -= drained(row);
   }
 
-  #count(instance: Instance, change: 1 | -1): void {
-    this.#countStatus(instance, change);
-    const { version, interfaces, metadata, candidate } = instance.registration;
-    if (candidate) this.#candidates += change;
-    this.#countValues(this.#versions, [version], change);
+  #count(row: Row, change: 1 | -1): void {
+    this.#countStatus(row, change);
+    const { profile, end } = row.registration;
+    if (profile.candidate) this.#candidates += change;
+    this.#countValues(this.#versions, [profile.version], change);
+    const use = this.#profiles.get(profile.text) ?? { profile, rows: 0, end };
+    use.rows += change;
+    if (change > 0) use.end = end;
+    if (use.rows > Math.max(0, change)) return;
+    if (change > 0) this.#profiles.set(profile.text, use);
+    else this.#profiles.delete(profile.text);
+    this.#countProfile(profile, change);
+  }
+
+  #countProfile({ interfaces, metadata }: Profile, change: 1 | -1): void {
     this.#countValues(this.#interfaces, Object.keys(interfaces), change);
-    const sharers = (this.#sharers.get(metadata) ?? 0) + change;
-    if (sharers === 0) this.#sharers.delete(metadata);
-    else this.#sharers.set(metadata, sharers);
-    if (sharers > Math.max(0, change)) return;
     if (minUpOf(metadata)) this.#minimums += change;
     for (const service of this.#countValues(this.#dependencies, metadata.dependencies ?? [], change)) {
-      this.#dependents.change(service, this.name, change > 0);
+      this.#parts.dependents.change(service, this.name, change > 0);
     }
     if (metadata.owner !== undefined) this.#countValues(this.#owners, [metadata.owner], change);
     if (metadata.region !== undefined) this.#countValues(this.#regions, [metadata.region], change);
@@ -253,11 +208,11 @@ export class ListedService {
   /** Calls `ValueCounts.change`, and updates the shared total of distinct values. */
   #countValues(counts: ValueCounts, values: readonly string[], change: 1 | -1): readonly string[] {
     const differing = counts.change(values, change);
-    this.#total.values += change * differing.length;
+    this.#parts.values += change * differing.length;
     return differing;
   }
 
-  #countStatus({ status, registration }: Instance, change: 1 | -1): void {
+  #countStatus({ status, registration }: Row, change: 1 | -1): void {
     this.#counts[status] += change;
     const { environment } = registration.metadata;
     if (environment !== undefined) {
@@ -270,73 +225,35 @@ export class ListedService {
 
   /** Whether the lists of instances, versions and dependencies are sorted, so that a read has no work to do. */
   get isInOrder(): boolean {
-    return this.#sorted !== null && !this.#dependencies.isOutdated && !this.#versions.isOutdated;
+    return this.#ids.isSorted && !this.#dependencies.isOutdated && !this.#versions.isOutdated;
   }
 
-  /** Returns the current instances sorted by id. Neither the array nor its instances change afterwards. */
-  sorted(): readonly Instance[] {
-    const sorted = this.#inOrder();
-    this.#isShared = true;
-    this.#timesGiven++;
-    return sorted;
+  /**
+   * Returns the current rows sorted by id. Later changes do not affect the list.
+   * @param isOneOfMany whether the reader takes the lists of many services at once, which then share one frozen table
+   */
+  sortedOutlines(isOneOfMany = false): LazyList<Row> {
+    const slots = this.slotsById();
+    if (!isOneOfMany && slots.length <= mostCopiedRows) return slots.map((slot) => this.#parts.rows.at(slot));
+    const rows = this.#parts.rows.frozen();
+    return mapped(slots, (slot) => rows.at(slot));
   }
 
-  /** Returns the entries sorted by id. The list is valid until an instance is added or removed. */
-  entriesById(): readonly Entry[] {
-    this.#inOrder();
-    return this.#order;
+  /** Works like `sortedOutlines`. Each instance is parsed when the reader gets to it, so the reader should work in slices. */
+  sorted(): LazyList<Instance> {
+    return mapped(this.sortedOutlines(), instanceOf);
+  }
+
+  /** Returns the slots sorted by id. They are valid until an instance is removed, and for as long as a frozen view is. */
+  slotsById(): readonly number[] {
+    return this.#ids.sorted();
   }
 
   /** Sorts the lists of instances, versions and dependencies ahead of the next read. */
   putInOrder(): void {
     this.#versions.values(newestFirst);
-    this.#inOrder();
+    this.slotsById();
     this.#dependencies.some(maxDependencies);
-  }
-
-  #inOrder(): readonly Instance[] {
-    if (this.#sorted === null) {
-      this.#isShared = false;
-      this.#sorted = this.#merged();
-    }
-    return this.#sorted;
-  }
-
-  /**
-   * Merges the new entries into the sorted list. Sorting all instances of a large service again would block the event
-   * loop.
-   */
-  #merged(): Instance[] {
-    const before = this.#order;
-    const order: Entry[] = [];
-    const sorted: Instance[] = [];
-    const take = (entries: readonly Entry[]) => {
-      for (const entry of entries) {
-        if (entry.position === isRemoved) continue;
-        entry.position = order.push(entry) - 1;
-        sorted.push(entry.instance);
-      }
-    };
-    let taken = 0;
-    for (const id of this.#added.sort()) {
-      const entry = this.#entries.get(id);
-      // The id was removed after it was added, or it occurs twice in `#added`.
-      if (entry?.position !== isNew) continue;
-      const place = lowerBound(before, id, idOf);
-      take(before.slice(taken, place));
-      take([entry]);
-      taken = place;
-    }
-    take(before.slice(taken));
-    this.#order = order;
-    this.#added = [];
-    return sorted;
-  }
-
-  /** Returns the position in the sorted list of the first instance whose id is greater than `id`. */
-  positionAfter(id: string): number {
-    this.#inOrder();
-    return lowerBound(this.#order, `${id}\0`, idOf);
   }
 
   /** Returns the service's node of the dependency graph. It is the same object until its content changes. */
@@ -357,7 +274,7 @@ export class ListedService {
 
   /** Returns the service's summary. It is the same object until its content changes. */
   summary(): ServiceSummary {
-    const dependents = this.#dependents.countOf(this.name);
+    const dependents = this.#parts.dependents.countOf(this.name);
     if (this.#summary?.dependents !== dependents) {
       const versions = this.#versions.values(newestFirst);
       this.#summary = {
@@ -382,7 +299,7 @@ export class ListedService {
     const counts = { up: 0, unknown: 0, unhealthy: 0 };
     const versions = new Map<string, number>();
     let draining = 0;
-    for (const { instance } of this.#entries.values()) {
+    for (const instance of this.outlines()) {
       const { version, metadata } = instance.registration;
       if (metadata.environment !== environment) continue;
       counts[instance.status]++;
@@ -432,13 +349,7 @@ function numbersOf(
   };
 }
 
-function idOf({ id }: Entry): string {
-  return id;
-}
-
-const drained = ({ maintenance }: Instance): number => (maintenance?.draining ? 1 : 0);
-
-type Writable<T> = { -readonly [K in keyof T]: T[K] };
+const drained = ({ maintenance }: Outline): number => (maintenance?.draining ? 1 : 0);
 
 function healthOf({ up, unknown }: Readonly<Record<Status, number>>): Status {
   if (up > 0) return 'up';

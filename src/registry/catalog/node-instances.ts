@@ -10,9 +10,9 @@ export function serviceOfNodes(catalog: ReadonlyCatalog): ListedService | undefi
   return catalog.service(agentService);
 }
 
-/** Yields the name of each node with its own instance, in no order. Heartbeats change those instances in place. */
+/** Yields the name of each node with its own instance, in no order. */
 export function* nodesIn(catalog: ReadonlyCatalog): Iterable<{ readonly node: string; readonly instance: Instance }> {
-  for (const { instance } of serviceOfNodes(catalog)?.entries() ?? []) {
+  for (const instance of serviceOfNodes(catalog)?.instances() ?? []) {
     const node = nodeNameOf(instance.registration);
     if (node !== undefined) yield { node, instance };
   }

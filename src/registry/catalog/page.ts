@@ -1,5 +1,10 @@
+import { type Sliced, slice } from '../../base/slices.ts';
+import { lowerBound } from '../../base/sorted-keys.ts';
 import type { Instance } from '../../model/machine.ts';
+import type { Outline } from '../../model/outline.ts';
 import type { InstanceKey } from '../../model/service.ts';
+import { instanceOf } from './packed-registration.ts';
+import type { RowReader } from './rows.ts';
 
 export interface Selection {
   readonly instances: readonly Instance[];
@@ -9,12 +14,18 @@ export interface Selection {
   readonly hasMore: boolean;
 }
 
+/** Gives the page its matches by their numbers, so that it copies only the rows that it keeps. */
+interface Matches {
+  registrationAt(slot: number): InstanceKey;
+  at(slot: number): Outline;
+}
+
 /** Collects one page from matches that arrive sorted by name and id, and counts all matches. */
 export class Page {
   /** The cursor: the page begins after this instance. */
   readonly after: InstanceKey | undefined;
   readonly #limit: number;
-  readonly #instances: Instance[] = [];
+  readonly #instances: Outline[] = [];
   #skip: number;
   #total = 0;
   #hasMore = false;
@@ -25,11 +36,11 @@ export class Page {
     this.after = after;
   }
 
-  take(instance: Instance): void {
+  take(rows: Matches, slot: number): void {
     this.#total++;
-    if (this.#hasMore || (this.after && compareKeys(instance.registration, this.after) <= 0)) return;
+    if (this.#hasMore || (this.after && compareKeys(rows.registrationAt(slot), this.after) <= 0)) return;
     if (this.#skip > 0) this.#skip--;
-    else if (this.#instances.length < this.#limit) this.#instances.push(instance);
+    else if (this.#instances.length < this.#limit) this.#instances.push(rows.at(slot));
     else this.#hasMore = true;
   }
 
@@ -55,24 +66,40 @@ export class Page {
     return true;
   }
 
+  /** Returns the position in a service's sorted slots from which on the rows lie behind the cursor. */
+  beginIn(name: string, rows: RowReader, slots: readonly number[]): number {
+    return name === this.after?.name
+      ? lowerBound(slots, `${this.after.id}\0`, (slot) => rows.registrationAt(slot).id)
+      : 0;
+  }
+
   /** Adds all matches of one service, in any order. They are sorted only if the page may include some of them. */
-  takeService(name: string, matches: readonly Instance[]): void {
+  takeService(name: string, rows: Matches, matches: readonly number[]): void {
     const isPassed = this.#hasMore || (this.after !== undefined && name < this.after.name);
     if (!isPassed && (name === this.after?.name || this.#skip < matches.length)) {
-      for (const instance of [...matches].sort(byId)) this.take(instance);
+      const byId = (a: number, b: number): number => compare(rows.registrationAt(a).id, rows.registrationAt(b).id);
+      for (const slot of [...matches].sort(byId)) this.take(rows, slot);
       return;
     }
     if (!isPassed) this.#skip -= matches.length;
     this.#total += matches.length;
   }
 
-  selection(): Selection {
-    return { instances: this.#instances, total: this.#total, hasMore: this.#hasMore };
+  /** Works like `takeService` for matches from several catalogs. */
+  takeInstances(name: string, instances: readonly Outline[]): void {
+    const at = (position: number): Outline => instances[position] as Outline;
+    this.takeService(name, { at, registrationAt: (position) => at(position).registration }, [...instances.keys()]);
   }
-}
 
-function byId(a: Instance, b: Instance): number {
-  return compare(a.registration.id, b.registration.id);
+  /** Makes the objects of the page's instances, in slices. */
+  *selection(): Sliced<Selection> {
+    const instances: Instance[] = [];
+    for (const row of this.#instances) {
+      instances.push(instanceOf(row));
+      if (slice.isOver()) yield;
+    }
+    return { instances, total: this.#total, hasMore: this.#hasMore };
+  }
 }
 
 function compareKeys(a: InstanceKey, b: InstanceKey): number {

@@ -1,21 +1,21 @@
-import type { Instance } from '../../model/machine.ts';
+import type { Outline, RegistrationOutline } from '../../model/outline.ts';
 
 /** The fields of an instance that a heartbeat updates. */
-export type Renewal = Pick<Instance, 'lastHeartbeatMs' | 'leaseRenewedAtMs' | 'lastHeartbeatIndex'>;
+export type Renewal = Pick<Outline, 'lastHeartbeatMs' | 'leaseRenewedAtMs' | 'lastHeartbeatIndex'>;
 
 /**
  * Returns a copy of the instance with a renewed lease. Pass `status` and `revision` if the heartbeat changes the
  * status. A change of the status ends a presumption, unless `presumed` is passed too.
  */
-export function renewed(
-  before: Instance,
+export function renewed<Known extends RegistrationOutline>(
+  before: Outline<Known>,
   { lastHeartbeatMs, leaseRenewedAtMs, lastHeartbeatIndex }: Renewal,
   status = before.status,
   revision = before.revision,
   presumed = status === before.status ? before.presumed : undefined,
-): Instance {
+): Outline<Known> {
   // The fields are written out, because a spread takes several times as long.
-  const after: { -readonly [Field in keyof Instance]: Instance[Field] } = {
+  const after: Writable<Outline<Known>> = {
     registration: before.registration,
     leaseId: before.leaseId,
     status,
@@ -32,3 +32,32 @@ export function renewed(
   if (presumed) after.presumed = presumed;
   return after;
 }
+
+/** Returns a copy of the instance that has its registration in another form. */
+export function withRegistration<Known extends RegistrationOutline>(
+  instance: Outline,
+  registration: Known,
+): Outline<Known> {
+  const copy: Writable<Outline> = renewed(instance, instance);
+  copy.registration = registration;
+  return copy as Outline<Known>;
+}
+
+/** Whether two versions of one registration agree in all other fields. */
+export function isSameVersion(one: Outline, other: Outline): boolean {
+  return (
+    one.lastHeartbeatIndex === other.lastHeartbeatIndex &&
+    one.revision === other.revision &&
+    one.leaseId === other.leaseId &&
+    one.registeredAtMs === other.registeredAtMs &&
+    one.lastHeartbeatMs === other.lastHeartbeatMs &&
+    one.leaseRenewedAtMs === other.leaseRenewedAtMs &&
+    one.status === other.status &&
+    one.presumed === other.presumed &&
+    one.maintenance === other.maintenance &&
+    one.checks === other.checks &&
+    one.leaderToken === other.leaderToken
+  );
+}
+
+type Writable<T> = { -readonly [Field in keyof T]: T[Field] };

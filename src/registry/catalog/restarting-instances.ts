@@ -1,4 +1,4 @@
-import type { Instance } from '../../model/machine.ts';
+import type { Outline } from '../../model/outline.ts';
 
 /** Indexes the instances whose drain a run holds, so that a registration need not search its whole service for them. */
 export class RestartingInstances {
@@ -8,13 +8,13 @@ export class RestartingInstances {
     return this.#ids.get(service) ?? [];
   }
 
-  add({ registration, maintenance }: Instance): void {
+  add({ registration, maintenance }: Outline): void {
     if (!maintenance?.run) return;
     const { name, id } = registration;
     this.#ids.set(name, (this.#ids.get(name) ?? new Set<string>()).add(id));
   }
 
-  remove({ registration, maintenance }: Instance): void {
+  remove({ registration, maintenance }: Outline): void {
     const ids = maintenance?.run && this.#ids.get(registration.name);
     if (ids?.delete(registration.id) && ids.size === 0) this.#ids.delete(registration.name);
   }

@@ -1,8 +1,7 @@
-import type { Instance } from '../../model/machine.ts';
 import type { ListedService } from './listed-service.ts';
 
 /** A service as it was at one time. */
-export type TakenService = Pick<ListedService, 'name' | 'size' | 'sorted'>;
+export type TakenService = Pick<ListedService, 'name' | 'size' | 'slotsById'>;
 
 /**
  * Captures the current lists of the next `most` services, so that a search can pause. It keeps only two references for
@@ -10,16 +9,16 @@ export type TakenService = Pick<ListedService, 'name' | 'size' | 'sorted'>;
  */
 export function takenFrom(services: Iterator<TakenService>, most: number): Iterator<TakenService> {
   const names: string[] = [];
-  const lists: (readonly Instance[])[] = [];
+  const lists: (readonly number[])[] = [];
   while (lists.length < most) {
     const next = services.next();
     if (next.done) break;
     names.push(next.value.name);
-    lists.push(next.value.sorted());
+    lists.push(next.value.slotsById());
   }
   return servicesOf(names, lists);
 }
 
-function* servicesOf(names: readonly string[], lists: readonly (readonly Instance[])[]): Iterator<TakenService> {
-  for (const [at, list] of lists.entries()) yield { name: names[at] ?? '', size: list.length, sorted: () => list };
+function* servicesOf(names: readonly string[], lists: readonly (readonly number[])[]): Iterator<TakenService> {
+  for (const [at, list] of lists.entries()) yield { name: names[at] ?? '', size: list.length, slotsById: () => list };
 }

@@ -1,9 +1,10 @@
+import { RecentMap } from '../../base/recent-map.ts';
 import { ShardedMap } from '../../base/sharded-map.ts';
 import { isWithin } from '../../model/queries/filters.ts';
-import type { Registration } from '../../model/records.ts';
 import { isForLeaderOfProduction, namesEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import type { Postings } from './postings.ts';
+import type { Profile } from './profiles.ts';
 
 /** Maps each value to the posting list of the leases that have it. */
 type Index = ShardedMap<Postings<number>>;
@@ -42,28 +43,41 @@ export class ValueIndexes {
     source: new ShardedMap(),
   };
   readonly #all = Object.values(this.#indexes);
+  /** The lists of recent profiles, so that a start looks up each value once. Any list that ends outdates them. */
+  #listsOf = noLists();
   readonly #newPostings: () => Postings<number>;
 
   constructor(newPostings: () => Postings<number>) {
     this.#newPostings = newPostings;
   }
 
-  add(registration: Registration, member: number): void {
-    this.#eachValue(registration, (index, value) => {
+  add(profile: Profile, member: number): void {
+    const known = this.#listsOf.get(profile);
+    const lists = known ?? this.#listsFor(profile);
+    if (!known) this.#listsOf.set(profile, lists);
+    for (const postings of lists) postings.add(member);
+  }
+
+  #listsFor(profile: Profile): readonly Postings<number>[] {
+    const lists: Postings<number>[] = [];
+    this.#eachValue(profile, (index, value) => {
       let postings = index.get(value);
       if (!postings) {
         postings = this.#newPostings();
         index.add(value, postings);
       }
-      postings.add(member);
+      lists.push(postings);
     });
+    return lists;
   }
 
-  remove(registration: Registration, member: number): void {
-    this.#eachValue(registration, (index, value) => {
+  remove(profile: Profile, member: number): void {
+    this.#eachValue(profile, (index, value) => {
       const postings = index.get(value);
       postings?.remove(member);
-      if (postings?.size === 0) index.delete(value);
+      if (postings?.size !== 0) return;
+      index.delete(value);
+      this.#listsOf = noLists();
     });
   }
 
@@ -75,8 +89,8 @@ export class ValueIndexes {
   }
 
   /** Adds a member back to the incomplete posting lists of its values. */
-  restore(registration: Registration, member: number): void {
-    this.#eachValue(registration, (index, value) => index.get(value)?.restore(member));
+  restore(profile: Profile, member: number): void {
+    this.#eachValue(profile, (index, value) => index.get(value)?.restore(member));
   }
 
   /** Returns how many instances meet the filter's only condition; `null` if the indexes cannot tell. */
@@ -147,10 +161,7 @@ export class ValueIndexes {
   }
 
   /** Calls `take` once for each indexed value of a registration. A registration never repeats a tag or a dependency. */
-  #eachValue(
-    { interfaces, metadata, version, source }: Registration,
-    take: (index: Index, value: string) => void,
-  ): void {
+  #eachValue({ interfaces, metadata, version, source }: Profile, take: (index: Index, value: string) => void): void {
     const indexes = this.#indexes;
     if (metadata.tags) for (const tag of metadata.tags) take(indexes.tags, tag);
     if (metadata.dependencies) for (const name of metadata.dependencies) take(indexes.dependencies, name);
@@ -161,6 +172,10 @@ export class ValueIndexes {
     take(indexes.version, version);
     if (source !== undefined) take(indexes.source, source);
   }
+}
+
+function noLists(): RecentMap<Profile, readonly Postings<number>[]> {
+  return new RecentMap(100_000, (_, { length }) => length);
 }
 
 function sizeOf(condition: readonly Postings<number>[]): number {

@@ -6,6 +6,7 @@ import { shortFailureOf, startOfCrashLoop } from '../../model/drains/short-failu
 import type { Instance } from '../../model/machine.ts';
 import { holdersOf } from '../../model/maintenance.ts';
 import { isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
+import type { Outline } from '../../model/outline.ts';
 import type { DrainGuard, Registration } from '../../model/records.ts';
 import { checkCounts, parsed } from '../../model/stored/stored-values.ts';
 import { runsLevel } from '../levels.ts';
@@ -65,7 +66,7 @@ export function departureIn(line: string): Departure {
 export function shortfallOfDepartures(
   guard: DrainGuard,
   departures: readonly Departure[],
-  listed: readonly Instance[],
+  listed: readonly Outline[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {

@@ -7,12 +7,12 @@ import { shortFailureOf } from '../../model/drains/short-failures.ts';
 import type {
   CommandRefusal,
   CommandResult,
-  Instance,
   SetMaintenanceCommand,
   SetNodeMaintenanceCommand,
 } from '../../model/machine.ts';
 import { holdersOf } from '../../model/maintenance.ts';
 import { standsForNodes } from '../../model/nodes/nodes.ts';
+import type { Outline } from '../../model/outline.ts';
 import type { DrainGuard, Registration } from '../../model/records.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import { anyNodeNamed } from '../catalog/node-instances.ts';
@@ -65,7 +65,7 @@ export class Drains {
     const moved = begins(command) ? undefined : restarting.find(({ settings }) => settings.run?.id === run?.id);
     const subject = named ?? moved;
     if (!subject) {
-      const isReplaced = holdersOf(this.#catalog.entry(name, id)?.instance.maintenance).includes('successor');
+      const isReplaced = holdersOf(this.#catalog.find(name, id)?.maintenance).includes('successor');
       return isReplaced && begins(command) ? notListed : null;
     }
     const crossing = within && crossingOf(within, subject);
@@ -109,7 +109,7 @@ export class Drains {
     }
     for (const registration of instances) {
       const { name, id } = registration;
-      const held = this.#catalog.entry(name, id)?.instance.maintenance?.nodeRun;
+      const held = this.#catalog.find(name, id)?.maintenance?.nodeRun;
       if (held && isRival(held, command, this.#position))
         return refusalFor(heldBy(held, registration, instancesOfService(this.#catalog, name), this.#position));
     }
@@ -148,9 +148,9 @@ export class Drains {
   }
 }
 
-/** Returns the local instances of a service in no order. The caller must not keep them, because heartbeats change them. */
-export function instancesOfService(catalog: ReadonlyCatalog, name: string): Instance[] {
-  return Array.from(catalog.service(name)?.entries() ?? [], ({ instance }) => instance);
+/** Returns the local instances of a service in the order of their leases. */
+export function instancesOfService(catalog: ReadonlyCatalog, name: string): Outline[] {
+  return Array.from(catalog.service(name)?.outlines() ?? []);
 }
 
 /**
@@ -159,7 +159,7 @@ export function instancesOfService(catalog: ReadonlyCatalog, name: string): Inst
  */
 export function instancesOfNode(catalog: ReadonlyCatalog, node: string, isOfAgent = false): Registration[] {
   return [...catalog.checked.withConsulKey(keyOfNode(node))]
-    .flatMap((leaseId) => catalog.entryOfLease(leaseId)?.instance.registration ?? [])
+    .flatMap((leaseId) => catalog.byLease(leaseId)?.registration ?? [])
     .filter((each) => isPartOfNode(each) && !(isOfAgent && each.compat?.consul.external))
     .sort((a, b) => ((a.name === b.name ? a.id < b.id : a.name < b.name) ? -1 : 1));
 }

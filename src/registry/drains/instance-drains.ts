@@ -1,10 +1,11 @@
 import { crossingOf } from '../../model/access/environments.ts';
-import { hasPeerAtAddress } from '../../model/drains/addresses.ts';
+import { hasPeerAtAddress, siteOfOutline } from '../../model/drains/addresses.ts';
 import { isLaterStep } from '../../model/drains/runs.ts';
 import type { CommandRefusal, CommandResult, Instance, SetMaintenanceCommand, Tombstone } from '../../model/machine.ts';
 import { holdersOf, inService, type StoredMaintenance, storedMaintenance } from '../../model/maintenance.ts';
 import type { Registration } from '../../model/records.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { instanceOf } from '../catalog/packed-registration.ts';
 import { notListed } from '../command-results.ts';
 import { guardLevel, runsLevel } from '../levels.ts';
 import { maintenanceAfter } from '../maintenance-changes.ts';
@@ -62,11 +63,9 @@ export class InstanceDrains {
   /** The run remembers a shared address, because the other instances may be gone at the moment when one registers again. */
   #withSharing(instance: Instance, stored: Instance['maintenance']): Instance['maintenance'] {
     if (!stored?.run || stored.run.sharesAddress) return stored;
-    const entries = this.#catalog.service(instance.registration.name)?.entries() ?? [];
-    const isShared = hasPeerAtAddress(
-      instance,
-      Array.from(entries, (each) => each.instance),
-    );
+    const site = siteOfOutline(instance);
+    const listed = site === undefined ? [] : [...(this.#catalog.service(instance.registration.name)?.outlines() ?? [])];
+    const isShared = hasPeerAtAddress(instance, listed.filter((each) => siteOfOutline(each) === site).map(instanceOf));
     return isShared ? { ...stored, run: { ...stored.run, sharesAddress: true } } : stored;
   }
 
@@ -126,7 +125,7 @@ export class InstanceDrains {
   restartingOf(name: string): Restarting[] {
     const found: Restarting[] = [];
     for (const id of this.#catalog.restarting.idsOf(name)) {
-      const instance = this.#catalog.entry(name, id)?.instance;
+      const instance = this.#catalog.find(name, id);
       if (!instance?.maintenance) continue;
       const { registration, leaseId, maintenance: settings } = instance;
       found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: placeOf(registration) });

@@ -3,7 +3,9 @@
 import { countOf, isGuarded, type Shortfall, shortfallOf } from '../../model/drains/guard.ts';
 import type { StoredRun } from '../../model/drains/runs.ts';
 import { shortFailureOf } from '../../model/drains/short-failures.ts';
-import type { Instance, Stamp } from '../../model/machine.ts';
+import type { Stamp } from '../../model/machine.ts';
+import type { Outline } from '../../model/outline.ts';
+import { wholeOf } from '../../model/outline.ts';
 import type { DrainGuard } from '../../model/records.ts';
 import { formatTimestamp } from '../catalog/views.ts';
 import { runsLevel } from '../levels.ts';
@@ -14,7 +16,7 @@ export type Now = Stamp & { readonly featureLevel: number };
 /** @param listed all instances of one service */
 export function shortfallFor(
   guard: DrainGuard,
-  listed: readonly Instance[],
+  listed: readonly Outline[],
   ids: readonly string[],
   now: Now,
 ): Shortfall | null {
@@ -26,7 +28,7 @@ export function shortfallFor(
   for (const instance of instances) {
     const { id } = instance.registration;
     if (!ids.includes(id) || instance.maintenance?.draining || isGuarded(instance)) continue;
-    const count = countOf(instance.registration, instances, ids, min_up);
+    const count = countOf(wholeOf(instance.registration), instances, ids, min_up);
     const refusal = shortFailureOf(id, failedMsOf(instance, now), count, now.wallMs);
     if (refusal) return refusal;
   }
@@ -38,12 +40,12 @@ export function shortfallFor(
  * traffic, it also ignores the drains of silent runs elsewhere. Otherwise the runs that take over would wait for each other.
  */
 function withoutLapsedTurns(
-  listed: readonly Instance[],
+  listed: readonly Outline[],
   ids: readonly string[],
   guard: DrainGuard,
   now: Stamp,
-): readonly Instance[] {
-  const isOwn = ({ registration }: Instance): boolean => ids.includes(registration.id);
+): readonly Outline[] {
+  const isOwn = ({ registration }: Outline): boolean => ids.includes(registration.id);
   const stayDrained = listed
     .filter(isOwn)
     .every(({ maintenance }) => needsNoTurn(maintenance, guard) || hasLapsed(maintenance, guard, now));
@@ -58,7 +60,7 @@ function withoutLapsedTurns(
 export function heldBy(
   rival: StoredRun,
   subject: Parameters<typeof countOf>[0],
-  instances: readonly Instance[],
+  instances: readonly Outline[],
   now: Stamp,
 ): Shortfall {
   const running = { id: subject.id, since: formatTimestamp(rival.startedAtMs) };
@@ -67,7 +69,7 @@ export function heldBy(
 }
 
 /** Returns for how long an instance has been unhealthy, or has waited for its first results. */
-function failedMsOf({ registration, checks, leaseRenewedAtMs }: Instance, { wallMs, leaseMs }: Stamp): number {
+function failedMsOf({ registration, checks, leaseRenewedAtMs }: Outline, { wallMs, leaseMs }: Stamp): number {
   // A source does not report since when an instance has failed, and a repair must stay possible.
   if (registration.source) return Number.POSITIVE_INFINITY;
   if (!checks) return Math.max(0, leaseMs - leaseRenewedAtMs - registration.ttl.unhealthy_after * 1_000);

@@ -147,7 +147,7 @@ export class SessionTable {
   }
 
   #problemOf({ name, id, check }: SessionCheck, needsResult: boolean): 'missing-check' | 'critical-check' | null {
-    const instance = this.#catalog.entry(name, id)?.instance;
+    const instance = this.#catalog.find(name, id);
     const state = instance?.checks?.[instance.registration.checks?.findIndex((each) => each.id === check) ?? -1];
     if (!instance || !state) return 'missing-check';
     // A mass silence keeps the traffic of an instance, but not its locks.

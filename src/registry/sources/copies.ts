@@ -20,8 +20,9 @@
  * cluster or a restore, the first entry makes all copies `unknown` at once, as it does for local instances.
  */
 
-import { type Sliced, slice } from '../../base/slices.ts';
-import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { LazyList } from '../../base/lazy-list.ts';
+import type { Instance } from '../../model/machine.ts';
+import type { EventOutline, Outline } from '../../model/outline.ts';
 import { Catalog, type ReadonlyCatalog } from '../catalog/catalog.ts';
 import { LastChanges, type StoredChanges } from '../last-changes.ts';
 
@@ -112,7 +113,7 @@ export class Copies {
   }
 
   /** Notes the event of a copy, after its catalog has got the change. */
-  note({ type, revision, instance }: RegistryEvent): void {
+  note({ type, revision, instance }: EventOutline): void {
     let serviceSize = 0;
     for (const catalog of this.#catalogs.values())
       serviceSize += catalog.service(instance.registration.name)?.size ?? 0;
@@ -129,23 +130,11 @@ export class Copies {
     this.#changes = stored ? new LastChanges(stored) : null;
   }
 
-  /**
-   * Collects the local instances and all copies by ascending lease id, in slices. The result is the state at the first
-   * step.
-   */
-  *readingWith(local: ReadonlyCatalog): Sliced<Instance[]> {
-    // Each reading takes its first step before the first pause, because that step fixes the state that it returns.
-    const begun = [local, ...this.#catalogs.values()].map((catalog) => {
-      const reading = catalog.reading();
-      return { reading, first: reading.next() };
-    });
-    const lists: Instance[][] = [];
-    for (const { reading, first } of begun) {
-      if (!first.done) yield;
-      lists.push(first.done ? first.value : yield* reading);
-    }
-    // A merged list goes to the end of the queue, so an instance is copied only about log2(regions) times.
-    while (lists.length > 1) lists.push(yield* merging(lists.shift() ?? [], lists.shift() ?? []));
+  /** Returns the local instances and all copies by ascending lease id. Later changes do not affect the list. */
+  frozenWith(local: ReadonlyCatalog): LazyList<Outline> {
+    const lists: LazyList<Outline>[] = [local, ...this.#catalogs.values()].map((catalog) => catalog.frozen());
+    // A merged list goes to the end of the queue, so an instance passes only about log2(regions) merges.
+    while (lists.length > 1) lists.push(merged(lists.shift() ?? [], lists.shift() ?? []));
     return lists[0] ?? [];
   }
 }
@@ -153,14 +142,17 @@ export class Copies {
 export type ReadonlyCopies = Pick<Copies, 'of' | 'all' | 'find' | 'lastChange' | 'size' | 'memoryBytes'>;
 
 /** Merges two lists that are sorted by lease id. */
-function* merging(one: readonly Instance[], other: readonly Instance[]): Sliced<Instance[]> {
-  const merged: Instance[] = [];
-  for (let inOne = 0, inOther = 0; ; ) {
-    const a = one[inOne];
-    const b = other[inOther];
-    const next = a && (!b || a.leaseId < b.leaseId) ? one[inOne++] : other[inOther++];
-    if (!next) return merged;
-    merged.push(next);
-    if (slice.isOver()) yield;
-  }
+function merged(one: LazyList<Outline>, other: LazyList<Outline>): LazyList<Outline> {
+  return {
+    length: one.length + other.length,
+    *[Symbol.iterator]() {
+      const others = other[Symbol.iterator]();
+      let next = others.next();
+      for (const instance of one) {
+        for (; !next.done && next.value.leaseId < instance.leaseId; next = others.next()) yield next.value;
+        yield instance;
+      }
+      for (; !next.done; next = others.next()) yield next.value;
+    },
+  };
 }

@@ -25,7 +25,7 @@ export function failureOf(
 ): Failure | undefined {
   const vacancy = shortage.failures.at(-1) ?? shortage.alarming.at(-1);
   const id = vacancy?.of.id ?? leadingNames(shortage.spare, 1)[0] ?? '';
-  const instance = listed?.find(id)?.instance;
+  const instance = listed?.find(id);
   if (vacancy?.failure) return withRefusal(vacancy.failure, removalOf(vacancy.of, history)?.instance, refusals);
   if (instance && standingOf(instance).hasFailed) return withRefusal(failureOfInstance(instance), instance, refusals);
   return vacancy && absenceOf(vacancy);

@@ -229,12 +229,12 @@ export class Verdicts {
     for (const [region, catalog] of this.#records.copies?.all() ?? []) {
       const copied = catalog.service(service);
       if (!copied) continue;
-      const [first] = copied.entries();
+      const [first] = copied.outlines();
       const tallies = yield* tallying(copied);
       const tally = reachedAmong([...tallies], environment, ([each]) => each)[0]?.[1];
       if (!tally) continue;
       const state = tally.serving + tally.draining > 0 ? 'up' : tally.unknown > 0 ? 'unknown' : 'down';
-      found.push({ state, region, distance: first?.instance.registration.distance ?? 0 });
+      found.push({ state, region, distance: first?.registration.distance ?? 0 });
     }
     const order = ['up', 'unknown', 'down'];
     return found.sort(

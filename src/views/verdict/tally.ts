@@ -4,9 +4,10 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import { TopN } from '../../base/top-n.ts';
 import { type Drained, isListedBefore, maxDrained } from '../../model/drains/drained-instance.ts';
 import { minUpOf } from '../../model/drains/guard.ts';
-import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
-import { isNodeInstance } from '../../model/nodes/nodes.ts';
+import { isNodeInstance, standsForNodes } from '../../model/nodes/nodes.ts';
+import type { Outline } from '../../model/outline.ts';
+import { wholeOf } from '../../model/outline.ts';
 import type { Unserved } from '../../model/overview.ts';
 import type { Environment } from '../../model/records.ts';
 import { conditionOf, isTakenAsUp, standingOf } from '../../model/traffic.ts';
@@ -76,7 +77,7 @@ export function isPlainlyUp(service: ListedService): boolean {
   if (service.hasCandidates || service.draining > 0) return false;
   if (service.declaresMinimum && !isKnownToHaveSpare(service)) return false;
   if (counts.up < size || (largest > 0 && largest < size)) return false;
-  for (const { instance } of service.entries()) return isReturnedEverywhere(instance, size);
+  for (const instance of service.outlines()) return isReturnedEverywhere(instance, size);
   return false;
 }
 
@@ -97,7 +98,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
   if (known) return known;
   const tallies = new Map<Environment | undefined, Tally>();
   const plain = new Set<Tally>();
-  for (const { instance } of service.entries()) {
+  for (const instance of service.outlines()) {
     const { environment } = instance.registration.metadata;
     let tally = tallies.get(environment);
     if (!tally) {
@@ -106,7 +107,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
       if (!service.hasCandidates && isReturnedEverywhere(instance, size)) plain.add(tally);
     }
     // A node needs attention as a node (`views/nodes.ts`), so its own instance never counts against its service.
-    if (isNodeInstance(instance.registration)) {
+    if (standsForNodes(service.name) && isNodeInstance(wholeOf(instance.registration))) {
       plain.add(tally);
       if (standingOf(instance).serves) tally.serving++;
     } else count(instance, tally);
@@ -121,7 +122,7 @@ export function* tallying(service: ListedService): Sliced<Tallies> {
   return tallies;
 }
 
-function count(instance: Instance, tally: Tally): void {
+function count(instance: Outline, tally: Tally): void {
   const { registration, maintenance } = instance;
   const { name, id, metadata } = registration;
   const { serves, countsTowardsMinimum, hasFailed } = standingOf(instance);
@@ -138,7 +139,7 @@ function count(instance: Instance, tally: Tally): void {
   }
   if (maintenance?.draining) {
     tally.drained ??= new TopN(maxDrained, isListedBefore);
-    tally.drained.take({ registration, maintenance });
+    tally.drained.take({ registration: wholeOf(registration), maintenance });
     if (hasFailed && !isTerminating(instance)) tally.unhealthyInDrain++;
   }
   if (hasFailed && isTerminating(instance)) tally.terminating++;

@@ -133,7 +133,7 @@ function* findingServingRegion(
   const caller = instance.registration.metadata.environment;
   for (const [region, catalog] of [...copies.all()].sort(([one], [other]) => one.localeCompare(other))) {
     const copied = catalog.service(service);
-    for (const { instance: copy } of copied?.entries() ?? []) {
+    for (const copy of copied?.outlines() ?? []) {
       const isUsed = !caller || isReached(copy.registration.metadata.environment, caller, !!copied?.sizeIn(caller));
       if (isUsed && isServing(copy) && copy.registeredAtMs <= atMs) return region;
       if (slice.isOver()) yield;
@@ -154,8 +154,8 @@ export function* describingDependencies(
   const namesByWords = new Map<string, string[]>();
   for (const name of names) {
     if (slice.isOver(longStep)) yield;
-    const [entry] = catalog.service(name)?.entries() ?? [];
-    for (const each of dependenciesOf(entry?.instance)) if (names.size < maxDependencies) names.add(each);
+    const [first] = catalog.service(name)?.instances() ?? [];
+    for (const each of dependenciesOf(first)) if (names.size < maxDependencies) names.add(each);
     if (name === instance.registration.name) continue;
     const whole = yield* verdicts.judging(name);
     const verdict = environment ? verdictIn(whole, environment) : verdictFor(undefined, whole);

@@ -1,3 +1,4 @@
+import { collecting } from '../../base/lazy-list.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
@@ -91,7 +92,8 @@ class Cursor {
 /** Reads the events of a service outwards from the time of the question, until they show the whole outage. */
 export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry): Promise<Investigation> {
   const { service, revision, budget, atMs, nowMs, expectations = [] } = inquiry;
-  const listed = catalog.service(service)?.sorted() ?? [];
+  const unread = catalog.service(service)?.sorted() ?? [];
+  let listed: readonly Instance[] | undefined;
   const earlier = new Cursor(reader.walk({ service, budget, from: revision, direction: -1, limitMs: inquiry.fromMs }));
   const later = new Cursor(
     reader.walk({ service, budget, from: revision + 1, direction: 1, limitMs: inquiry.untilMs }),
@@ -111,6 +113,7 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
     const events = earlier.events.toReversed().concat(later.events);
     const searchedMs = (earlier.isComplete ? undefined : earlier.reachedMs) ?? reader.start.startMs;
     const known = { service, events, untilMs: later.isComplete ? nowMs : Math.max(askedMs, later.reachedMs ?? 0) };
+    listed ??= await reader.run(collecting([unread]));
     const past: ServicePast = {
       ...known,
       ...(await reader.run(reconstructing(events, listed, revision))),

@@ -122,7 +122,7 @@ function sentencesOnNewVersion(losses: readonly Loss[], timeline: Timeline): rea
 
 function* findingPresumed(catalog: ReadonlyCatalog, service: string): Sliced<boolean> {
   const listed = catalog.service(service);
-  for (const { instance } of listed?.counts.unknown ? listed.entries() : []) {
+  for (const instance of listed?.counts.unknown ? listed.outlines() : []) {
     if (instance.presumed && isTakenAsUp(instance)) return true;
     if (slice.isOver()) yield;
   }

@@ -4,6 +4,7 @@ import { beforeEach, expect, it, vi } from 'vitest';
 import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
 import type { Command } from '../../../src/model/machine.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
+import { instanceOf } from '../../../src/registry/catalog/packed-registration.ts';
 import { newRecord } from '../../../src/registry/catalog/views.ts';
 import { instancesOfService } from '../../../src/registry/drains/drains.ts';
 import { DrainDriver, ofRun } from '../../registry/drains/drain-driver.ts';
@@ -13,7 +14,8 @@ const name = 'web';
 let machine: DrainDriver;
 let registry: ScriptedRegistry;
 
-const recordsOf = (service: string) => instancesOfService(machine.state.catalog, service).map(newRecord);
+const recordsOf = (service: string) =>
+  instancesOfService(machine.state.catalog, service).map(instanceOf).map(newRecord);
 
 async function write(command: Command) {
   const { result } = machine.apply(command);

@@ -12,7 +12,14 @@ import {
   written,
 } from '../../../src/model/stored/logged-registration.ts';
 import { blocksLevel } from '../../../src/registry/levels.ts';
-import { bytesOf, captureOf, decodeCapture, MachineDriver, registration } from '../../harness/machine-driver.ts';
+import {
+  bytesOf,
+  captureOf,
+  decodeCapture,
+  instancesIn,
+  MachineDriver,
+  registration,
+} from '../../harness/machine-driver.ts';
 import { listed } from '../../registry/instances.ts';
 
 function encoded(instances: readonly Instance[]): string {
@@ -102,10 +109,10 @@ test('a snapshot has blocks only from their feature level on', () => {
     return bytesOf({ ...captureOf(machine.state), requests: [] });
   };
   const [lines, blocks] = [snapshotAt(blocksLevel - 1), snapshotAt(blocksLevel)];
-  const { instances } = captureOf(machine.state);
+  const instances = instancesIn(captureOf(machine.state));
   expect(lines.toString()).toContain(instances.map((instance) => lineOf(instance)).join(''));
   expect(blocks.toString().split('shared')).toHaveLength(2);
-  expect(decodeCapture(blocks).instances).toEqual(instances);
+  expect(instancesIn(decodeCapture(blocks))).toEqual(instances);
 });
 
 test.each([

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { registrationFromJson, registrationToJson } from '../../../src/model/stored/logged-registration.ts';
 import { heapUsed } from '../../garbage.ts';
-import { captureOf, MachineDriver, registration } from '../../harness/machine-driver.ts';
+import { captureOf, instancesIn, MachineDriver, registration } from '../../harness/machine-driver.ts';
 
 const billing = registration('billing', 'one', { tags: ['a'], note: 'ü, 語 and \ud800' });
 const json = registrationToJson(billing);
@@ -71,6 +71,6 @@ test('a registration goes from the log into the snapshots that follow without be
   const { registration: listed } = driver.state.catalog.find('billing', 'one') ?? { registration: billing };
   driver.heartbeat(1);
   // The same object, and so the text that it keeps.
-  expect(captureOf(driver.state).instances[0]?.registration).toBe(listed);
+  expect(instancesIn(captureOf(driver.state))[0]?.registration).toBe(listed);
   expect(registrationToJson(listed)).toBe(registrationToJson(registration('billing', 'one')));
 });

@@ -83,11 +83,11 @@ class RandomCatalog {
     const { random, catalog } = this;
     const name = random.oneOf(nameList);
     const id = `${random.oneOf(['a', 'B', '1', '-'])}${random.integer(12)}`;
-    const entry = catalog.entry(name, id);
+    const leaseId = catalog.leaseIdOf(name, id);
     const dice = random.integer(12);
-    if (entry && dice >= 10) {
+    if (leaseId !== null && dice >= 10) {
       const ms = random.integer(1_000_000);
-      catalog.renew(entry, { lastHeartbeatMs: ms, leaseRenewedAtMs: ms, lastHeartbeatIndex: ms });
+      catalog.renew(leaseId, { lastHeartbeatMs: ms, leaseRenewedAtMs: ms, lastHeartbeatIndex: ms });
       return;
     }
     const known = catalog.find(name, id);
@@ -428,7 +428,7 @@ describe('a catalog of thousands', () => {
     const read = service?.sorted();
     const lookups = lookup.mock.calls.length;
     lookup.mockRestore();
-    expect(read?.map(({ registration: { id } }) => id)).toEqual([...ids, 'i5000'].sort());
+    expect(Array.from(read ?? [], ({ registration: { id } }) => id)).toEqual([...ids, 'i5000'].sort());
     expect(lookups).toBeLessThan(10);
   });
 

@@ -1,9 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { inOneGo } from '../../../src/base/slices.ts';
 import type { Instance } from '../../../src/model/machine.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
-import { captureOf } from '../../harness/machine-driver.ts';
+import { captureOf, instancesIn } from '../../harness/machine-driver.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { instancesOf, listed } from '../instances.ts';
 import { RandomLog } from '../random-commands.ts';
@@ -13,40 +12,17 @@ const at = (ms: number) => ({ lastHeartbeatMs: ms, leaseRenewedAtMs: ms, lastHea
 function oneInstance() {
   const catalog = new Catalog();
   catalog.add(listed('billing', '1', 1));
-  const entry = catalog.entry('billing', '1');
-  if (!entry) throw new Error('It is listed.');
-  return { catalog, entry };
+  return catalog;
 }
 
 describe('an instance that is renewed', () => {
-  test('is written over while nobody was given it', () => {
-    const { catalog, entry } = oneInstance();
-    catalog.renew(entry, at(10));
-    const own = entry.instance;
-    catalog.renew(entry, at(20));
-    expect(entry.instance).toBe(own);
-    expect(own).toMatchObject(at(20));
-  });
-
-  test('is written over though its service was put in order: nobody was given it by that', () => {
-    const { catalog, entry } = oneInstance();
-    catalog.renew(entry, at(10));
-    const own = entry.instance;
-    expect(entry.service.isInOrder).toBe(false);
-    inOneGo(catalog.tidying());
-    expect(entry.service.isInOrder).toBe(true);
-    catalog.renew(entry, at(20));
-    expect(entry.instance).toBe(own);
-    expect(instancesOf(catalog, 'billing')).toMatchObject([at(20)]);
-  });
-
   test('says everything that it said, but for its lease', () => {
-    const { catalog, entry } = oneInstance();
-    const before = { ...entry.instance };
-    catalog.renew(entry, at(10));
-    catalog.renew(entry, at(20));
-    expect(entry.instance).toEqual({ ...before, ...at(20) });
-    expect(instancesOf(catalog, 'billing')).toEqual([entry.instance]);
+    const catalog = oneInstance();
+    const before = { ...catalog.byLease(1) };
+    catalog.renew(1, at(10));
+    catalog.renew(1, at(20));
+    expect(catalog.byLease(1)).toEqual({ ...before, ...at(20) });
+    expect(instancesOf(catalog, 'billing')).toEqual([catalog.byLease(1)]);
   });
 
   test('stays for whoever added it', () => {
@@ -54,9 +30,8 @@ describe('an instance that is renewed', () => {
     const added = listed('billing', '1', 1);
     const before = { ...added };
     catalog.add(added);
-    const entry = catalog.entry('billing', '1');
-    if (entry) catalog.renew(entry, at(10));
-    expect(entry?.instance).toMatchObject(at(10));
+    catalog.renew(1, at(10));
+    expect(catalog.byLease(1)).toMatchObject(at(10));
     expect(added).toEqual(before);
   });
 
@@ -74,12 +49,12 @@ describe('an instance that is renewed', () => {
   };
 
   test.each(Object.entries(waysOut))('stays for whoever was given it %s', (_way, take) => {
-    const { catalog, entry } = oneInstance();
-    catalog.renew(entry, at(10));
+    const catalog = oneInstance();
+    catalog.renew(1, at(10));
     const [given] = take(catalog);
     expect(given).toMatchObject(at(10));
-    catalog.renew(entry, at(20));
-    catalog.renew(entry, at(30));
+    catalog.renew(1, at(20));
+    catalog.renew(1, at(30));
     expect(given).toMatchObject(at(10));
     expect([...take(catalog)]).toMatchObject([at(30)]);
   });
@@ -103,7 +78,7 @@ test.each([1, 2, 3, 4, 5])('whatever left a state never changes, however the sta
       () => instancesOf(state.catalog, 'orders'),
       () => state.catalog.select({ status: 'up' }, 3, random.integer(3)).instances,
       () => state.catalog.select({}, 100, 0).instances,
-      () => captureOf(state).instances,
+      () => instancesIn(captureOf(state)),
     ][random.integer(40)];
     if (found) keep(found());
   }

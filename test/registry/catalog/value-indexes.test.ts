@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { matchesAs } from '../../../src/model/queries/filters.ts';
 import type { Environment, Registration } from '../../../src/model/records.ts';
 import type { InstanceFilter } from '../../../src/model/service.ts';
+import { pack } from '../../../src/registry/catalog/packed-registration.ts';
 import { Postings } from '../../../src/registry/catalog/postings.ts';
 import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
 import { expectEqual } from '../../expect-equal.ts';
@@ -68,11 +69,11 @@ test.each([1, 2, 3])(
       if (comes) {
         const one = randomRegistration(random, step);
         all.set(step, one);
-        values.add(one, step);
+        values.add(pack(one).profile, step);
       } else if (oldest) {
         const [id, one] = oldest;
         all.delete(id);
-        values.remove(one, id);
+        values.remove(pack(one).profile, id);
       }
       for (const filter of filters) {
         const expected = matching(filter);
@@ -84,7 +85,7 @@ test.each([1, 2, 3])(
       const among = values.narrowest(two);
       if (among) expect(ascending(among.lists)).toEqual(expect.arrayContaining(matching(two)));
       if (incomplete.size === 0 || random.integer(10) > 0) continue;
-      for (const [id, one] of all) values.restore(one, id);
+      for (const [id, one] of all) values.restore(pack(one).profile, id);
       restored++;
       expect(incomplete.size).toBe(0);
       for (const filter of filters) {
@@ -99,7 +100,7 @@ test('a condition whose members are not known is passed over for one whose are',
   const { values } = indexes();
   for (let i = 0; i < 20; i++) {
     const one = registration('svc', `i${i}`, { tags: ['many', ...(i < 3 ? ['few'] : [])] });
-    values.add(one, i);
+    values.add(pack(one).profile, i);
   }
   expect(values.narrowest({ tags: ['many'] })).toBeNull();
   expect(values.narrowest({ tags: ['many', 'few'], version: '1.0.0' })?.size).toBe(3);
@@ -119,12 +120,12 @@ test('a range is asked about few versions only', () => {
   const { values } = indexes();
   for (let i = 0; i < 1_000; i++) {
     const one = { ...registration('svc', `i${i}`), version: `1.${i}.0` };
-    values.add(one, i);
+    values.add(pack(one).profile, i);
   }
   expect(values.countOf({ version: '^1' })).toBe(1_000);
   const last = { ...registration('svc', 'last'), version: '2.0.0' };
-  values.add(last, 1_000);
+  values.add(pack(last).profile, 1_000);
   expect(values.countOf({ version: '^1' })).toBeNull();
-  values.remove(last, 1_000);
+  values.remove(pack(last).profile, 1_000);
   expect(values.countOf({ version: '^1' })).toBe(1_000);
 });

@@ -48,7 +48,7 @@ export class World extends Incidents {
 
   instancesAt({ service, environment }: Place): readonly Instance[] {
     const all = this.state.catalog.service(service)?.sorted() ?? [];
-    return all.filter(({ registration }) => registration.metadata.environment === environment);
+    return [...all].filter(({ registration }) => registration.metadata.environment === environment);
   }
 
   servingAt(place: Place): readonly Instance[] {

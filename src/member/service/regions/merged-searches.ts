@@ -6,11 +6,12 @@
 import { longStep, type Sliced, slice, sorting } from '../../../base/slices.ts';
 import type { Instance } from '../../../model/machine.ts';
 import { HealthyFirst } from '../../../model/maintenance.ts';
-import { matches } from '../../../model/queries/filters.ts';
+import type { Outline } from '../../../model/outline.ts';
 import { isPreferredToAllCopies, nearestInstances } from '../../../model/regions/nearest.ts';
 import type { InstanceFilter, InstanceKey } from '../../../model/service.ts';
 import type { ReadonlyCatalog } from '../../../registry/catalog/catalog.ts';
 import type { Page, Selection } from '../../../registry/catalog/page.ts';
+import { RowFilter } from '../../../registry/catalog/row-filter.ts';
 
 /** The catalog of one region, with the filter for its instances. */
 export interface Search {
@@ -40,8 +41,13 @@ export function* mergingService(
 
 /** Tests a few local instances, because one usable instance saves the search of all copies. */
 function isKnownToStayLocal({ catalog, filter }: Search, name: string): boolean {
-  const few = catalog.service(name)?.sorted().slice(0, 16) ?? [];
-  return few.some((instance) => matches(instance, filter) && isPreferredToAllCopies(instance));
+  const test = new RowFilter(filter);
+  let left = 16;
+  for (const row of catalog.service(name)?.outlines() ?? []) {
+    if (test.matches(row.registration, row) && isPreferredToAllCopies(row)) return true;
+    if (--left === 0) break;
+  }
+  return false;
 }
 
 /** Finds a page of the matching instances of all regions. A name and an id occur in only one region, so cursors work. */
@@ -69,21 +75,22 @@ export function* selectingNearest(searches: readonly Search[], page: Page): Slic
   const lists = searches.flatMap(({ catalog, filter }) =>
     (filter.services === undefined ? catalog.names : [...new Set(filter.services)])
       .filter((name) => name.startsWith(filter.name ?? ''))
-      .map((name) => ({ name, filter, instances: catalog.service(name)?.sorted() ?? [] })),
+      .map((name) => ({ name, filter, instances: catalog.service(name)?.sortedOutlines(true) ?? [] })),
   );
   const inOrder = yield* sorting(lists, (a, b) => compare(a.name, b.name));
-  let found: Instance[] = [];
+  let found: Outline[] = [];
   for (const [at, { name, filter, instances }] of inOrder.entries()) {
+    const test = new RowFilter(filter);
     for (const instance of instances) {
       if (slice.isOver()) yield;
-      if (matches(instance, filter)) found.push(instance);
+      if (test.matches(instance.registration, instance)) found.push(instance);
     }
     if (inOrder[at + 1]?.name === name) continue;
-    page.takeService(name, nearestInstances(found));
+    page.takeInstances(name, nearestInstances(found));
     if (slice.isOver(Math.min(found.length + 1, longStep))) yield;
     found = [];
   }
-  return page.selection();
+  return yield* page.selection();
 }
 
 /** Begins all searches without a pause between them, because each one returns the state at its first step. */

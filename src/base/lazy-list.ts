@@ -1,0 +1,27 @@
+import { type Sliced, slice } from './slices.ts';
+
+/** A list that can be read several times, and whose items may be made only while they are read. An array is one too. */
+export interface LazyList<T> extends Iterable<T> {
+  readonly length: number;
+}
+
+export function mapped<From, To>(list: LazyList<From>, make: (item: From) => To): LazyList<To> {
+  return {
+    length: list.length,
+    *[Symbol.iterator]() {
+      for (const item of list) yield make(item);
+    },
+  };
+}
+
+/** Makes the items of the lists in slices, and returns them in one array. */
+export function* collecting<T>(lists: readonly Iterable<T>[]): Sliced<T[]> {
+  const all: T[] = [];
+  for (const list of lists) {
+    for (const item of list) {
+      all.push(item);
+      if (slice.isOver()) yield;
+    }
+  }
+  return all;
+}

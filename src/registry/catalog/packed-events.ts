@@ -1,0 +1,133 @@
+/**
+ * A restart of the cluster gives every instance two events, which hardly anybody reads one by one. So an event that keeps
+ * its registration is stored as two rows, and its `instance` and `previous` are made only when somebody reads them. Code
+ * that sees every event must use `outlineOf`, and no code may spread an event that it has not made itself.
+ */
+
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { EventOutline, Outline } from '../../model/outline.ts';
+import { wholeOf } from '../../model/outline.ts';
+import type { ListedService } from './listed-service.ts';
+import { instanceOf, PackedRegistration } from './packed-registration.ts';
+import { withRegistration } from './renewal.ts';
+import { Rows, rowsPerPage } from './rows.ts';
+
+/** What consecutive events have in common. */
+interface Run extends Pick<RegistryEvent, 'type' | 'atMs' | 'actor' | 'reason'> {
+  readonly rows: Rows;
+}
+
+/** The watches of an event read it at about the same time, so a small cache is enough. */
+const unpacked: ({ readonly of: PackedEvent; readonly event: RegistryEvent } | undefined)[] = new Array(256);
+
+class PackedEvent implements RegistryEvent {
+  readonly #run: Run;
+  /** The slot of the instance after the change. The next slot has the instance before it. */
+  readonly #slot: number;
+  readonly serviceSize: number | undefined;
+
+  constructor(run: Run, slot: number, serviceSize: number | undefined) {
+    this.#run = run;
+    this.#slot = slot;
+    this.serviceSize = serviceSize;
+  }
+
+  get type(): RegistryEvent['type'] {
+    return this.#run.type;
+  }
+  get revision(): number {
+    return this.#run.rows.revisionAt(this.#slot);
+  }
+  get atMs(): number {
+    return this.#run.atMs;
+  }
+  get actor(): string | undefined {
+    return this.#run.actor;
+  }
+  get reason(): string | undefined {
+    return this.#run.reason;
+  }
+  get instance(): Instance {
+    return wholeEventOf(this).instance;
+  }
+  get previous(): Instance | null {
+    return wholeEventOf(this).previous;
+  }
+
+  outline(): EventOutline {
+    const { type, atMs, actor, reason, rows } = this.#run;
+    const instance = rows.at(this.#slot);
+    const previous = rows.at(this.#slot + 1);
+    return {
+      type,
+      revision: instance.revision,
+      atMs,
+      instance,
+      previous,
+      serviceSize: this.serviceSize,
+      actor,
+      reason,
+    };
+  }
+
+  toJSON(): RegistryEvent {
+    return wholeEventOf(this);
+  }
+}
+
+/** Several parts of a member look at each new event in turn. */
+let last: { readonly of: PackedEvent; readonly outline: EventOutline } | undefined;
+
+/** Returns what is known about an event without parsing its registration. */
+export function outlineOf(event: RegistryEvent): EventOutline {
+  if (!(event instanceof PackedEvent)) return event;
+  if (last?.of !== event) last = { of: event, outline: event.outline() };
+  return last.outline;
+}
+
+/** Returns an event as a plain object. */
+export function wholeEventOf(event: RegistryEvent): RegistryEvent {
+  if (!(event instanceof PackedEvent)) return event;
+  const place = event.revision % unpacked.length;
+  const known = unpacked[place];
+  if (known?.of === event) return known.event;
+  const outline = outlineOf(event);
+  const registration = wholeOf(outline.instance.registration);
+  const whole = {
+    ...outline,
+    instance: withRegistration(outline.instance, registration),
+    previous: outline.previous && withRegistration(outline.previous, registration),
+  };
+  unpacked[place] = { of: event, event: whole };
+  return whole;
+}
+
+export class EventPacker {
+  #run: Run | undefined;
+
+  /** @param service the service of the instance, after the change */
+  eventOf(event: EventOutline, service: ListedService | undefined): RegistryEvent {
+    const { instance, previous, revision } = event;
+    const { registration } = instance;
+    // A removal also keeps the registration, but its instance has an earlier revision.
+    if (previous?.registration === registration && instance.revision === revision) {
+      const packed =
+        registration instanceof PackedRegistration ? registration : service?.outlineOf(registration.id)?.registration;
+      if (packed) return this.#pack(event, previous, packed);
+    }
+    return { ...event, instance: instanceOf(instance), previous: previous && instanceOf(previous) };
+  }
+
+  #pack(event: EventOutline, previous: Outline, registration: PackedRegistration): RegistryEvent {
+    const { type, atMs, actor, reason } = event;
+    let run = this.#run;
+    // A table has only one page, because it stays in memory for as long as any of its events does.
+    const rows = run && run.rows.size < rowsPerPage ? run.rows : new Rows();
+    if (run?.rows !== rows || run.type !== type || run.atMs !== atMs || run.actor !== actor || run.reason !== reason)
+      run = { type, atMs, actor, reason, rows };
+    this.#run = run;
+    const slot = rows.add(event.instance, registration);
+    rows.add(previous, registration);
+    return new PackedEvent(run, slot, event.serviceSize);
+  }
+}

@@ -1,0 +1,183 @@
+import { owningNodeOf } from '../../model/access/node-limits.ts';
+import type { Instance } from '../../model/machine.ts';
+import type { Outline, RegistrationOutline } from '../../model/outline.ts';
+import { wholeOf } from '../../model/outline.ts';
+import type { Registration } from '../../model/records.ts';
+import { type RegistrationTexts, textsOfRegistration } from '../../model/stored/instance-blocks.ts';
+import {
+  endOfText,
+  memoryOf,
+  registrationFromJson,
+  registrationToJson,
+} from '../../model/stored/logged-registration.ts';
+import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
+import { positionOfEnd } from '../../model/stored/metadata-interner.ts';
+import { consulKeysOf } from './consul-keys.ts';
+import { type Cacheable, neverRead, type Objects, objectCache } from './object-cache.ts';
+import { type Profile, profileIn, profileTextOf } from './profiles.ts';
+import { isSameVersion, withRegistration } from './renewal.ts';
+
+export type PackedFields = Pick<
+  PackedRegistration,
+  'profile' | 'id' | 'middle' | 'end' | 'memoryBytes' | 'owningNode' | 'consulKeys'
+>;
+
+/**
+ * A registration as a row keeps it: its unparsed text, and the few values that the registry needs without a reader.
+ * The text has three parts. Its head has the name, the id and the version, and is written again when it is needed.
+ */
+export class PackedRegistration implements RegistrationOutline, Cacheable {
+  readonly profile: Profile;
+  readonly id: string;
+  /** The text between the head and the end. If the text has an unusual head, this part begins with the opening brace. */
+  readonly middle: string;
+  /** The text from the metadata on, which many instances share. */
+  readonly end: string;
+  /** The result of `memoryOf`, by which the quotas count. */
+  readonly memoryBytes: number;
+  readonly owningNode: string | undefined;
+  readonly consulKeys: readonly string[] | undefined;
+  objects: Objects | undefined = undefined;
+  readIn = neverRead;
+
+  constructor(fields: PackedFields) {
+    this.profile = fields.profile;
+    this.id = fields.id;
+    this.middle = fields.middle;
+    this.end = fields.end;
+    this.memoryBytes = fields.memoryBytes;
+    this.owningNode = fields.owningNode;
+    this.consulKeys = fields.consulKeys;
+  }
+
+  get name(): string {
+    return this.profile.name;
+  }
+  get version(): string {
+    return this.profile.version;
+  }
+  get metadata(): Profile['metadata'] {
+    return this.profile.metadata;
+  }
+  get ttl(): Profile['ttl'] {
+    return this.profile.ttl;
+  }
+  get checks(): Profile['checks'] {
+    return this.profile.checks;
+  }
+  get permanent(): Profile['permanent'] {
+    return this.profile.permanent;
+  }
+  get candidate(): Profile['candidate'] {
+    return this.profile.candidate;
+  }
+  get confirms_handover(): Profile['confirms_handover'] {
+    return this.profile.confirms_handover;
+  }
+  get source(): Profile['source'] {
+    return this.profile.source;
+  }
+  get datacenter(): Profile['datacenter'] {
+    return this.profile.datacenter;
+  }
+  get distance(): Profile['distance'] {
+    return this.profile.distance;
+  }
+  get reported(): Profile['reported'] {
+    return this.profile.reported;
+  }
+  get isHosted(): boolean {
+    return this.profile.isHosted === true;
+  }
+
+  /** The text before `end`. */
+  get start(): string {
+    return this.middle.startsWith('{') ? this.middle : headOf(this) + this.middle;
+  }
+
+  unpack(): Registration {
+    return objectCache.objectsOf(this).registration;
+  }
+
+  locate(): Pick<Registration, 'interfaces' | 'metadata'> {
+    const text = this.objects ? undefined : interfacesIn(this.middle);
+    const end = text && endOfText(this.end);
+    return end ? { interfaces: JSON.parse(text), metadata: end.metadata } : this.unpack();
+  }
+
+  /** Returns false if no address contains the text, whatever the case of its letters. It parses nothing. */
+  mayHaveAddressWith(lowerCase: string): boolean {
+    return interfacesIn(this.middle)?.toLowerCase().includes(lowerCase) ?? true;
+  }
+
+  /** Works like `unpack`, but bypasses the cache. */
+  parse(): Registration {
+    return registrationFromJson(this.start + this.end);
+  }
+}
+
+// An optional field of an outline fails to compile here until it has its getter.
+null as unknown as keyof RegistrationOutline satisfies keyof PackedRegistration;
+
+function headOf({ name, id, version }: RegistrationOutline): string {
+  return `{"name":${JSON.stringify(name)},"id":${JSON.stringify(id)},"version":${JSON.stringify(version)},"interfaces"`;
+}
+
+/** Returns the JSON text of the interfaces, unless the text is unusual, or has an escape that could hide its end. */
+function interfacesIn(middle: string): string | undefined {
+  return /^:(\{(?:"[^"\\]*":"[^"\\]*",?)*\})/.exec(middle)?.[1];
+}
+
+/** A substring would keep its whole source in memory. */
+const copyOf = (text: string): string => Buffer.from(text).toString();
+
+/**
+ * The values of the result depend only on the text of the registration, so they are equal on all members.
+ * @param similarTo finds what an earlier registration with the same profile can share with this one
+ */
+export function pack(
+  outline: RegistrationOutline,
+  similarTo?: (profileText: string) => Pick<PackedFields, 'profile' | 'end'> | undefined,
+): PackedRegistration {
+  if (outline instanceof PackedRegistration) return outline;
+  const registration = wholeOf(outline);
+  const [json, head, profileText] = [registrationToJson(registration), headOf(outline), profileTextOf(registration)];
+  const similar = similarTo?.(profileText);
+  const endAt = positionOfEnd(json) ?? json.length;
+  const end = json.slice(endAt);
+  return new PackedRegistration({
+    profile: similar?.profile ?? profileIn(profileText),
+    id: registration.id,
+    middle: copyOf(json.slice(json.startsWith(head) ? head.length : 0, endAt)),
+    end: similar?.end === end ? similar.end : copyOf(end),
+    memoryBytes: memoryOf(registration),
+    owningNode: owningNodeOf(registration),
+    consulKeys: consulKeysOf(registration),
+  });
+}
+
+/** Returns the instance of an outline. It never changes, and is the same object for equal outlines while it is cached. */
+export function instanceOf(outline: Outline): Instance {
+  if (!(outline.registration instanceof PackedRegistration)) return outline as Instance;
+  const objects = objectCache.objectsOf(outline.registration);
+  if (!objects.instance || !isSameVersion(objects.instance, outline))
+    objects.instance = withRegistration(outline, objects.registration);
+  return objects.instance;
+}
+
+/** Returns what `instance-blocks.ts` stores for a registration, and parses nothing. */
+export function textsOf(outline: RegistrationOutline): RegistrationTexts {
+  if (!(outline instanceof PackedRegistration)) return textsOfRegistration(wholeOf(outline));
+  const { start, end, profile } = outline;
+  return profile.sharesEnd ? { start, end } : { start: start + end, end: '' };
+}
+
+/** Works like `memoryOf`, and parses nothing. */
+export function memoryOfOutline(outline: RegistrationOutline): number {
+  return outline instanceof PackedRegistration ? outline.memoryBytes : memoryOf(wholeOf(outline));
+}
+
+/** Works like `estimateIndexMemory`, and parses nothing. */
+export function indexMemoryOf(outline: RegistrationOutline): number {
+  return estimateIndexMemory(outline instanceof PackedRegistration ? outline.profile : wholeOf(outline));
+}

@@ -1,0 +1,194 @@
+import { type LazyList, mapped } from '../../base/lazy-list.ts';
+import type { Outline } from '../../model/outline.ts';
+import { presumptions } from '../../model/records.ts';
+import type { PackedRegistration } from './packed-registration.ts';
+import type { Renewal } from './renewal.ts';
+
+/** A copy of one row. It does not follow later changes. */
+export type Row = Outline<PackedRegistration>;
+
+/** The fields of an instance besides its registration and its six numbers. */
+export type RowState = Omit<Outline, 'registration' | keyof typeof column>;
+
+const column = {
+  leaseId: 0,
+  registeredAtMs: 1,
+  lastHeartbeatMs: 2,
+  leaseRenewedAtMs: 3,
+  lastHeartbeatIndex: 4,
+  revision: 5,
+} as const;
+const numbersPerRow = 6;
+
+/** Pages are small, because a heartbeat may have to copy its page first. */
+export const rowsPerPage = 64;
+
+const copyOfState = ({ status, presumed, maintenance, checks, leaderToken }: RowState): Required<RowState> => ({
+  status,
+  presumed,
+  maintenance,
+  checks,
+  leaderToken,
+});
+
+/** Most rows have one of these states, and share its object. */
+const plainStates: readonly RowState[] = [
+  ...(['up', 'unhealthy', 'unknown'] as const).map((status) => copyOfState({ status })),
+  ...presumptions.map((presumed) => copyOfState({ status: 'unknown', presumed })),
+];
+
+function stateOf(state: RowState): RowState {
+  if (!state.maintenance && !state.checks && state.leaderToken === undefined)
+    for (const plain of plainStates)
+      if (plain.status === state.status && plain.presumed === state.presumed) return plain;
+  return copyOfState(state);
+}
+
+interface Page {
+  /** A page from an earlier generation than that of its table belongs to a frozen view, and must not change. */
+  readonly generation: number;
+  readonly numbers: Float64Array;
+  readonly registrations: (PackedRegistration | undefined)[];
+  readonly states: (RowState | undefined)[];
+}
+
+/** Reads rows by their slots. The caller must know that a slot is in use. */
+export class RowReader {
+  protected readonly pages: Page[];
+
+  constructor(pages: Page[] = []) {
+    this.pages = pages;
+  }
+
+  registrationAt(slot: number): PackedRegistration {
+    return this.pageOf(slot).registrations[slot % rowsPerPage] as PackedRegistration;
+  }
+
+  stateAt(slot: number): RowState {
+    return this.pageOf(slot).states[slot % rowsPerPage] as RowState;
+  }
+
+  leaseIdAt(slot: number): number {
+    return this.pageOf(slot).numbers[(slot % rowsPerPage) * numbersPerRow + column.leaseId] as number;
+  }
+
+  revisionAt(slot: number): number {
+    return this.pageOf(slot).numbers[(slot % rowsPerPage) * numbersPerRow + column.revision] as number;
+  }
+
+  at(slot: number): Row {
+    const { numbers, registrations, states } = this.pageOf(slot);
+    const position = slot % rowsPerPage;
+    const state = states[position] as RowState;
+    const first = position * numbersPerRow;
+    return {
+      registration: registrations[position] as PackedRegistration,
+      status: state.status,
+      presumed: state.presumed,
+      maintenance: state.maintenance,
+      checks: state.checks,
+      leaderToken: state.leaderToken,
+      leaseId: numbers[first + column.leaseId] as number,
+      registeredAtMs: numbers[first + column.registeredAtMs] as number,
+      lastHeartbeatMs: numbers[first + column.lastHeartbeatMs] as number,
+      leaseRenewedAtMs: numbers[first + column.leaseRenewedAtMs] as number,
+      lastHeartbeatIndex: numbers[first + column.lastHeartbeatIndex] as number,
+      revision: numbers[first + column.revision] as number,
+    } satisfies Required<Row>;
+  }
+
+  /** Returns a view that later changes do not affect. */
+  frozen(): RowReader {
+    return this;
+  }
+
+  protected pageOf(slot: number): Page {
+    return this.pages[Math.floor(slot / rowsPerPage)] as Page;
+  }
+}
+
+/**
+ * A table of instances in columns. A row keeps its slot until it is removed, and a later row gets that slot. The pages
+ * are copy-on-write, so a snapshot or a long search can read one consistent state in slices.
+ */
+export class Rows extends RowReader {
+  #slots = 0;
+  readonly #free: number[] = [];
+  #generation = 0;
+  /** The view that readers share until the next change. */
+  #frozen: RowReader | null = null;
+
+  get size(): number {
+    return this.#slots - this.#free.length;
+  }
+
+  /** Returns the slot of the new row. Slots ascend from 0 as long as no row is removed. */
+  add(instance: Outline, registration: PackedRegistration): number {
+    const slot = this.#free.pop() ?? this.#slots++;
+    if (slot === this.pages.length * rowsPerPage) {
+      this.pages.push({
+        generation: this.#generation,
+        numbers: new Float64Array(rowsPerPage * numbersPerRow),
+        registrations: new Array(rowsPerPage),
+        states: new Array(rowsPerPage),
+      });
+    }
+    this.write(slot, instance, registration);
+    return slot;
+  }
+
+  write(slot: number, instance: Outline, registration: PackedRegistration): void {
+    const { numbers, registrations, states } = this.#writablePageOf(slot);
+    const position = slot % rowsPerPage;
+    const first = position * numbersPerRow;
+    registrations[position] = registration;
+    states[position] = stateOf(instance);
+    numbers[first + column.leaseId] = instance.leaseId;
+    numbers[first + column.registeredAtMs] = instance.registeredAtMs;
+    numbers[first + column.revision] = instance.revision;
+    this.renew(slot, instance);
+  }
+
+  renew(slot: number, renewal: Renewal): void {
+    const { numbers } = this.#writablePageOf(slot);
+    const first = (slot % rowsPerPage) * numbersPerRow;
+    numbers[first + column.lastHeartbeatMs] = renewal.lastHeartbeatMs;
+    numbers[first + column.leaseRenewedAtMs] = renewal.leaseRenewedAtMs;
+    numbers[first + column.lastHeartbeatIndex] = renewal.lastHeartbeatIndex;
+  }
+
+  remove(slot: number): void {
+    const { registrations, states } = this.#writablePageOf(slot);
+    registrations[slot % rowsPerPage] = undefined;
+    states[slot % rowsPerPage] = undefined;
+    this.#free.push(slot);
+  }
+
+  /** Returns the rows of a table from which none was removed, in the order in which they were added. */
+  all(): LazyList<Row> {
+    return mapped(
+      Array.from({ length: this.size }, (_, slot) => slot),
+      (slot) => this.at(slot),
+    );
+  }
+
+  override frozen(): RowReader {
+    if (!this.#frozen) this.#generation++;
+    this.#frozen ??= new RowReader(this.pages.slice());
+    return this.#frozen;
+  }
+
+  #writablePageOf(slot: number): Page {
+    this.#frozen = null;
+    const page = this.pageOf(slot);
+    if (page.generation === this.#generation) return page;
+    const copy = {
+      generation: this.#generation,
+      numbers: page.numbers.slice(),
+      registrations: page.registrations.slice(),
+      states: page.states.slice(),
+    };
+    this.pages[Math.floor(slot / rowsPerPage)] = copy;
+    return copy;
+  }
+}
