@@ -114,7 +114,13 @@ test('states that differ in anything that is remembered have different hashes', 
     { ...capture, header: { ...capture.header, nextLeaseId: capture.header.nextLeaseId + 1 } },
     { ...capture, instances: [{ ...instance, leaseRenewedAtMs: 7 }, ...capture.instances.slice(1)] },
     { ...capture, tombstones: [{ ...tombstone, cause: tombstone.cause === 'expired' ? 'deregistered' : 'expired' }] },
-    { ...capture, requests: [{ ...request, requestId: 'another' }, ...capture.requests.slice(1)] },
+    {
+      ...capture,
+      requests: [
+        { requestId: 'another', atLeaseMs: request.atLeaseMs, result: request.result },
+        ...capture.requests.slice(1),
+      ],
+    },
   ] as const;
   const hashes = others.map((other) => hashOf(stateOf(other, limits)));
   expect(new Set([hashOf(state), ...hashes]).size).toBe(others.length + 1);

@@ -29,11 +29,12 @@ const bytes = bytesOf(captureOf(state));
 
 describe('a snapshot', () => {
   test.each([1, 2, 3, 7, 100, 4_096])('comes back from chunks of %i bytes as it was', (chunkBytes) => {
-    const { header, ...parts } = decodeCapture(bytes, chunkBytes);
-    const { header: expected, ...expectedParts } = captureOf(state);
+    const { header, requests, ...parts } = decodeCapture(bytes, chunkBytes);
+    const { header: expected, requests: expectedRequests, ...expectedParts } = captureOf(state);
     // A snapshot omits the fields of the header that are `undefined`.
     expect(header).toMatchObject(JSON.parse(JSON.stringify(expected)));
     expect(parts).toEqual(expectedParts);
+    expect(JSON.stringify(requests)).toBe(JSON.stringify(expectedRequests));
   });
 
   test('of an empty state comes back', () => {

@@ -75,7 +75,7 @@ function stateIn(state: RegistryState) {
     instances,
     tombstones,
     departures,
-    requests,
+    requests: requests.map(({ requestId, atLeaseMs, result }) => ({ requestId, atLeaseMs, result })),
     rosters,
     fingerprint,
   };
