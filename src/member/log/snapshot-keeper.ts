@@ -3,7 +3,7 @@ import { checksum } from '../../codec/checksum.ts';
 import { memberIds } from '../../raft/membership.ts';
 import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../../raft/snapshot-transfer.ts';
 import type { Entry, NodeId, SnapshotMeta } from '../../raft/types.ts';
-import { latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
+import { latestLevel, rostersLevel, UnsupportedLevelError } from '../../registry/levels.ts';
 import { RegistryState } from '../../registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
@@ -96,7 +96,9 @@ export class SnapshotKeeper {
 
   /** Counts the heartbeats of an applied entry towards the next snapshot. */
   renewed(heartbeats: number): void {
-    this.#trigger.renewed(heartbeats);
+    const { position, appliedIndex } = this.#context.state;
+    // Replayed heartbeats do not hasten a snapshot, because it would compete with the first heartbeats after the start.
+    this.#trigger.renewed(heartbeats, position.featureLevel >= rostersLevel && appliedIndex >= this.#replayedIndex);
   }
 
   takeIfDue(): void {

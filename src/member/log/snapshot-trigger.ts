@@ -1,5 +1,6 @@
 import type { Random } from '../../base/clock.ts';
 import type { MemberSettings } from '../context/settings.ts';
+import { RegistrationPause } from './registration-pause.ts';
 
 /** The approximate time to write one instance to a snapshot on a busy machine. */
 const msPerInstance = 0.02;
@@ -13,6 +14,9 @@ const logShare = 1 / 2;
 /** A snapshot is also due when the instances have grown by this share, and by at least `leastGrowth`. */
 const growthShare = 1 / 10;
 const leastGrowth = 10_000;
+
+/** When registrations pause, this share of that growth is enough. Removed instances then count too. */
+const shareInPause = 1 / 10;
 
 /** At a start, this many heartbeats take about as long as one other entry. */
 const heartbeatsPerEntry = 20;
@@ -31,6 +35,8 @@ const patience = 4;
  * instance costs a start several times as much in the log as in a snapshot. So does a large fleet that only sends
  * heartbeats, because one entry holds hundreds of them. Such a snapshot is never overdue, so it interrupts no transfer.
  *
+ * More snapshots during a wave of registrations would slow the wave down. So its rest gets a snapshot when it pauses.
+ *
  * All members count the same entries. If they all began at the same entry, every quorum would be busy with a snapshot.
  * So each member first waits for a random time, which is at most the time that the other members need for their
  * snapshots.
@@ -47,6 +53,7 @@ export class SnapshotTrigger {
   #grownFrom: number;
   /** How many more instances the state has than `#grownFrom`. */
   #growth = 0;
+  #pause: RegistrationPause;
   /** When the snapshot that is due begins, or `null` while no snapshot is due. */
   #beginsAtMs: number | null = null;
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
@@ -60,6 +67,7 @@ export class SnapshotTrigger {
     this.#settings = settings;
     this.#instances = instances;
     this.#grownFrom = instances;
+    this.#pause = new RegistrationPause(instances);
     this.#random = random;
   }
 
@@ -69,12 +77,14 @@ export class SnapshotTrigger {
    */
   applied(bytes: number, instances = this.#instances): void {
     this.#growth = instances - this.#grownFrom;
+    this.#pause.count(instances);
     this.#entries++;
     this.#bytes += bytes;
   }
 
-  renewed(heartbeats: number): void {
-    this.#heartbeats += heartbeats;
+  /** @param isSnapshotCheap if true, half as many heartbeats are worth a snapshot */
+  renewed(heartbeats: number, isSnapshotCheap = false): void {
+    this.#heartbeats += isSnapshotCheap ? 2 * heartbeats : heartbeats;
   }
 
   /** Postpones the next snapshot, because this member is replaying the log that it started with. */
@@ -84,6 +94,7 @@ export class SnapshotTrigger {
     // takes CPU time from the first heartbeats.
     this.#grownFrom = instances;
     this.#growth = 0;
+    this.#pause = new RegistrationPause(instances);
   }
 
   /**
@@ -100,7 +111,7 @@ export class SnapshotTrigger {
     if (nowMs < this.#waitsUntilMs) return false;
     if (this.#beginsAtMs === null) {
       const hasManyHeartbeats = this.#heartbeats >= heartbeatsPerEntry * this.#mostEntries;
-      if (!this.#hasGrown() && !hasManyHeartbeats && !this.#isDue(snapshotBytes)) return false;
+      if (!this.#hasGrown(nowMs) && !hasManyHeartbeats && !this.#isDue(snapshotBytes)) return false;
       const { members, instances } = now();
       const spreadMs = Math.floor((members - 1) * instances * msPerInstance);
       this.#beginsAtMs = nowMs + (spreadMs > 0 ? this.#random.integer(spreadMs) : 0);
@@ -117,10 +128,11 @@ export class SnapshotTrigger {
     return Math.max(this.#settings.snapshotEveryEntries, logShare * this.#instances);
   }
 
-  #hasGrown(): boolean {
+  #hasGrown(nowMs: number): boolean {
     // An operator who raises the setting wants fewer snapshots, also while the fleet grows.
     const ofSetting = growthShare * this.#settings.snapshotEveryEntries;
-    return this.#growth >= Math.max(leastGrowth, growthShare * this.#instances, ofSetting);
+    const enough = Math.max(leastGrowth, growthShare * this.#instances, ofSetting);
+    return this.#growth >= enough || this.#pause.follows(shareInPause * enough, nowMs);
   }
 
   #isDue(snapshotBytes: () => number, times = 1): boolean {
@@ -139,6 +151,7 @@ export class SnapshotTrigger {
     this.#bytes = 0;
     this.#heartbeats = 0;
     this.#growth = 0;
+    this.#pause = new RegistrationPause(instances);
     this.#beginsAtMs = null;
   }
 }

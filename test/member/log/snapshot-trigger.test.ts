@@ -121,3 +121,29 @@ test('a snapshot of few instances, or of a member that is alone, does not wait',
     expect(beginsAtMs(new SnapshotTrigger(settings, 0, systemRandom), now)).toBe(1_000);
   }
 });
+
+test.each([
+  ['two seconds after a wave of registrations', 500, 0, 12],
+  ['two seconds after a wave of removals', -500, 0, 12],
+  ['although a few registrations follow the wave', 500, 5, 12],
+  ['not while registrations go on', 500, 100, null],
+  ['not after few registrations', 50, 0, null],
+])('a pause causes one snapshot: %s', (_, inWave, afterwards, expected) => {
+  let instances = 100_000;
+  const trigger = new SnapshotTrigger(settings, instances, systemRandom);
+  const seconds: number[] = [];
+  for (let second = 1; second <= 40; second++) {
+    instances += second <= 10 ? inWave : afterwards;
+    trigger.applied(1, instances);
+    if (!trigger.mayBegin(1_000 * second, alone, () => 0)) continue;
+    seconds.push(second);
+    trigger.begin(instances);
+  }
+  expect(seconds).toEqual(expected === null ? [] : [expected]);
+});
+
+test.each([true, false])('five heartbeats of each instance are worth only a cheap snapshot: %s', (isCheap) => {
+  const trigger = new SnapshotTrigger(settings, 100_000, systemRandom);
+  trigger.renewed(500_000, isCheap);
+  expect(trigger.mayBegin(0, alone, () => 0)).toBe(isCheap);
+});
