@@ -96,10 +96,21 @@ export class DurableStorage implements Storage {
   async #recover(member: MemberRecord): Promise<OpenedStorage> {
     if (member.condemned !== null) throw new StorageDamagedError(member.condemned);
     const seed = seedOf(member.identity);
-    const backup = (await listSnapshots(this.#files)).find(isRestored);
-    const recovered = await recoverLog(this.#files, seed, this.#segmentBytes, backup);
+    const listed = await listSnapshots(this.#files);
+    const newest = listed[0] && (await SnapshotFile.open(this.#files, listed[0]));
+    const compactedIndex = newest && isOwn(newest) ? newest.logStartIndex : 0;
+    const recovered = await recoverLog(
+      this.#files,
+      seed,
+      this.#segmentBytes,
+      listed.find(isRestored),
+      compactedIndex,
+    ).catch((error) => {
+      newest?.release();
+      throw error;
+    });
     const { positions, hardState } = recovered;
-    const snapshot = await this.#findSnapshot(positions);
+    const snapshot = await this.#findSnapshot(positions, newest);
     const firstIndex = (snapshot?.logStartIndex ?? 0) + 1;
     const unneeded = firstIndex - 1 - positions.start.index;
     if (unneeded < 0)
@@ -129,13 +140,13 @@ export class DurableStorage implements Storage {
    * Opens the newest snapshot that ends at a position in the log. A snapshot that was received but never installed does
    * not match the log, and is skipped.
    */
-  async #findSnapshot(log: LogPositions): Promise<SnapshotFile | null> {
-    for (const position of await listSnapshots(this.#files)) {
-      const snapshot = await SnapshotFile.open(this.#files, position);
+  async #findSnapshot(log: LogPositions, newest?: SnapshotFile): Promise<SnapshotFile | null> {
+    for (const [at, position] of (await listSnapshots(this.#files)).entries()) {
+      const snapshot = at === 0 && newest ? newest : await SnapshotFile.open(this.#files, position);
       if (log.contains(position)) return snapshot;
       snapshot.release();
-      // Only the member's own snapshots keep earlier entries. If one is ahead of the log, the log has lost its end.
-      if (position.index > log.last.index && snapshot.logStartIndex < position.index) {
+      // If the member's own snapshot is ahead of the log, the log has lost its end.
+      if (position.index > log.last.index && isOwn(snapshot)) {
         throw new StorageDamagedError(
           `the log ends at entry ${log.last.index}, but this member took a snapshot at entry ${position.index}`,
         );
@@ -385,6 +396,9 @@ export class DurableStorage implements Storage {
     return result;
   }
 }
+
+/** Only the member's own snapshots keep earlier entries. */
+const isOwn = ({ logStartIndex, stored }: SnapshotFile) => logStartIndex < stored.meta.index;
 
 /** The log's checksums are seeded with the directory's incarnation, so files of another data directory fail them. */
 const seedOf = ({ incarnation }: StorageIdentity) => checksum(Buffer.from(incarnation));

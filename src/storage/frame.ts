@@ -92,14 +92,17 @@ export function readHeader(bytes: Buffer, at: number, seed: number): FrameHeader
 
 /**
  * Reads the entries of a frame. Returns `null` if they fail the frame's checksum, as after an interrupted write.
+ * @param areNeeded if false, only the frame's checksum is verified, and the list is empty
  * @throws StorageDamagedError if they were already damaged when the frame was written
  */
 export function readEntries(
   bytes: Buffer,
   at: number,
   { before, entriesAt, end }: FrameHeader,
+  areNeeded = true,
 ): readonly Entry[] | null {
   if (checksum(bytes.subarray(entriesAt, end)) !== bytes.readUInt32LE(at + 12)) return null;
+  if (!areNeeded) return [];
   try {
     // The bytes are copied, so that the entries do not keep the whole file in memory.
     return readStoredBlock(copyOf(bytes.subarray(entriesAt, end)), before.index + 1);

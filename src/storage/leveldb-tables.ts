@@ -16,16 +16,21 @@ const snappyType = 1;
 
 /** @returns the name of a table that is damaged or cannot be read; `null` if there is none */
 export async function findDamagedTable(folder: string): Promise<string | null> {
+  for (const name of await listTables(folder)) if ((await verifyTable(folder, name)) === 'damaged') return name;
+  return null;
+}
+
+export async function listTables(folder: string): Promise<readonly string[]> {
   // An unreadable folder is ignored here, because LevelDB reports it when it opens the database.
   const names = await readdir(folder).catch(() => []);
-  for (const name of names.filter((each) => each.endsWith('.ldb'))) {
-    const isDamaged = await readFile(join(folder, name)).then(
-      (table) => !isIntact(table),
-      (error: NodeJS.ErrnoException) => error.code === 'EIO',
-    );
-    if (isDamaged) return name;
-  }
-  return null;
+  return names.filter((each) => each.endsWith('.ldb'));
+}
+
+export function verifyTable(folder: string, name: string): Promise<'intact' | 'damaged' | 'unknown'> {
+  return readFile(join(folder, name)).then(
+    (table) => (isIntact(table) ? 'intact' : 'damaged'),
+    (error: NodeJS.ErrnoException) => (error.code === 'EIO' ? 'damaged' : 'unknown'),
+  );
 }
 
 function isIntact(table: Buffer): boolean {

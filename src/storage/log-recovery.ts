@@ -61,6 +61,7 @@ export interface RecoveredLog {
  * Reads the log and checks that nothing is missing. Only the last frame can be incomplete, because a frame is written
  * after the one before it is durable. So an incomplete frame is ignored at the end, and is damage anywhere else.
  * @param start the position at which the log begins if it has no frames
+ * @param compactedIndex the result may lack the entries before this index, which the log is known to have reached
  * @throws StorageDamagedError
  */
 export async function recoverLog(
@@ -68,9 +69,10 @@ export async function recoverLog(
   seed: number,
   segmentBytes: number,
   start: LogStart = { index: 0, term: 0 },
+  compactedIndex = 0,
 ): Promise<RecoveredLog> {
   const names = (await files.list(logFolder)).filter((name) => /^\d{8}\.log$/.test(name));
-  const log = new LogReader(seed, start);
+  const log = new LogReader(seed, start, compactedIndex);
   for (const name of names) {
     const bytes = (await files.read(`${logFolder}/${name}`)) ?? Buffer.alloc(0);
     // Segments are preallocated in multiples of `segmentBytes`. A truncated file must not pass for a shorter log.
@@ -91,10 +93,12 @@ class LogReader implements RecoveredLog {
   frame = { number: 0, checksum: 0 };
   #end: RecoveredLog['end'] | null = null;
   readonly #seed: number;
+  readonly #compactedIndex: number;
   /** The error text for a damaged or incomplete frame after the last complete frame; `null` if only zeros follow. */
   #incompleteAt: string | null = null;
 
-  constructor(seed: number, start: LogStart) {
+  constructor(seed: number, start: LogStart, compactedIndex: number) {
+    this.#compactedIndex = compactedIndex;
     this.#seed = seed;
     this.positions = new LogPositions(start);
   }
@@ -111,7 +115,8 @@ class LogReader implements RecoveredLog {
     let offset = 0;
     for (;;) {
       const header = readHeader(bytes, offset, this.#seed);
-      const entries = header && this.#isNext(header) ? readEntries(bytes, offset, header) : null;
+      const entries =
+        header && this.#isNext(header) ? readEntries(bytes, offset, header, this.#isNeeded(bytes, header)) : null;
       if (!header || !entries) break;
       this.#add(header, entries);
       segment.firstIndex = Math.min(segment.firstIndex, header.before.index + 1);
@@ -131,6 +136,13 @@ class LogReader implements RecoveredLog {
         this.#incompleteAt ?? `write ${this.frame.number + 1} is missing before byte ${at} of ${segmentPath(number)}`;
       throw new StorageDamagedError(`${problem}, after entry ${this.positions.last.index}`);
     }
+  }
+
+  /** A file can begin with many compacted entries. They are not decoded, and the log then starts anew at the next frame. */
+  #isNeeded(bytes: Buffer, { before, end }: FrameHeader): boolean {
+    if (before.index >= this.#compactedIndex) return true;
+    const next = readHeader(bytes, nextSector(end), this.#seed);
+    return !next || next.before.index >= this.#compactedIndex;
   }
 
   #isNext({ number, previousChecksum }: FrameHeader): boolean {

@@ -1,9 +1,10 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DiskFiles } from '../../src/storage/files.ts';
-import { findDamagedTable } from '../../src/storage/leveldb-tables.ts';
+import { findDamagedTable, verifyTable } from '../../src/storage/leveldb-tables.ts';
+import { VerifiedTables } from '../../src/storage/verified-tables.ts';
 
 let root: string;
 let folder: string;
@@ -62,4 +63,28 @@ test('a history with a damaged table begins anew, because LevelDB could end the 
 test('the history is kept if a crash has left an incomplete table', async () => {
   writeFileSync(join(folder, '000099.ldb'), table.subarray(0, 1_000));
   expect(await restart()).toEqual([12]);
+});
+
+async function runForAMinute(): Promise<void> {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  const files = new DiskFiles(root);
+  await files.lock([]);
+  vi.advanceTimersByTime(60_000);
+  await files.unlock();
+  vi.useRealTimers();
+}
+
+test('a start skips the tables that the last process has verified, and the start after it does not', async () => {
+  await runForAMinute();
+  const verify = vi.fn(verifyTable);
+  await new VerifiedTables(folder, verify).findDamaged();
+  expect(verify).not.toHaveBeenCalled();
+  await new VerifiedTables(folder, verify).findDamaged();
+  expect(verify).toHaveBeenCalledWith(folder, name);
+});
+
+test('a verified table is verified again after it was written to', async () => {
+  await runForAMinute();
+  flip(100);
+  expect(await restart()).toEqual([0, `${name} is damaged`]);
 });

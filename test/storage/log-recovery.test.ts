@@ -27,3 +27,18 @@ test('disk faults: a log that contradicts itself is refused although every check
   const ofAnOldTerm = recovered(hardState(1, 'a', 3), entries(1, 3, 2));
   await expect(ofAnOldTerm).rejects.toThrow('the log has entries of term 2, but the stored term is 1');
 });
+
+test('frames with compacted entries are verified, but not decoded', async () => {
+  const files = new MemoryFiles();
+  const file = await files.create(segmentPath(1), segmentBytes);
+  for (let at = 0, previous = 0; at < 4; at++) {
+    const content = { hardState: hardState(1, 'a', 0), before: { index: 2 * at, term: Math.min(at, 1) } };
+    const frame = encodeFrame(seed, at + 1, previous, { ...content, entries: entries(2 * at + 1, 2 * at + 2, 1) });
+    await file.write(frame, 512 * at);
+    previous = frame.readUInt32LE();
+  }
+  const recover = () => recoverLog(files, seed, segmentBytes, undefined, 5);
+  expect((await recover()).entries.map(({ index }) => index)).toEqual([5, 6, 7, 8]);
+  await file.write(Buffer.from('damage'), 60);
+  await expect(recover()).rejects.toThrow('is damaged at byte 0');
+});

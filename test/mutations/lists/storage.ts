@@ -224,7 +224,7 @@ export const storageMutations: readonly Mutation[] = [
     problem: 32,
     title: 'A log that is older than its snapshot is accepted',
     file: 'src/storage/durable-storage.ts',
-    search: 'if (position.index > log.last.index && snapshot.logStartIndex < position.index) {',
+    search: 'if (position.index > log.last.index && isOwn(snapshot)) {',
     replacement: 'if (position.index < 0) {',
     caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
   },
