@@ -32,6 +32,8 @@ export interface MemoryBudget {
   readonly remembered: number;
   /** The limit for old registrations that stay in memory only because the history of events refers to them. */
   readonly history: number;
+  /** The limit for events that wait to be written to the history on disk. The latest of them also count in `history`. */
+  readonly unstoredEvents: number;
   /** The limit for cached pages of the history on disk. */
   readonly archive: number;
   /** The limit for the index with which watches find their events in the history. */
@@ -61,18 +63,19 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
   return {
     state: Math.floor(Math.max(heapBytes - fixedBytes, heapBytes / 8) / 4),
     remembered: heapBytes / 10,
-    history: heapBytes / 16,
-    archive: Math.min(25 * mebibyte, heapBytes / 32),
+    history: Math.min(32 * mebibyte, heapBytes / 16),
+    unstoredEvents: heapBytes / 16,
+    archive: Math.min(8 * mebibyte, heapBytes / 32),
     topicIndex: Math.min(64 * mebibyte, heapBytes / 64),
     log: heapBytes / 8,
     uncommitted: Math.min(64 * mebibyte, heapBytes / 16),
     pendingWrites: heapBytes / 16,
     decoded: heapBytes / 32,
     inFlight: Math.min(16 * mebibyte, heapBytes / 32),
-    records: Math.min(32 * mebibyte, heapBytes / 32),
-    encodings: heapBytes / 32,
+    records: Math.min(16 * mebibyte, heapBytes / 32),
+    encodings: Math.min(16 * mebibyte, heapBytes / 32),
     listings: heapBytes / 64,
-    sharedMetadata: heapBytes / 64,
+    sharedMetadata: Math.min(8 * mebibyte, heapBytes / 64),
     taskIndex: heapBytes / 16,
   };
 }

@@ -30,7 +30,7 @@ export const defaultLimits: ArchiveLimits = {
   maxAgeMs: 30 * 24 * 3_600_000,
   maxBytes: 1024 ** 3,
   recentBytes: processBudget.archive,
-  replacedBytes: processBudget.history,
+  replacedBytes: processBudget.unstoredEvents,
   statusEventsPerRound: 2_000,
   mostFullMs: 5_000,
   freeBytes: freeBytesIn,
