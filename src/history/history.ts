@@ -69,10 +69,13 @@ export class History {
   readonly #scheduler: Scheduler;
   readonly #clusterEvents: () => readonly ClusterEvent[];
   #recent: EventHistory;
+  readonly #initialRevision: number;
+  /** The object that `recall` has replaced. It still gets the new events, because a paused reader may hold it. */
+  #beforeRecall: EventHistory | null = null;
   #topics: TopicIndex;
   /** Searches run one at a time, because each builds a list of all matching changes. */
   readonly #searches = new OneAtATime();
-  readonly #filters = new RecentMap<string, PastChanges>(maxRememberedFilters);
+  #filters = new RecentMap<string, PastChanges>(maxRememberedFilters);
   /** The cached result pages. Equal queries share one page until the next change. */
   #pages: ReturnType<typeof newPages> | null = null;
 
@@ -91,6 +94,7 @@ export class History {
     this.limits = { historyEvents: 50_000, historyBytes: 256 * 1024 ** 2, ...limits };
     this.#scheduler = scheduler;
     this.#archive = archive;
+    this.#initialRevision = start.revision;
     this.#recent = this.#recentFrom(start);
     this.#topics = this.#topicsFrom(start);
     // At revision 0 this waits for `reset`, because the first log entry decides where the revisions begin.
@@ -116,15 +120,18 @@ export class History {
   }
 
   /**
-   * Loads the events since `sinceMs` from the archive into memory, because a snapshot has no events. Call this before
-   * the first `append`.
+   * Loads the events since `sinceMs` from the archive into memory, because a snapshot has no events. They are put
+   * before the events that were appended since the start, as far as there is room.
    */
-  async recall(sinceMs: number): Promise<void> {
-    const { lastRevision } = this.#recent;
+  async recall(sinceMs: number, { mayHaveReaders = false } = {}): Promise<void> {
+    const recent = this.#recent;
+    const startRevision = this.#initialRevision;
+    // A history that has dropped events is full.
+    const hasRoom = () => this.#recent === recent && recent.startRevision === startRevision;
     const events: RegistryEvent[] = [];
     let bytes = 0;
-    while (events.length < recalledEvents && bytes < this.limits.historyBytes) {
-      const next = lastRevision - events.length;
+    while (hasRoom() && events.length < recalledEvents && bytes < this.limits.historyBytes) {
+      const next = startRevision - events.length;
       const page = await this.#archive?.around(next);
       const earlier = page?.filter(({ revision }) => revision <= next) ?? [];
       events.unshift(...earlier);
@@ -132,13 +139,17 @@ export class History {
       if (!page || (events[0]?.atMs ?? 0) < sinceMs) break;
     }
     const [first] = events;
-    if (!first || this.#recent.lastRevision !== lastRevision) return;
+    if (!first || !hasRoom()) return;
     this.#recent = this.#recentFrom({ revision: first.revision - 1, wallMs: first.atMs });
-    for (const event of events) this.#recent.add(event);
+    for (const event of events.concat(recent.after(startRevision, Number.POSITIVE_INFINITY))) this.#recent.add(event);
+    this.#beforeRecall = mayHaveReaders ? recent : null;
+    this.#filters = new RecentMap(maxRememberedFilters);
+    this.#pages = null;
   }
 
   append(event: RegistryEvent): void {
     this.#recent.add(event);
+    this.#beforeRecall?.add(event);
     this.#topics.add(event);
     this.#archive?.add(event);
     this.#pages = null;
@@ -147,6 +158,7 @@ export class History {
   /** Restarts the history at a state that was reached without events, for example from a snapshot. */
   reset(state: HistoryStart): void {
     this.#recent = this.#recentFrom(state);
+    this.#beforeRecall = null;
     this.#topics = this.#topicsFrom(state);
     this.#archive?.continueFrom(state);
     this.#pages = null;

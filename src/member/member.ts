@@ -1,6 +1,4 @@
 import { Scheduler } from '../base/runtime/scheduler.ts';
-import { inOneGo } from '../base/slices.ts';
-import { isLocalEvent } from '../history/local-events.ts';
 import type { AuditService } from '../model/access/audit.ts';
 import { RegistryError } from '../model/errors.ts';
 import { DataLossError } from '../raft/data-loss.ts';
@@ -8,7 +6,6 @@ import { memberIds } from '../raft/membership.ts';
 import { Raft } from '../raft/raft.ts';
 import type { NodeId, RaftStanding, RaftStatus } from '../raft/types.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
-import { lapseMs } from '../roster/roster.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import type { PeerMessage } from '../transport/transport.ts';
 import { encodeBackup } from './backup/backup.ts';
@@ -26,7 +23,7 @@ import type { LocalRegistry } from './service/local-registry.ts';
 import type { LocalSources } from './service/local-sources.ts';
 import type { LocalLocks } from './service/locks/local-locks.ts';
 import type { LocalSessions } from './service/locks/local-sessions.ts';
-import { loadData } from './start-up.ts';
+import { loadData, recallHistory } from './start-up.ts';
 import type { LocalCluster } from './status/local-cluster.ts';
 import type { RecentClients } from './status/recent-clients.ts';
 
@@ -75,6 +72,7 @@ export class Member {
   #stopped = false;
   #hasCaughtUp = false;
   #hasEntries = false;
+  #recallLater: (() => Promise<void>) | null = null;
   #announceFailure: (error: Error) => void = () => {};
 
   /** Opens the store, restores the state and joins the cluster. @throws the storage's and transport's start-up errors */
@@ -82,10 +80,7 @@ export class Member {
     const { opened, state } = await loadData(settings, facilities);
     await facilities.archive?.open();
     const member = new Member(settings, facilities, opened, state);
-    // The overview shows recently expired instances, so their events are loaded from the history on disk.
-    await member.#parts.history.recall(state.position.wallMs - 2 * lapseMs);
-    const { recent } = member.#parts.history;
-    inOneGo(state.recallingRosters(recent.after(recent.startRevision, Number.POSITIVE_INFINITY).filter(isLocalEvent)));
+    member.#recallLater = await recallHistory(member.#parts.history, state);
     await facilities.transport.start(
       { clusterId: settings.clusterId, nodeId: settings.nodeId, incarnation: opened.identity.incarnation },
       {
@@ -313,6 +308,10 @@ export class Member {
       this.#facilities.caughtUp?.();
     }
     if (!this.#hasCaughtUp) this.#parts.replica.stored.tick();
+    if (this.#recallLater && hasUsableState(this.#parts.replica)) {
+      this.#recallLater().catch((error) => this.#context.fail(error));
+      this.#recallLater = null;
+    }
     this.#parts.checks.tick(elapsedMs);
     this.#parts.snapshots.tick();
     this.#parts.localCluster.tick();

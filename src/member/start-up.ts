@@ -1,7 +1,12 @@
 import type { Random } from '../base/clock.ts';
 import { Scheduler } from '../base/runtime/scheduler.ts';
+import { inOneGo } from '../base/slices.ts';
+import type { History } from '../history/history.ts';
+import { isLocalEvent } from '../history/local-events.ts';
 import { initialMembership, memberIds } from '../raft/membership.ts';
+import { rostersLevel } from '../registry/levels.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
+import { lapseMs } from '../roster/roster.ts';
 import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
 import type { MemberFacilities } from './context/facilities.ts';
@@ -31,6 +36,23 @@ export async function loadData(
     const opened = await storage.bypassDamage(newIdentity(settings, random), membership);
     return withState({ ...opened, damage: error.message });
   }
+}
+
+/**
+ * Loads the latest events from the history on disk, because reports show recently expired instances.
+ *
+ * The cold start of a large fleet has so many events that it would displace all of them. So such a fleet waits to see
+ * whether there is room, unless its rosters must be built from the events.
+ * @returns the postponed work, which is due when the state is usable
+ */
+export async function recallHistory(history: History, state: RegistryState): Promise<(() => Promise<void>) | null> {
+  const sinceMs = state.position.wallMs - 2 * lapseMs;
+  if (state.position.featureLevel >= rostersLevel && state.catalog.size > history.limits.historyEvents)
+    return () => history.recall(sinceMs, { mayHaveReaders: true });
+  await history.recall(sinceMs);
+  const { recent } = history;
+  inOneGo(state.recallingRosters(recent.after(recent.startRevision, Number.POSITIVE_INFINITY).filter(isLocalEvent)));
+  return null;
 }
 
 function newIdentity({ clusterId, nodeId }: MemberSettings, random: Random): StorageIdentity {

@@ -169,6 +169,30 @@ test('a member that starts with a snapshot has the latest changes before it in m
   expect([history.recent.startRevision, history.recent.lastRevision]).toEqual([50, 400]);
 });
 
+function appendRegistration(id: string): void {
+  const command = { type: 'register', registration: registration('web', id), validateDependencies: false } as const;
+  for (const event of machine.apply(command).events) history.append(event);
+}
+
+test('changes that are recalled late reach repeated searches, and a paused reader still gets new changes', async () => {
+  history = new History(machine.state.position, new Scheduler(systemClock), {}, archive);
+  appendRegistration('early');
+  const held = history.recent;
+  expect((await history.search({})).page.total).toBe(1);
+  await history.recall(0, { mayHaveReaders: true });
+  expect((await history.search({})).page.total).toBe(351);
+  appendRegistration('late');
+  expect([history.recent.startRevision, history.recent.lastRevision, held.lastRevision]).toEqual([50, 402, 402]);
+});
+
+test('nothing is recalled after new changes have filled the memory', async () => {
+  history = new History(machine.state.position, new Scheduler(systemClock), { historyEvents: 2 }, archive);
+  for (const id of ['a', 'b', 'c']) appendRegistration(id);
+  const read = vi.spyOn(archive, 'around');
+  await history.recall(0);
+  expect(read).not.toHaveBeenCalled();
+});
+
 test('a member that starts reads no more changes from disk than its memory keeps', async () => {
   const list = Array(3_000).fill({});
   for (let i = 0; i < 50; i++) {
