@@ -1,12 +1,13 @@
 import { availableParallelism, totalmem } from 'node:os';
 import { defineConfig } from 'vitest/config';
+import { backgroundLimitMs } from './test/background/time-limit.ts';
 import LongestFirst from './test/durations/longest-first.ts';
 import SlowestFiles from './test/durations/slowest-files.ts';
 import { fastImports } from './test/fast-imports.ts';
 import { v8Flags } from './test/harness/v8-flags.ts';
 import { patienceMs } from './test/harness/wait-for.ts';
 import { noInstallation } from './test/process/no-installation.ts';
-import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches, slow } from './test/suites.ts';
+import { background, firstProcesses, isolated, onEachNode, onRequest, pathOf, searches, slow } from './test/suites.ts';
 
 // Commands look for a member in /etc. Workers inherit this variable, so that tests never find a real member.
 Object.assign(process.env, noInstallation);
@@ -39,6 +40,14 @@ const processOptions = {
   ...unitOptions,
   globalSetup: 'test/process/global-setup.ts',
   testTimeout: 300_000,
+};
+
+const backgroundOptions = {
+  ...unitOptions,
+  setupFiles: [...unitOptions.setupFiles, 'test/background/setup.ts'],
+  env: { TEST_BACKGROUND: 'true' },
+  testTimeout: backgroundLimitMs,
+  hookTimeout: backgroundLimitMs,
 };
 
 const project = (name: string, options: object, include: readonly string[], exclude: readonly string[] = []) => ({
@@ -78,9 +87,17 @@ function optionsOf(mode: string) {
       return {
         ...gate,
         projects: [
-          project('slow', { ...processOptions, maxWorkers: workers(1) }, slow, filesOnRequest),
-          project('process', afterOthers, [withProcesses], [...firstProcesses, ...filesOnRequest]),
+          project('slow', { ...processOptions, maxWorkers: workers(1) }, slow, [...background, ...filesOnRequest]),
+          project('process', afterOthers, [withProcesses], [...firstProcesses, ...background, ...filesOnRequest]),
         ],
+      };
+    // This mode records no durations, because they depend on what else runs.
+    case 'background':
+      return {
+        testNamePattern: gate.testNamePattern,
+        maxWorkers: availableParallelism(),
+        teardownTimeout: backgroundLimitMs,
+        projects: [project('background', backgroundOptions, background)],
       };
     case 'each-node': {
       const alone = isolated.filter((name) => onEachNode.includes(name));

@@ -21,10 +21,10 @@ test('each test file is in exactly one part of the gate, unless it runs only in 
   const expected = readdirSync(join(project, 'test'), { recursive: true, encoding: 'utf8' })
     .map((path) => `test/${path.replaceAll('\\', '/')}`)
     .filter((path) => path.endsWith('.test.ts') && !skipped.includes(path));
-  const [main = [], slow = [], ui = [], processes = []] = await Promise.all(
-    ['main', 'gate --project slow', 'gate test/ui/', 'gate test/process/'].map(filesOfMode),
+  const runs = await Promise.all(
+    ['main', 'background', 'gate --project slow', 'gate test/ui/', 'gate test/process/'].map(filesOfMode),
   );
-  expect([...main, ...slow, ...ui, ...processes].sort()).toEqual(expected.sort());
+  expect(runs.flat().sort()).toEqual(expected.sort());
 });
 
 test('the GitHub workflow runs every part', () => {
@@ -53,14 +53,14 @@ function runGate(parameters: readonly string[], { node = 20, failing = 'no call'
 
 /** The runs of tests among the calls, each as its mode of Vitest or its version of Node.js. */
 const testRunsIn = (calls: string) =>
-  [...calls.matchAll(/^npm (test)$|^npx vitest run --mode (.+)$|(node@\d+) .* --mode each-node$/gm)]
+  [...calls.matchAll(/^npm (test)$|^npx .* --mode (gate.*|background)$|(node@\d+) .* --mode each-node$/gm)]
     .map(([, npmTest, mode, node]) => (npmTest ? 'main' : (mode ?? node)))
     .sort();
 
 describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test.each([
-    [[], ['gate', 'main', 'node@22', 'node@24']],
-    [['main'], ['gate --project slow', 'main', 'node@22', 'node@24']],
+    [[], ['background', 'gate', 'main', 'node@22', 'node@24']],
+    [['main'], ['background', 'gate --project slow', 'main', 'node@22', 'node@24']],
     [['ui'], ['gate test/ui/']],
     [['process'], ['gate test/process/']],
   ])('with the arguments %j runs %j', (parameters, runs) => {
@@ -81,6 +81,7 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
 
   test('on Node.js 24 runs the network tests on the older versions', () => {
     expect(testRunsIn(runGate(['main'], { node: 24 }).calls)).toEqual([
+      'background',
       'gate --project slow',
       'main',
       'node@20',
@@ -97,8 +98,9 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     'typecheck',
     'npm test',
     '--mode gate',
+    '--mode background',
     'node@22',
-    'node@24',
+    'node@24 -- node node_modules/vitest/vitest.mjs run --mode each-node',
   ])('fails if the step with "%s" fails', (failing) => expect(runGate([], { failing }).status).toBe(1));
 
   test.each([

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { testsOfGuarantees } from './guarantees.ts';
 import { allMutations } from './mutations/lists/all.ts';
 import { sectionOf } from './process/recipes/pages.ts';
-import { firstProcesses, isolated, onEachNode, onRequest, pathOf, slow } from './suites.ts';
+import { background, firstProcesses, isolated, onEachNode, onRequest, pathOf, slow } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
@@ -44,7 +44,14 @@ test('each claim of the README names tests, in the column of the suite that runs
 });
 
 test('the lists name files that exist', () => {
-  const names = [...isolated, ...firstProcesses, ...slow, ...onEachNode, ...onRequest.map(({ file }) => file)];
+  const names = [
+    ...isolated,
+    ...firstProcesses,
+    ...slow,
+    ...background,
+    ...onEachNode,
+    ...onRequest.map(({ file }) => file),
+  ];
   expect(names.filter((name) => !exists(name))).toEqual([]);
 });
 

@@ -130,6 +130,27 @@ export const slow: readonly string[] = [
   'views/verdict/histories',
 ];
 
+/**
+ * The gate runs these beside all other tests, whenever a core is idle. They only compute: they need no build, open no
+ * socket, and depend neither on real time nor on the version of Node.js.
+ */
+export const background: readonly string[] = [
+  'linearizability/random-histories',
+  'model/sources/source-puts',
+  'process/python-lint',
+  'raft/fuzz',
+  'raft/search/search',
+  'registry/determinism',
+  'registry/key-store',
+  'registry/whole-state',
+  'roster/days',
+  'roster/rosters',
+  'simulation/fleet/seeds',
+  'simulation/fleet/stories',
+  'simulation/simulation',
+  'views/verdict/histories',
+];
+
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP and TLS differ. */
 export const onEachNode: readonly string[] = [
   'api/admission/node-internals',

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { timeLimit } from '../background/time-limit.ts';
 import { captureOf, throughSnapshot } from '../harness/machine-driver.ts';
 import { dayOf, type Truth } from './days.ts';
 import { Stage } from './stage.ts';
@@ -17,7 +18,7 @@ function* minutesOf(seed: number, pace = 1): Generator<{ stage: Stage; truth: Tr
 }
 
 test('on 200 generated days, the alarm disagrees with the truth only within the stated limits', {
-  timeout: 300_000,
+  timeout: timeLimit(300_000),
 }, async ({ annotate }) => {
   const minutes = { hidden: 0, ofFailure: 0, falseAlarms: 0, ofCalm: 0 };
   for (let seed = 900_000; seed < 900_200; seed++) {
@@ -35,7 +36,7 @@ test('on 200 generated days, the alarm disagrees with the truth only within the 
 });
 
 test('a member that restarts from a snapshot every minute has the rosters of one that never restarts', {
-  timeout: 300_000,
+  timeout: timeLimit(300_000),
 }, () => {
   for (let seed = 950_000; seed < 950_008; seed++) {
     const restarting = minutesOf(seed, 3);

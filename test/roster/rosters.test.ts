@@ -4,6 +4,7 @@ import type { Metadata } from '../../src/model/records.ts';
 import { countText } from '../../src/model/verdict.ts';
 import { storedRosterIn } from '../../src/roster/stored-rosters.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
+import { timeLimit } from '../background/time-limit.ts';
 import { captureOf, registration, throughSnapshot } from '../harness/machine-driver.ts';
 import { Stage } from './stage.ts';
 
@@ -135,7 +136,7 @@ test('a process that returns before its death is noticed does not repair another
   expect(stage.verdict()).toMatchObject({ failed: 1, failure: { instance: 'b' }, spare_failure: { instance: 'a' } });
 });
 
-test('a flood of departures is forgotten before the alarm of a quiet service', { timeout: 120_000 }, () => {
+test('a flood of departures is forgotten before the alarm of a quiet service', { timeout: timeLimit(120_000) }, () => {
   run('a');
   stage.crash('web/a');
   for (let job = 0; job < 51_000; job++) stage.start(`flood/i${job}`);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { timeLimit } from '../background/time-limit.ts';
 import { checkHistory } from '../linearizability/checker.ts';
 import { registryModel } from '../linearizability/models/registry.ts';
 import { describeViolation, replayCommand } from './replay.ts';
@@ -50,7 +51,7 @@ async function expectToHold(seed: number): Promise<void> {
 }
 
 /** A seed takes a second; on a machine that is busy with other tests, several. */
-const limitMs = 120_000;
+const limitMs = timeLimit(120_000);
 
 describe('a simulated cluster keeps its promises while everything fails', () => {
   test.each(fixedSeeds)('under seed %i', expectToHold, limitMs);

@@ -16,7 +16,7 @@ async function open(page: Page, title: string, service: string): Promise<string>
 }
 
 function run(program: string) {
-  const direct = program.replaceAll('npx chora-manifest', 'node dist/cli/main.js');
+  const direct = program.replaceAll('npx chora-manifest', 'node bin/chora-manifest.js');
   return promisify(execFile)('sh', ['-ec', direct], { cwd: projectDirectory });
 }
 

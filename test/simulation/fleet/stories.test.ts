@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { timeLimit } from '../../background/time-limit.ts';
 import { hasPromtool } from './alerts.ts';
 import { live } from './live.ts';
 import type { Story } from './story.ts';
@@ -16,7 +17,7 @@ describe.each(readdirSync(directory))('the story %s', (name) => {
 
   beforeAll(async () => {
     story = await live(day);
-  }, 60_000);
+  }, timeLimit(60_000));
 
   test('keeps the promises', () => {
     expect(story.breaches, story.text).toEqual([]);

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { findingVerdict } from '../../../src/views/verdict/index.ts';
+import { timeLimit } from '../../background/time-limit.ts';
 import { readsOf, reporters, whyOf } from './reporters.ts';
 import { environments, type Place, refusedFrom, type Step, services, steps, World } from './world.ts';
 
@@ -87,5 +88,5 @@ test.each(seeds)(
       expect((await whyOf(world, place.service, place.environment)).summary, story).toContain(`instance ${target}`);
     }
   },
-  120_000,
+  timeLimit(120_000),
 );
