@@ -29,7 +29,7 @@ const execArgv = totalmem() / workers(1) > 2 ** 31 ? [...v8Flags, ...largerHeap]
 const unitOptions = {
   execArgv,
   isolate: false,
-  setupFiles: ['test/harness/invariants.ts', 'test/harness/packed-values.ts'],
+  setupFiles: ['test/harness/invariants.ts', 'test/packed-values.ts'],
   testTimeout: 60_000,
   hookTimeout: 120_000,
   expect: { poll: { timeout: patienceMs } },

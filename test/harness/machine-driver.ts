@@ -94,7 +94,7 @@ export function captureOf(state: RegistryState): RegistryCapture {
   return inOneGo(state.capturing());
 }
 
-export function instancesIn(capture: RegistryCapture): Instance[] {
+export function instancesIn(capture: Pick<RegistryCapture, 'instances'>): Instance[] {
   return Array.from(capture.instances, instanceOf);
 }
 
@@ -110,8 +110,8 @@ export function hashOf(state: RegistryState): string {
 }
 
 /** Reads a snapshot that came in chunks of `chunkBytes`. */
-export function decodeCapture(bytes: Uint8Array, chunkBytes = bytes.length): RegistryCapture {
-  const decoder = new CaptureDecoder();
+export function decodeCapture(bytes: Uint8Array, chunkBytes = bytes.length, origin?: 'own'): RegistryCapture {
+  const decoder = new CaptureDecoder(undefined, origin);
   for (let begin = 0; begin < bytes.length; begin += chunkBytes) {
     decoder.push(bytes.subarray(begin, begin + chunkBytes));
   }

@@ -2,13 +2,14 @@ import { describe, expect, test } from 'vitest';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
-import { pauseEvery, slicesOfSlow } from '../base/pauses.ts';
+import { slicesOfSlow } from '../base/pauses.ts';
 import {
   bytesOf,
   captureOf,
   decodeCapture,
   entry,
   hashOf,
+  instancesIn,
   MachineDriver,
   registration,
   stateOf,
@@ -33,7 +34,10 @@ describe('a snapshot', () => {
     const { header: expected, requests: expectedRequests, ...expectedParts } = captureOf(state);
     // A snapshot omits the fields of the header that are `undefined`.
     expect(header).toMatchObject(JSON.parse(JSON.stringify(expected)));
-    expect(parts).toEqual(expectedParts);
+    expect({ ...parts, instances: instancesIn(parts) }).toEqual({
+      ...expectedParts,
+      instances: instancesIn(expectedParts),
+    });
     expect(JSON.stringify(requests)).toBe(JSON.stringify(expectedRequests));
   });
 
@@ -89,7 +93,7 @@ describe('a snapshot', () => {
     expect(slicesOfSlow(restoring)).toBeGreaterThanOrEqual(10);
   });
 
-  test('is of one log index, although the state changes while it is taken in slices', () => {
+  test('is of one log index, although the state changes while it is encoded', () => {
     const count = 5_000;
     const newMachine = () => {
       const machine = new MachineDriver();
@@ -100,11 +104,10 @@ describe('a snapshot', () => {
     // Of another state, since a capture leaves copies behind.
     const expected = bytesOf(captureOf(newMachine().state));
     const machine = newMachine();
-    pauseEvery(20);
-    const capturing = machine.state.capturing();
+    const chunks: Uint8Array[] = [];
     let changes = 0;
-    let step = capturing.next();
-    for (; !step.done; step = capturing.next()) {
+    for (const chunk of encodeCapture(captureOf(machine.state), expected.length / 8)) {
+      chunks.push(chunk);
       for (const from of [10, count / 2, count - 100]) {
         const at = from + 10 * changes;
         machine.pass(1_000);
@@ -118,7 +121,7 @@ describe('a snapshot', () => {
       changes++;
     }
     expect(changes).toBeGreaterThan(1);
-    expect(bytesOf(step.value).equals(expected)).toBe(true);
+    expect(Buffer.concat(chunks).equals(expected)).toBe(true);
     expect(hashOf(stateOf(captureOf(machine.state)))).toBe(hashOf(machine.state));
   });
 
@@ -128,7 +131,7 @@ describe('a snapshot', () => {
     const capture = { ...captureOf(machine.state), requests: [] };
     const chunks = [...encodeCapture(capture)];
     expect(chunks).toHaveLength(1);
-    expect(decodeCapture(Buffer.concat(chunks)).instances).toEqual(capture.instances);
+    expect(instancesIn(decodeCapture(Buffer.concat(chunks)))).toEqual(instancesIn(capture));
   });
 
   test('of many instances is made in chunks of about 256 KiB, each only when it is asked for', () => {
@@ -162,8 +165,8 @@ describe('a snapshot', () => {
       try {
         hash = contentOf(stateOf(decodeCapture(damaged)));
       } catch (error) {
-        // Only tests check this invariant. A roster that breaks it differs from the true one.
-        if (String(error).includes('The rosters of a service count its serving instances')) continue;
+        // Only tests check the invariants. A state that breaks one differs from the true one.
+        if (String(error).includes('An invariant is broken')) continue;
         // To parse the version of each instance would take seconds, and files have checksums.
         expect(String(error)).toMatch(/^Error: The snapshot (is|has|does)|^TypeError: Invalid Version/);
         continue;

@@ -9,7 +9,7 @@ import { commandTypes } from '../../src/registry/command-table.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { sectionNames } from '../../src/registry/snapshot.ts';
-import { bytesOf, captureOf, throughSnapshot } from '../harness/machine-driver.ts';
+import { bytesOf, captureOf, instancesIn, throughSnapshot } from '../harness/machine-driver.ts';
 import { contentsOf } from './private-state.ts';
 import { RandomLog } from './random-commands.ts';
 
@@ -17,6 +17,7 @@ import { RandomLog } from './random-commands.ts';
 const skipped = new Set([
   // These fields only live while one entry is applied.
   'CommandExecutor.events',
+  'CommandExecutor.#packer',
   'CommandExecutor.#actor',
   'CommandExecutor.#reason',
   'BareLeases.changes',
@@ -72,7 +73,7 @@ function stateIn(state: RegistryState) {
     fields: contentsOf(state, skipped, unordered),
     locks,
     copies,
-    instances,
+    instances: instancesIn({ instances }),
     tombstones,
     departures,
     requests: requests.map(({ requestId, atLeaseMs, result }) => ({ requestId, atLeaseMs, result })),

@@ -3,7 +3,7 @@ import { checksum } from '../../codec/checksum.ts';
 import { memberIds } from '../../raft/membership.ts';
 import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../../raft/snapshot-transfer.ts';
 import type { Entry, NodeId, SnapshotMeta } from '../../raft/types.ts';
-import { latestLevel, rostersLevel, UnsupportedLevelError } from '../../registry/levels.ts';
+import { latestLevel, columnsLevel, UnsupportedLevelError } from '../../registry/levels.ts';
 import { RegistryState } from '../../registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
@@ -98,7 +98,7 @@ export class SnapshotKeeper {
   renewed(heartbeats: number): void {
     const { position, appliedIndex } = this.#context.state;
     // Replayed heartbeats do not hasten a snapshot, because it would compete with the first heartbeats after the start.
-    this.#trigger.renewed(heartbeats, position.featureLevel >= rostersLevel && appliedIndex >= this.#replayedIndex);
+    this.#trigger.renewed(heartbeats, position.featureLevel >= columnsLevel && appliedIndex >= this.#replayedIndex);
   }
 
   takeIfDue(): void {

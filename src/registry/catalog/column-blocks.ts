@@ -7,7 +7,6 @@
  * members compare the hashes of their snapshots.
  */
 
-import { isDeepStrictEqual } from 'node:util';
 import type { Outline } from '../../model/outline.ts';
 import type { Status } from '../../model/records.ts';
 import { type Additions, additionsOf, TextNumbers, withAdditions } from '../../model/stored/instance-blocks.ts';
@@ -190,7 +189,8 @@ function additionsIn({ owningNode: _node, consulKeys: _keys, ...additions }: Res
 /** @throws Error unless the text of the row is a registration, from which all its other columns follow */
 export function verify(stored: PackedRegistration): void {
   const again = whole(() => pack(stored.parse(), (text) => (text === stored.profile.text ? stored : undefined)));
-  const fields = ['profile', 'id', 'middle', 'end', 'memoryBytes', 'owningNode', 'consulKeys'] as const;
-  if (!fields.every((field) => isDeepStrictEqual(again[field], stored[field])))
+  const fields = ['profile', 'id', 'middle', 'end', 'memoryBytes', 'owningNode'] as const;
+  const hasSameKeys = JSON.stringify(again.consulKeys) === JSON.stringify(stored.consulKeys);
+  if (!hasSameKeys || fields.some((field) => again[field] !== stored[field]))
     throw damaged(`the columns of '${stored.name}/${stored.id}' do not fit its registration`);
 }

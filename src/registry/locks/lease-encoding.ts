@@ -1,7 +1,7 @@
 /** Converts claims and sessions to and from the forms in which the log and the snapshots store them, and validates them. */
 
 import { checkSession, type SessionRequest } from '../../model/keys/sessions.ts';
-import type { ClaimLockCommand, ClaimName, LeaseResult } from '../../model/leases/lease-commands.ts';
+import type { ClaimLockCommand, ClaimName } from '../../model/leases/lease-commands.ts';
 import { claimTtl, type LockKey, maxOwnerCharacters } from '../../model/locks/locks.ts';
 import type { Environment } from '../../model/records.ts';
 import { environments, serviceName } from '../../model/validation/registration-schemas.ts';
@@ -82,13 +82,4 @@ function checkedCountsOf(lease: BareLease): readonly number[] {
     default:
       throw new Error(`The lease ${lease satisfies never} has an unknown kind.`);
   }
-}
-
-/** The estimated memory of the record in a remembered result. */
-const bytesPerRecord = 200;
-
-/** Returns the estimated memory that a remembered result takes beyond that of the smallest result. */
-export function memoryOfLeaseResult(result: Extract<LeaseResult, { type: 'claim' | 'revoked' }>): number {
-  const record = result.type === 'revoked' ? result.lock : result.outcome === 'done' && result.claim;
-  return record ? bytesPerRecord + 2 * JSON.stringify(record).length : 0;
 }

@@ -8,7 +8,10 @@ import { latestLevel } from '../../../src/registry/levels.ts';
 import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
 import { MemoryCluster } from '../memory-cluster.ts';
 
-test('a backup of a later release is saved and verified, but is not restored', async () => {
+test.each([
+  ['a later release', 1, 'Restore it with the release that the cluster ran'],
+  ['this release with right checksums and a damaged line', 0, /cannot be restored. The snapshot .* Use another backup/],
+])('a backup of %s is saved and verified, but is not restored', async (_, ahead, error) => {
   const directory = mkdtempSync(join(tmpdir(), 'manifest-backup-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const [file, data] = [join(directory, 'backup.snapshot'), join(directory, 'data')];
@@ -17,14 +20,12 @@ test('a backup of a later release is saved and verified, but is not restored', a
   await cluster.start();
   const { header, meta } = await saveBackup(file, await cluster.member('a').backUp());
 
-  const later = { ...header, format: latestLevel + 1 };
+  const later = { ...header, format: latestLevel + ahead };
   const chunk = Buffer.from(`${JSON.stringify(later)}\na line of a later release\n`);
   const origin = { clusterId: 'manifest', clusterIdentity: null };
   await saveBackup(file, Readable.from(encodeSnapshotFile(meta, [chunk], origin)));
   expect((await readBackup(file)).header).toEqual(later);
 
-  await expect(restoreBackup(file, data, Date.now())).rejects.toThrow(
-    'Restore it with the release that the cluster ran',
-  );
+  await expect(restoreBackup(file, data, Date.now())).rejects.toThrow(error);
   expect(existsSync(data) ? readdirSync(data) : []).toEqual([]);
 });

@@ -5,6 +5,7 @@ import { matches } from '../../../src/model/queries/filters.ts';
 import type { Environment, QueryableStatus, Status } from '../../../src/model/records.ts';
 import type { InstanceFilter } from '../../../src/model/service.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
+import { IdOrder } from '../../../src/registry/catalog/id-order.ts';
 import { ListedService } from '../../../src/registry/catalog/listed-service.ts';
 import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
@@ -391,7 +392,7 @@ describe('a catalog of thousands', () => {
   test('a first page looks at no more services than it shows, and at one or two behind', () => {
     const world = smallCatalog(40);
     for (let i = 0; i < 1_000; i++) world.add(listed(`svc-${i}`, 'one', i + 1));
-    const sorted = vi.spyOn(ListedService.prototype, 'sorted');
+    const sorted = vi.spyOn(ListedService.prototype, 'slotsById');
     expect(world.select({}, 10, 0).hasMore).toBe(true);
     expect(sorted.mock.calls.length).toBeLessThanOrEqual(12);
     sorted.mockClear();
@@ -455,7 +456,7 @@ describe('a catalog of thousands', () => {
 
   test('puts the list of a service in order by itself if many instances come and go', () => {
     const world = new Catalog();
-    const order = vi.spyOn(ListedService.prototype, 'putInOrder');
+    const order = vi.spyOn(IdOrder.prototype, 'sorted');
     for (let i = 0; i < 1_000; i++) {
       world.add(listed('svc', `i${i}`, i + 1));
       if (i >= 10) world.remove(listed('svc', `i${i - 10}`, i - 9));
@@ -523,7 +524,7 @@ describe('a catalog in which values are few again', () => {
   /** Whether the page is that of one who looks at everything. @returns whether it was found without looking at lists */
   function findsAmongFew(world: Catalog, filter: InstanceFilter): boolean {
     const expected = new NaiveCatalog([...world.all()]).select(filter);
-    const sorted = vi.spyOn(ListedService.prototype, 'sorted');
+    const sorted = vi.spyOn(ListedService.prototype, 'slotsById');
     expect(world.select(filter, 100, 0)).toEqual({ instances: expected, total: expected.length, hasMore: false });
     const looked = sorted.mock.calls.length > 0;
     sorted.mockRestore();
