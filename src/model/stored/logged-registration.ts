@@ -37,7 +37,7 @@ class LoggedRegistration implements Registration {
   #memoryBytes = 0;
 
   /** @param end the end of `json`, if `startOf` reproduces the rest */
-  constructor(registration: Registration, json: string, end: End | null = null) {
+  constructor(registration: Registration, json: string, end: End | null = null, memoryBytes?: number) {
     const { name, id, version, interfaces, metadata, ttl, checks, permanent, origin, compat } = registration;
     this.name = name;
     this.id = id;
@@ -55,7 +55,7 @@ class LoggedRegistration implements Registration {
     }
     this.#json = end ?? json;
     // The estimate needs the whole text, which is at hand now.
-    if (end) this.#memoryBytes = estimateMemory(this, json, end.metadataBytes);
+    if (end) this.#memoryBytes = memoryBytes ?? estimateMemory(this, json, end.metadataBytes);
   }
 
   static jsonOf(registration: Registration): string {
@@ -130,12 +130,13 @@ export function registrationFromJson(json: string): Registration {
 
 /**
  * Reads a registration from the results of `startOf` and `endOf`.
+ * @param memoryBytes the result of `memoryOf`, if it is known
  * @throws Error if the start is damaged
  */
-export function registrationFromParts(start: string, end: End): Registration {
+export function registrationFromParts(start: string, end: End, memoryBytes?: number): Registration {
   const registration = parsedWithEnd(start, end);
   checkWhole(registration);
-  return new LoggedRegistration(registration, start + end.text, end);
+  return new LoggedRegistration(registration, start + end.text, end, memoryBytes);
 }
 
 function checkWhole(registration: Registration): void {

@@ -435,7 +435,9 @@ export class Catalog {
     const lists = byStatus && (!byValue || byStatus.length < byValue.size) ? [byStatus] : byValue?.lists;
     const size = lists?.reduce((sum, { length }) => sum + length, 0) ?? Number.POSITIVE_INFINITY;
     if (!lists || size > Math.min(most, this.#maxCandidates)) return null;
-    return lists.flatMap((leaseIds) => leaseIds.map((leaseId) => this.#slotOf(leaseId)));
+    const slots: number[] = [];
+    for (const leaseIds of lists) for (const leaseId of leaseIds) slots.push(this.#slotOf(leaseId));
+    return slots;
   }
 
   /**
@@ -455,7 +457,7 @@ export class Catalog {
 
 /** A new registration is often read at once, so its object stays in the cache for a moment. */
 function packFor(service: ListedService, { registration }: Outline): PackedRegistration {
-  const packed = pack(registration, (profileText) => service.similarTo(profileText));
+  const packed = pack(registration, service);
   if (packed !== registration)
     objectCache.keepBriefly(packed, { registration: wholeOf(registration), instance: undefined });
   return packed;

@@ -11,6 +11,7 @@ import type { Outline } from '../../model/outline.ts';
 import type { Status } from '../../model/records.ts';
 import { type Additions, additionsOf, TextNumbers, withAdditions } from '../../model/stored/instance-blocks.ts';
 import type { Counts } from '../../model/stored/instance-lines.ts';
+import { registrationFromJson } from '../../model/stored/logged-registration.ts';
 import { checkCounts, parsed, whole } from '../../model/stored/stored-values.ts';
 import { PackedRegistration, pack } from './packed-registration.ts';
 import { type Profile, profileIn } from './profiles.ts';
@@ -188,7 +189,8 @@ function additionsIn({ owningNode: _node, consulKeys: _keys, ...additions }: Res
 
 /** @throws Error unless the text of the row is a registration, from which all its other columns follow */
 export function verify(stored: PackedRegistration): void {
-  const again = whole(() => pack(stored.parse(), (text) => (text === stored.profile.text ? stored : undefined)));
+  const withProfile = (text: string) => (text === stored.profile.text ? stored : undefined);
+  const again = whole(() => pack(registrationFromJson(stored.start + stored.end), { withProfile }));
   const fields = ['profile', 'id', 'middle', 'end', 'memoryBytes', 'owningNode'] as const;
   const hasSameKeys = JSON.stringify(again.consulKeys) === JSON.stringify(stored.consulKeys);
   if (!hasSameKeys || fields.some((field) => again[field] !== stored[field]))

@@ -7,6 +7,7 @@ import type { Environment, Status } from '../../model/records.ts';
 import type { CatalogConditions, ServiceSummary } from '../../model/service.ts';
 import type { Dependents } from './dependents.ts';
 import { IdOrder } from './id-order.ts';
+import type { Peers, Shareable } from './packed-registration.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { Profile } from './profiles.ts';
 import type { Row, RowReader } from './rows.ts';
@@ -45,7 +46,7 @@ interface ProfileUse {
 }
 
 /** The rows of one service, and their aggregated counts and summaries. */
-export class ListedService {
+export class ListedService implements Peers {
   readonly name: string;
   readonly #ids: IdOrder;
   readonly #counts: Record<Status, number> = { up: 0, unknown: 0, unhealthy: 0 };
@@ -54,6 +55,7 @@ export class ListedService {
   /** The number of profiles that declare a minimum. */
   #minimums = 0;
   readonly #profiles = new Map<string, ProfileUse>();
+  #latest: ProfileUse | undefined;
   readonly #dependencies = new ValueCounts();
   readonly #versions = new ValueCounts();
   readonly #interfaces = new ValueCounts();
@@ -141,8 +143,11 @@ export class ListedService {
     for (const slot of this.#ids.slots.values()) yield this.#parts.rows.at(slot);
   }
 
-  /** Returns what a new registration with this profile can share with the listed ones. */
-  similarTo(profileText: string): Pick<ProfileUse, 'profile' | 'end'> | undefined {
+  get latest(): Shareable | undefined {
+    return this.#latest?.rows ? this.#latest : undefined;
+  }
+
+  withProfile(profileText: string): Shareable | undefined {
     return this.#profiles.get(profileText);
   }
 
@@ -187,7 +192,10 @@ export class ListedService {
     this.#countValues(this.#versions, [profile.version], change);
     const use = this.#profiles.get(profile.text) ?? { profile, rows: 0, end };
     use.rows += change;
-    if (change > 0) use.end = end;
+    if (change > 0) {
+      use.end = end;
+      this.#latest = use;
+    }
     if (use.rows > Math.max(0, change)) return;
     if (change > 0) this.#profiles.set(profile.text, use);
     else this.#profiles.delete(profile.text);

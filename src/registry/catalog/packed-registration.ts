@@ -5,9 +5,11 @@ import { wholeOf } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
 import { type RegistrationTexts, textsOfRegistration } from '../../model/stored/instance-blocks.ts';
 import {
+  endOf,
   endOfText,
   memoryOf,
   registrationFromJson,
+  registrationFromParts,
   registrationToJson,
 } from '../../model/stored/logged-registration.ts';
 import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
@@ -112,7 +114,8 @@ export class PackedRegistration implements RegistrationOutline, Cacheable {
 
   /** Works like `unpack`, but bypasses the cache. */
   parse(): Registration {
-    return registrationFromJson(this.start + this.end);
+    const end = this.profile.sharesEnd && endOfText(this.end);
+    return end ? registrationFromParts(this.start, end, this.memoryBytes) : registrationFromJson(this.start + this.end);
   }
 }
 
@@ -131,29 +134,58 @@ function interfacesIn(middle: string): string | undefined {
 /** A substring would keep its whole source in memory. */
 const copyOf = (text: string): string => Buffer.from(text).toString();
 
-/**
- * The values of the result depend only on the text of the registration, so they are equal on all members.
- * @param similarTo finds what an earlier registration with the same profile can share with this one
- */
-export function pack(
-  outline: RegistrationOutline,
-  similarTo?: (profileText: string) => Pick<PackedFields, 'profile' | 'end'> | undefined,
-): PackedRegistration {
+/** What a registration can share with another one. */
+export type Shareable = Pick<PackedFields, 'profile' | 'end'>;
+
+/** The earlier registrations of the same service. */
+export interface Peers {
+  readonly latest?: Shareable | undefined;
+  withProfile(text: string): Shareable | undefined;
+}
+
+/** The values of the result depend only on the text of the registration, so they are equal on all members. */
+export function pack(outline: RegistrationOutline, peers?: Peers): PackedRegistration {
   if (outline instanceof PackedRegistration) return outline;
   const registration = wholeOf(outline);
-  const [json, head, profileText] = [registrationToJson(registration), headOf(outline), profileTextOf(registration)];
-  const similar = similarTo?.(profileText);
-  const endAt = positionOfEnd(json) ?? json.length;
-  const end = json.slice(endAt);
+  const { profile, middle, end } = partsLike(peers?.latest, registration) ?? partsOf(registration, peers);
   return new PackedRegistration({
-    profile: similar?.profile ?? profileIn(profileText),
+    profile,
     id: registration.id,
-    middle: copyOf(json.slice(json.startsWith(head) ? head.length : 0, endAt)),
-    end: similar?.end === end ? similar.end : copyOf(end),
+    middle: copyOf(middle),
+    end,
     memoryBytes: memoryOf(registration),
     owningNode: owningNodeOf(registration),
     consulKeys: consulKeysOf(registration),
   });
+}
+
+type Parts = Pick<PackedFields, 'profile' | 'middle' | 'end'>;
+
+function partsOf(registration: Registration, peers: Peers | undefined): Parts {
+  const [json, head, profileText] = [
+    registrationToJson(registration),
+    headOf(registration),
+    profileTextOf(registration),
+  ];
+  const peer = peers?.withProfile(profileText);
+  const endAt = positionOfEnd(json) ?? json.length;
+  const end = json.slice(endAt);
+  return {
+    profile: peer?.profile ?? profileIn(profileText),
+    middle: json.slice(json.startsWith(head) ? head.length : 0, endAt),
+    end: peer?.end === end ? peer.end : copyOf(end),
+  };
+}
+
+/** Returns the same as `partsOf` in a third of the time, if only the id and the addresses differ from those of the peer. */
+function partsLike(peer: Shareable | undefined, registration: Registration): Parts | undefined {
+  if (!peer?.profile.sharesEnd || endOf(registration)?.text !== peer.end) return undefined;
+  const { profile, end } = peer;
+  const { version, interfaces } = registration;
+  const [types, known] = [Object.keys(interfaces), Object.keys(profile.interfaces)];
+  const isAlike =
+    version === profile.version && types.length === known.length && types.every((type, at) => type === known[at]);
+  return isAlike ? { profile, middle: `:${JSON.stringify(interfaces)}`, end } : undefined;
 }
 
 /** Returns the instance of an outline. It never changes, and is the same object for equal outlines while it is cached. */

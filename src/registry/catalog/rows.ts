@@ -103,7 +103,7 @@ export class RowReader {
   }
 
   protected pageOf(slot: number): Page {
-    return this.pages[Math.floor(slot / rowsPerPage)] as Page;
+    return this.pages[(slot / rowsPerPage) | 0] as Page;
   }
 }
 
