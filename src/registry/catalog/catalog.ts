@@ -293,6 +293,7 @@ export class Catalog {
     this.restarting.remove(before);
     this.restarting.add(after);
     if (before.registration !== after.registration) {
+      objectCache.drop(before.registration);
       this.#untidy.add(service);
       this.#byValue.remove(before.registration.profile, after.leaseId);
       this.#byValue.add(after.registration.profile, after.leaseId);
@@ -338,6 +339,7 @@ export class Catalog {
     }
     this.#byLease.delete(leaseId, slot);
     this.#rows.remove(slot);
+    objectCache.drop(registration);
     this.#byStatus[status].remove(leaseId);
     this.#byValue.remove(registration.profile, leaseId);
     this.#registrationBytes -= registration.memoryBytes;

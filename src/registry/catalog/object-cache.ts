@@ -72,6 +72,12 @@ export class ObjectCache {
     this.#newerBytes += item.memoryBytes;
   }
 
+  /** Frees the objects of an item early. It counts towards the limit until it would have been dropped anyway. */
+  drop(item: Cacheable): void {
+    item.objects = undefined;
+    item.readIn = neverRead;
+  }
+
   /** Lets time pass. At the end of a period, it drops the kept objects that nobody has read in that period. */
   tick(elapsedMs: number): void {
     this.#ageMs += elapsedMs;

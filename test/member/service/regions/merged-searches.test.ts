@@ -19,7 +19,12 @@ const perRegion = 1_500;
 function regionOf(datacenter: string, distance: number): Search & { readonly catalog: Catalog } {
   const catalog = new Catalog();
   const body = { name: 'web', version: '1.0.0', interfaces: { TCP: '10.0.0.1:80' } };
-  const common = { ...parseRegistration(body, defaultTtlPolicy, () => 'unused'), datacenter, distance };
+  const common = {
+    ...parseRegistration(body, defaultTtlPolicy, () => 'unused'),
+    source: datacenter,
+    datacenter,
+    distance,
+  };
   for (let leaseId = 1; leaseId <= perRegion; leaseId++) {
     catalog.add({ registration: { ...common, id: `${datacenter}-${leaseId}` }, leaseId, status: 'up' } as Instance);
   }
