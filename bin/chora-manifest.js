@@ -15,8 +15,16 @@ const bundle = fileURLToPath(new URL('../dist/bundle/program.cjs', import.meta.u
 if (!existsSync(bundle)) {
   const project = fileURLToPath(new URL('..', import.meta.url));
   console.error(`error: chora-manifest is not built yet. Run "npm run build" in ${project}`);
-  process.exitCode = 1;
-} else if (process.sourceMapsEnabled) {
+  process.exit(1);
+}
+
+// These commands run a member.
+if (['serve', 'join'].includes(process.argv[2])) {
+  const { restartWithMemberSettings } = await import('../dist/base/runtime/member-process.js');
+  restartWithMemberSettings();
+}
+
+if (process.sourceMapsEnabled) {
   // With `--enable-source-maps`, stack traces and CPU profiles name the file of each function.
   await import('../dist/cli/main.js');
 } else {

@@ -4,7 +4,7 @@ import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'n
 
 const mebibyte = 1024 * 1024;
 
-const nodeOptions = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
+export const nodeOptions = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
 
 /** New objects fill one semi-space of the young generation. Up to Node.js 22, it grows to at most this size. */
 const usualSemiSpaceBytes = 16 * mebibyte;
@@ -47,11 +47,21 @@ export function tuneHeapForLoading(): void {
 export function tuneHeapForServing(): void {
   if (!process.execArgv.includes('--single-threaded-gc')) setFlagsFromString('--parallel-scavenge');
   // By default, V8 lets the old generation grow to four times its live size before it collects it.
-  setFlagsFromString('--heap-growing-percent=50');
+  if (!/heap[-_]growing[-_]percent/.test(nodeOptions)) setFlagsFromString('--heap-growing-percent=30');
   // If most objects from one place in the code survive a collection, V8 creates all later ones in the old generation.
   // That can happen by chance to the objects of waiting requests. Each finished request then keeps its young objects
   // alive until a full collection, and the process serves a third fewer lookups from then on.
   setFlagsFromString('--no-allocation-site-pretenuring');
+}
+
+/**
+ * Returns the flags that give a new process a young generation of the usual size. There are none if the user has chosen
+ * the size, or if it is small anyway, as in a small container.
+ */
+export function youngGenerationFlags(): string[] {
+  const isSmallAnyway = reportedBytes === heapLimitBytes;
+  if (isSmallAnyway || /semi[-_]space/.test(nodeOptions)) return [];
+  return [`--max-semi-space-size=${usualSemiSpaceBytes / mebibyte}`];
 }
 
 /** A process with more long-lived objects than this is large. */
@@ -66,11 +76,11 @@ let youngGenerationObserver: PerformanceObserver | undefined;
  * Keeps the young generation small in a small and calm process, unless the user has chosen its size. Node.js 24 lets two
  * semi-spaces grow to 64 MiB each in every process. Only a large or busy process gains enough from the fewer collections.
  *
- * A running process cannot change V8's maximum, so this function turns the growth off and on after collections.
+ * A running process cannot change V8's maximum, so this function turns the growth off and on after collections. It does
+ * nothing in a process that started with `youngGenerationFlags`, as most members do.
  */
 export function limitYoungGeneration(): void {
-  const isSmallAnyway = reportedBytes === heapLimitBytes;
-  if (youngGenerationObserver || isSmallAnyway || /semi[-_]space/.test(nodeOptions)) return;
+  if (youngGenerationObserver || youngGenerationFlags().length === 0) return;
   let growthFactor = 2;
   let collectionsAhead = 0;
   let adjustedMs = performance.now();

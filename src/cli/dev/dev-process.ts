@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { memberSettings } from '../../base/runtime/member-process.ts';
 import { printable } from '../terminal/output.ts';
 import { exitWithParentFlag, within } from '../terminal/stop-signals.ts';
 import { environmentOfMembers, type PlannedMember, type PlannedProcess, restartDelayMs } from './dev-plan.ts';
@@ -41,9 +42,11 @@ export class DevProcess<Plan extends PlannedProcess = PlannedProcess> {
   start(): void {
     const startedMs = performance.now();
     const log = openSync(this.plan.logFile, 'a');
-    const child = spawn(process.execPath, [program, ...this.plan.commandLine, exitWithParentFlag], {
+    // A child cannot start again with these settings, because it would lose its channel to this process.
+    const { flags, variables } = memberSettings();
+    const child = spawn(process.execPath, [...flags, program, ...this.plan.commandLine, exitWithParentFlag], {
       stdio: ['ignore', log, log, 'ipc'],
-      env: environmentOfMembers(process.env),
+      env: { ...environmentOfMembers(process.env), ...variables },
       // The child gets its own process group, so that Ctrl+C reaches only `dev`, which then stops its children.
       detached: true,
     });
