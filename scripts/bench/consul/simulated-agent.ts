@@ -53,7 +53,7 @@ export class SimulatedAgent {
     const urls = memberPorts.map((port) => `http://${addressOfMachine(number)}:${port}`);
     const noToken = () => undefined;
     const node = nodeOf(number);
-    this.#instances = instancesOf(number, node);
+    this.#instances = instancesOf(servicesOf(number), node);
     this.#pool = new MemberPool({ urls, token: noToken, facilities, log });
     this.#failover = new Failover(this.#pool, facilities);
     const link = ownLink(this.#failover, noToken);
@@ -100,7 +100,7 @@ export class SimulatedAgent {
   }
 }
 
-function nodeOf(number: number): HostNode {
+export function nodeOf(number: number): HostNode {
   return {
     name: `host-${number}`,
     address: addressOfMachine(number),
@@ -109,12 +109,18 @@ function nodeOf(number: number): HostNode {
   };
 }
 
-function instancesOf(number: number, node: HostNode): Map<string, HostedInstance> {
+function servicesOf(number: number): string[] {
+  return Array.from({ length: servicesOfHost }, (_, i) =>
+    i === 0 ? 'exporter' : `service-${(number * (servicesOfHost - 1) + i) % otherServices}`,
+  );
+}
+
+/** Returns the node's own instance, followed by an instance of each service. */
+export function instancesOf(services: readonly string[], node: HostNode): Map<string, HostedInstance> {
   const instances = new Map<string, HostedInstance>([
     [nodeSlot, { node, service: null, checks: [], maintenance: null }],
   ]);
-  for (let i = 0; i < servicesOfHost; i++) {
-    const name = i === 0 ? 'exporter' : `service-${(number * (servicesOfHost - 1) + i) % otherServices}`;
+  for (const [i, name] of services.entries()) {
     const service = { ID: name, Name: name, Port: 9_000 + i, Tags: ['production'] };
     const output = `HTTP GET http://localhost:${service.Port}/health: 200 OK Output: ok`;
     const check = { id: `service:${name}`, name: `Service '${name}' check`, notes: '', output, of_node: false };

@@ -3,7 +3,9 @@ import { fleetScenario } from './fleet.ts';
 import { gatewayScenario } from './gateway.ts';
 import { growthScenario } from './growth.ts';
 import { handoverScenario } from './handover.ts';
+import { laterRestartScenario } from './later-restart.ts';
 import { leaderKilledScenario } from './leader-killed.ts';
+import { managedFleetsScenario } from './managed-fleets.ts';
 import { millionScenario } from './million.ts';
 import { ordinaryScenario } from './ordinary.ts';
 import { overloadScenario } from './overload.ts';
@@ -32,6 +34,8 @@ export const allScenarios: readonly Scenario[] = [
   ...usualScenarios,
   // This fleet keeps about half of a machine with two cores busy.
   fleetScenario(15_000, 'small-fleet'),
+  managedFleetsScenario(),
+  laterRestartScenario(),
   overloadScenario(),
   growthScenario,
   secure,

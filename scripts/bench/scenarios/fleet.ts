@@ -76,7 +76,11 @@ async function measureFleets(stage: Stage, count: number, interval: number): Pro
   });
 }
 
-async function planFor({ name, grpcTargets: targets }: System, count: number, interval: number): Promise<PacedPlan> {
+export async function planFor(
+  { name, grpcTargets: targets }: System,
+  count: number,
+  interval: number,
+): Promise<PacedPlan> {
   const heartbeatsPerSecond = count / interval;
   const [target = ''] = targets;
   const flow = async (

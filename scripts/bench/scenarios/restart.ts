@@ -18,7 +18,13 @@ const tolerance = { less: 4_096, more: 4_096 };
 
 type Restart = Readonly<Record<'firstAnswerMs' | 'allAnswerMs' | 'cpuSeconds', number>>;
 
-export const restartScenario = (count = 100_000): Scenario => ({
+/** What each system does between its registrations and its restart. */
+interface Work {
+  readonly method: string;
+  run(stage: Stage, system: System): Promise<void>;
+}
+
+export const restartScenario = (count = 100_000, work?: Work): Scenario => ({
   name: 'restart',
   title: `Restart of all members with ${digits(count)} instances`,
   async run(stage) {
@@ -26,6 +32,8 @@ export const restartScenario = (count = 100_000): Scenario => ({
     const all = await inTurns(stage, [...manifests, ...etcds], async (system, round) => {
       // The instances register only now, so that no system is stopped between its registrations and its restart.
       if (round === 0) await seed(stage, system, count);
+      await renewAll(stage, system, count);
+      await work?.run(stage, system);
       return restartAndResume(stage, system, count);
     });
     const restarts = all.map(({ system, rounds }) => ({
@@ -45,7 +53,7 @@ export const restartScenario = (count = 100_000): Scenario => ({
       }),
     ];
     return {
-      method: `${digits(count)} instances register and send one heartbeat. Then all three members get SIGKILL and start together. In etcd, each instance has a key and a lease. The restart ends with a linearizable read, so a lower ratio is better. When all members respond, ${watches} watches of different services resume at the last revision before the restart. A watch of Manifest is done when it has an event for each instance of its service, because all instances have become unknown. A watch of etcd has no events, and is done when etcd confirms it. The CPU time is that of all three members. It omits the history that a member stores after the last watch is done.`,
+      method: `${digits(count)} instances register and send one heartbeat.${work ? ` ${work.method}` : ''} Then all three members get SIGKILL and start together. In etcd, each instance has a key and a lease. The restart ends with a linearizable read, so a lower ratio is better. When all members respond, ${watches} watches of different services resume at the last revision before the restart. A watch of Manifest is done when it has an event for each instance of its service, because all instances have become unknown. A watch of etcd has no events, and is done when etcd confirms it. The CPU time is that of all three members. It omits the history that a member stores after the last watch is done.`,
       columns: withFurtherRatios(rows, [
         { key: 'firstAnswerMs', title: 'first response', unit: 'ms' },
         { key: 'ratio', title: 'ratio' },
@@ -63,7 +71,6 @@ export const restartScenario = (count = 100_000): Scenario => ({
 });
 
 async function restartAndResume(stage: Stage, system: System, count: number) {
-  await renewAll(stage, system, count);
   const afterRevision = await system.revision();
   const restarted = await restart(system);
   const beganMs = performance.now();
