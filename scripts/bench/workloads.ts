@@ -95,7 +95,7 @@ export const watchCalls = {
 
 export function watchRequest(system: SystemName, service: string, afterRevision?: number): Uint8Array {
   if (system === 'manifest') {
-    const request = { filter: { services: [service] }, after_revision: afterRevision };
+    const request = { filter: { services: [service] }, after_revision: afterRevision, grouped: true };
     return messageOf('manifest.v1.WatchRequest').serialize(request);
   }
   const create_request = {

@@ -13,11 +13,11 @@ import type { HistoryQuery } from '../model/history.ts';
 import type { LockRecord, LocksQuery } from '../model/locks/locks.ts';
 import type { HostedInstance, HostedResult } from '../model/nodes/hosted.ts';
 import type { SearchQuery } from '../model/overview.ts';
+import type { GroupedWatchQuery } from '../model/queries/grouped-watch.ts';
 import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../model/records.ts';
 import type {
   CapabilityQuery,
   CatalogQuery,
-  ClusterWatchQuery,
   InstanceFilter,
   InstanceWatchQuery,
   ListQuery,
@@ -151,8 +151,8 @@ interface CheckUpdate {
   readonly result: CheckResult;
 }
 
-/** The operation `watch`, with the wider types for a query that can ask for the events of the registry itself. */
-export const watchAnyEvents = watch(({ registry }, query: ClusterWatchQuery, options) =>
+/** The operation `watch`, with the wider types for a query that can ask for groups, and for the events of the registry itself. */
+export const watchAnyEvents = watch(({ registry }, query: GroupedWatchQuery, options) =>
   registry.watch(query, options)[Symbol.asyncIterator](),
 );
 

@@ -103,20 +103,27 @@ function watchedRecord({ type, revision, instance, previous }: RegistryEvent): W
   return previous === null ? record : Object.assign(record, { changed: changedFields(instance, previous, gone) });
 }
 
+/** Whether the records differ only in the status, the presumption, the revision and the last heartbeat. */
+export function isStatusOnly(instance: Instance, previous: Instance): boolean {
+  return (
+    instance.status !== previous.status &&
+    instance.registration === previous.registration &&
+    instance.leaseId === previous.leaseId &&
+    instance.maintenance === previous.maintenance &&
+    instance.leaderToken === previous.leaderToken &&
+    instance.checks === previous.checks
+  );
+}
+
+export const versionsFor = (event: RegistryEvent, _: InstanceFilter) => event;
+
 const onlyStatus: readonly string[] = Object.freeze(['status']);
 
 /**
  * Lists the record's fields that differ. Timestamps and the revision are omitted, because they change with every event.
  */
 function changedFields(instance: Instance, previous: Instance, gone: boolean): readonly string[] {
-  const isStatusOnly =
-    instance.status !== previous.status &&
-    instance.registration === previous.registration &&
-    instance.leaseId === previous.leaseId &&
-    instance.maintenance === previous.maintenance &&
-    instance.leaderToken === previous.leaderToken &&
-    instance.checks === previous.checks;
-  if (isStatusOnly) return onlyStatus;
+  if (isStatusOnly(instance, previous)) return onlyStatus;
   return comparedFields.filter((field) => (gone && field === 'status') || differs(field, instance, previous));
 }
 

@@ -10,6 +10,7 @@ import type { FigureHistory, MemberFigures } from './figures.ts';
 import type { DelayedLease } from './gateway.ts';
 import type { HistoryPage, HistoryQuery } from './history.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from './overview.ts';
+import type { GroupedWatchQuery, StreamedEvent } from './queries/grouped-watch.ts';
 import type {
   AnyWatchEvent,
   DeregistrationResult,
@@ -364,6 +365,7 @@ export interface RegistryService {
    * linearizable unless the options ask for `stale`. The stream ends when `signal` is aborted. It throws if this member
    * cannot continue, and the client can then resume at any member.
    */
+  watch(query: GroupedWatchQuery, options?: ServedOptions): AsyncIterable<StreamedEvent>;
   watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
   watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
 }

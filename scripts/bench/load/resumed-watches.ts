@@ -16,9 +16,14 @@ export interface ResumePlan {
 interface WatchResponse {
   readonly revision: number | string;
   readonly change?: object | null;
+  readonly statuses?: { readonly ids: readonly string[] } | null;
   readonly current?: object | null;
   readonly compacted?: object | null;
 }
+
+/** A build without groups sends one event for each instance. */
+const instancesIn = ({ statuses, change, current }: WatchResponse): number =>
+  statuses?.ids.length ?? (change || current ? 1 : 0);
 
 const retryMs = 200;
 const same = (bytes: Buffer): Buffer => bytes;
@@ -54,8 +59,9 @@ export async function resumeWatches(
           if (name === 'etcd') return;
           const response = responses.deserialize(bytes) as WatchResponse;
           if (response.compacted) problems.compacted++;
-          if (response.change) revision = Number(response.revision);
-          if ((response.change || response.current) && ++events >= eventsOfEach) return;
+          if (response.change || response.statuses) revision = Number(response.revision);
+          events += instancesIn(response);
+          if (events >= eventsOfEach) return;
         }
       } catch {
         // The watch is counted as broken below, like a watch that the member has ended.

@@ -45,7 +45,7 @@ export const restartScenario = (count = 100_000): Scenario => ({
       }),
     ];
     return {
-      method: `${digits(count)} instances register and send one heartbeat. Then all three members get SIGKILL and start together. In etcd, each instance has a key and a lease. The restart ends with a linearizable read, so a lower ratio is better. When all members respond, ${watches} watches of different services resume at the last revision before the restart. A watch of Manifest is done when it has an event for each instance of its service, because all instances have become unknown. A watch of etcd has no events, and is done when etcd confirms it. The CPU time is that of all three members. It omits the history that a member stores after the last watch is done.`,
+      method: `${digits(count)} instances register and send one heartbeat. Then all three members get SIGKILL and start together. In etcd, each instance has a key and a lease. The restart ends with a linearizable read, so a lower ratio is better. When all members respond, ${watches} watches of different services resume at the last revision before the restart. A watch of Manifest is done when it has learnt that each instance of its service has become unknown. It asks for groups, as the caches of the clients do. A watch of etcd has no events, and is done when etcd confirms it. The CPU time is that of all three members. It omits the history that a member stores after the last watch is done.`,
       columns: withFurtherRatios(rows, [
         { key: 'firstAnswerMs', title: 'first response', unit: 'ms' },
         { key: 'ratio', title: 'ratio' },

@@ -1,5 +1,6 @@
 import { memoize } from '../../base/memoize.ts';
-import type { AnyWatchEvent, ChangeEvent } from '../../model/records.ts';
+import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
+import type { ChangeEvent } from '../../model/records.ts';
 
 /**
  * Tells an EventSource to reconnect after a random 1 to 5 s, so that the watchers of a stopped member do not all return
@@ -17,7 +18,7 @@ export const commentText = ': keep-alive\n\n';
  * registry has not reached. Returns an empty string in all other cases. The line is for people; clients ignore it.
  * @param from the revision after which the client asked to resume
  */
-export function aheadText(from: number | undefined, first: AnyWatchEvent | undefined): string {
+export function aheadText(from: number | undefined, first: StreamedEvent | undefined): string {
   if (from === undefined || first?.type !== 'compacted' || from <= first.revision) return '';
   return `: Revision ${from} is ahead of this registry, whose latest revision is ${first.revision}. The requested revision is wrong, or comes from another registry.\n\n`;
 }
@@ -32,7 +33,7 @@ const changeText = memoize(
  * Formats an event as a Server-Sent Event (HTML Standard, 9.2). A client can resume after any event that has an id. The
  * records of the initial state have no id, so a client that is disconnected among them gets the whole state again.
  */
-export function eventText(event: AnyWatchEvent): string {
+export function eventText(event: StreamedEvent): string {
   switch (event.type) {
     case 'current':
       return `event: current\ndata: ${JSON.stringify(event.record)}\n\n`;
@@ -47,6 +48,8 @@ export function eventText(event: AnyWatchEvent): string {
     }
     case 'cluster':
       return `id: ${event.revision}\nevent: cluster\ndata: ${JSON.stringify(event.event)}\n\n`;
+    case 'statuses':
+      return `id: ${event.revision}\nevent: statuses\ndata: ${JSON.stringify(event.group)}\n\n`;
     default:
       return changeText(event);
   }

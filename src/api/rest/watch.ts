@@ -1,8 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../model/errors.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import { parseConsistency, parseWatchQuery } from '../../model/queries/queries.ts';
-import type { AnyWatchEvent } from '../../model/records.ts';
-import type { ClusterWatchQuery } from '../../model/service.ts';
 import { errorBody } from '../error-table.ts';
 import { EventStream } from '../http/event-stream.ts';
 import { aheadText, closedText, eventText, retryText } from '../http/event-text.ts';
@@ -23,7 +22,7 @@ export const watchRoute: Route = {
     if (request.method === 'HEAD') return void reply.type('text/event-stream; charset=utf-8').send();
     const events = await call.run(watchAnyEvents, query, { consistency });
     // The stream opens only after the first event, so that an early failure gets a normal error response.
-    let next: IteratorResult<AnyWatchEvent> | null = await events.next();
+    let next: IteratorResult<StreamedEvent> | null = await events.next();
     const stream = new EventStream(
       reply,
       call,
@@ -50,7 +49,7 @@ export const watchRoute: Route = {
  * Lets `Last-Event-ID` override the query's `from`. A browser reconnects with the old URL, and sends its position in
  * that header.
  */
-function resumed(query: ClusterWatchQuery, request: FastifyRequest): ClusterWatchQuery {
+function resumed(query: GroupedWatchQuery, request: FastifyRequest): GroupedWatchQuery {
   const lastEventId = request.headers['last-event-id'];
   if (lastEventId === undefined || lastEventId === '') return query;
   const from = /^\d{1,16}$/.test(String(lastEventId)) ? Number(lastEventId) : Number.NaN;

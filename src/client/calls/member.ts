@@ -1,9 +1,8 @@
 import type { LockService } from '../../model/locks/locks.ts';
-import type { AnyWatchEvent } from '../../model/records.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type {
   CallOptions,
   ClusterService,
-  ClusterWatchQuery,
   HealthReport,
   MemberStatus,
   RegistryService,
@@ -20,7 +19,7 @@ import type { SourceService } from '../../model/sources/sources.ts';
  * - `outcome_unknown` if the request was sent and no response came back
  */
 export interface Member extends Omit<RegistryService, 'watch'>, ClusterService {
-  watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
+  watch(query: Partial<GroupedWatchQuery>, options?: ServedOptions): AsyncIterable<StreamedEvent>;
   readonly locks: LockService;
   readonly sources: SourceService;
   /** Ends its connections. */

@@ -7,6 +7,7 @@ import type { FigureHistory } from '../../model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { LockService } from '../../model/locks/locks.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import { checkFilters } from '../../model/queries/query-parameters.ts';
 import type {
   AnyWatchEvent,
@@ -341,9 +342,10 @@ export class RegistryCalls implements RegistryService, ClusterService {
   }
 
   /** See `Watches.watch`. */
+  watch(query: GroupedWatchQuery, options?: WatchCallOptions): AsyncGenerator<StreamedEvent, void>;
   watch(query: InstanceWatchQuery, options?: WatchCallOptions): AsyncGenerator<WatchEvent, void>;
   watch(query: ClusterWatchQuery, options?: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void>;
-  watch(query: ClusterWatchQuery, options: WatchCallOptions = {}): AsyncGenerator<AnyWatchEvent, void> {
+  watch(query: ClusterWatchQuery, options: WatchCallOptions = {}): AsyncGenerator<StreamedEvent, void> {
     return this.#watches.watch(query, options);
   }
 

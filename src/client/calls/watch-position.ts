@@ -1,5 +1,6 @@
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import type { AnyWatchEvent, ClusterWatchEvent } from '../../model/records.ts';
+import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
+import type { ClusterWatchEvent } from '../../model/records.ts';
 import type { ClusterWatchQuery } from '../../model/service.ts';
 
 /**
@@ -36,7 +37,7 @@ export class WatchPosition {
    * Returns the events to deliver. If the current state starts over, a `compacted` event comes first, so that the
    * watcher drops the part that it has.
    */
-  take(event: AnyWatchEvent, isFirstOfStream: boolean): readonly AnyWatchEvent[] {
+  take(event: StreamedEvent, isFirstOfStream: boolean): readonly StreamedEvent[] {
     if (event.type === 'cluster') return this.#takeClusterEvent(event);
     const startsOver = isFirstOfStream && this.#hasPartialState && event.type !== 'compacted';
     this.#hasPartialState = event.type === 'current' || event.type === 'compacted';
@@ -52,7 +53,7 @@ export class WatchPosition {
    * An event of the registry itself has no revision of its own, so the member that continues a watch can send it again.
    * A restored cluster can reuse a number, but only with a greater revision.
    */
-  #takeClusterEvent(taken: ClusterWatchEvent): readonly AnyWatchEvent[] {
+  #takeClusterEvent(taken: ClusterWatchEvent): readonly StreamedEvent[] {
     const [{ number, revision }, last] = [taken.event, this.#lastClusterEvent];
     if (last && number <= last.number && revision <= last.revision) return [];
     this.#lastClusterEvent = taken.event;

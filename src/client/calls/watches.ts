@@ -1,5 +1,5 @@
 import { RegistryError } from '../../model/errors.ts';
-import type { AnyWatchEvent } from '../../model/records.ts';
+import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type { ClusterWatchQuery, WatchOptions } from '../../model/service.ts';
 import { atLeast, selectsNothing } from './arguments.ts';
 import { type Attempts, read, sendable } from './attempts.ts';
@@ -47,7 +47,7 @@ export class Watches {
    * only the wait for the first event. The watch ends when the signal is aborted or the client is closed.
    * @throws RegistryError the registry's error, or `service_unavailable` if no member could begin the watch
    */
-  async *watch(query: ClusterWatchQuery, options: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void> {
+  async *watch(query: ClusterWatchQuery, options: WatchCallOptions): AsyncGenerator<StreamedEvent, void> {
     const { signal } = options;
     if (this.#attempts.closing.aborted) throw closedError();
     const { stop, end } = this.#attempts.begin(signal);
@@ -67,7 +67,7 @@ export class Watches {
   async *#watchNothing(
     { initial, from = 0 }: ClusterWatchQuery,
     stop: AbortSignal,
-  ): AsyncGenerator<AnyWatchEvent, void> {
+  ): AsyncGenerator<StreamedEvent, void> {
     yield { type: initial ? 'synced' : 'progress', revision: from };
     for (;;) {
       await sleep(this.#facilities, progressMs, stop);
@@ -80,7 +80,7 @@ export class Watches {
     position: WatchPosition,
     options: WatchCallOptions,
     stop: AbortSignal,
-  ): AsyncGenerator<AnyWatchEvent, void> {
+  ): AsyncGenerator<StreamedEvent, void> {
     const patienceMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.#attempts.timeoutMs);
     const deadlineMs = this.#attempts.nowMs() + patienceMs;
     let hasBegun = false;
@@ -140,7 +140,7 @@ export class Watches {
     position: WatchPosition,
     options: WatchCallOptions,
     stop: AbortSignal,
-  ): AsyncGenerator<AnyWatchEvent, void> {
+  ): AsyncGenerator<StreamedEvent, void> {
     const attemptMs = this.#attempts.attemptMs(options.timeoutMs ?? this.#attempts.timeoutMs);
     const authToken = await this.#attempts.tokenFor(options, read, attemptMs, stop);
     const end = new AbortController();

@@ -1,7 +1,8 @@
 import { RegistryError } from '../../model/errors.ts';
+import type { GroupedWatchQuery } from '../../model/queries/grouped-watch.ts';
 import { rejectFilters } from '../../model/queries/query-parameters.ts';
 import type { Environment, InstanceRecord, WatchEvent } from '../../model/records.ts';
-import type { InstanceFilter, WatchQuery } from '../../model/service.ts';
+import type { InstanceFilter } from '../../model/service.ts';
 import { checkOptionNames } from '../calls/arguments.ts';
 import { closedError, isForeign, isWrongQuery } from '../calls/call-errors.ts';
 import { allowManyListeners, Ending } from '../calls/ending.ts';
@@ -12,6 +13,7 @@ import { AwaitedInstances } from './awaited-instances.ts';
 import { ChangeFeed, type Difference, type ViewChange } from './change-feed.ts';
 import { CopyTimes } from './copy-times.ts';
 import { ownFilterOf } from './own-environment.ts';
+import { ReportedRecords } from './reported-records.ts';
 import { Rotation } from './rotation.ts';
 import { type KeptTimes, ViewContents } from './view-contents.ts';
 
@@ -86,6 +88,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   readonly keepMs: number;
   readonly #graceMs: number;
   readonly #copyTimes = new CopyTimes();
+  readonly #reported = new ReportedRecords();
   readonly #timeoutMs: number;
   readonly #end = new AbortController();
   readonly #rotation: Rotation;
@@ -379,7 +382,9 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
           onInterrupted: (error) => this.#broken(error),
         })) {
           if (signal.aborted) return;
-          this.#take(event);
+          const events = this.#reported.take(event);
+          if (!events) break;
+          for (const each of events) this.#take(each);
         }
       } catch (error) {
         if (signal.aborted) return;
@@ -394,9 +399,9 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     }
   }
 
-  #query(): WatchQuery {
-    if (this.#position === null) return { ...this.#contents.watched, initial: true };
-    return { ...this.#contents.watched, from: this.#position };
+  #query(): GroupedWatchQuery {
+    const start = this.#position === null ? { initial: true } : { from: this.#position };
+    return { ...this.#contents.watched, ...start, grouped: this.#reported.isComplete };
   }
 
   #broken(error?: unknown): void {

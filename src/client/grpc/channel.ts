@@ -10,7 +10,7 @@ import {
 } from '@grpc/grpc-js';
 import type protobuf from 'protobufjs';
 import { RegistryError } from '../../model/errors.ts';
-import type { AnyWatchEvent } from '../../model/records.ts';
+import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import { locksServiceName } from '../../wire/locks.ts';
 import { clusterServiceName, gatewayServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
@@ -184,7 +184,7 @@ export class Channel {
   }
 
   /** Ends without an error when the signal is aborted. */
-  async *watch(request: WatchRequest, options: CallOptions): AsyncGenerator<AnyWatchEvent, void> {
+  async *watch(request: WatchRequest, options: CallOptions): AsyncGenerator<StreamedEvent, void> {
     const { path, requestSerialize, responseDeserialize } = methods.Watch as MethodDefinition<unknown, WatchResponse>;
     const later = laterFieldsIn(requestTypes.get('Watch') as protobuf.Type, request);
     if (later.length > 0) await this.#checkKnown(later, options);

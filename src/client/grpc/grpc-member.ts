@@ -127,7 +127,7 @@ export function grpcMember(channel: Channel): Member {
 
     watch(query, options = {}) {
       checkFilters(query);
-      checkOnlyFilters(query, 'from', 'initial', 'cluster_events', 'consul', 'progress');
+      checkOnlyFilters(query, 'from', 'initial', 'cluster_events', 'consul', 'progress', 'grouped');
       return channel.watch(toWatchRequest(query, options), options);
     },
 

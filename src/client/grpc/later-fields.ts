@@ -56,7 +56,8 @@ const fieldsInEveryRelease: Readonly<Record<string, number>> = {
 
 /**
  * An older member may skip these later fields, because the request still does what matters: the history lacks a reason,
- * the result lacks events that the member does not record anyway, or a drain that the member never refuses is not forced.
+ * the result lacks events that the member does not record anyway, a watch gets single events instead of groups, or a
+ * drain that the member never refuses is not forced.
  */
 const optionalFields: ReadonlySet<string> = new Set([
   'DeregisterRequest.reason',
@@ -64,6 +65,7 @@ const optionalFields: ReadonlySet<string> = new Set([
   'SetMaintenanceRequest.force',
   'SetMaintenanceRequest.reason',
   'WatchRequest.cluster_events',
+  'WatchRequest.grouped',
 ]);
 
 /** A field that a request sets, and that some release does not know. */

@@ -1,6 +1,7 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { type ErrorCode, isErrorCode, RegistryError } from '../../model/errors.ts';
-import type { AnyWatchEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
+import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
+import type { InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { partsOf } from './requests.ts';
 
 /** This limit protects against a foreign server. The registry's events are much shorter. */
@@ -10,7 +11,7 @@ const maxEventCharacters = 1024 * 1024;
 export async function* eventsIn(
   body: ReadableStream<Uint8Array>,
   signal: AbortSignal,
-): AsyncGenerator<AnyWatchEvent, void> {
+): AsyncGenerator<StreamedEvent, void> {
   const decoder = new TextDecoder();
   let messages: EventSourceMessage[] = [];
   const parser = createParser({
@@ -32,7 +33,7 @@ export async function* eventsIn(
 }
 
 /** Returns `null` for a type of event that only a later release of the registry knows. */
-function eventIn({ event: type, id, data }: EventSourceMessage): AnyWatchEvent | null {
+function eventIn({ event: type, id, data }: EventSourceMessage): StreamedEvent | null {
   switch (type) {
     case 'registered':
     case 'updated':
@@ -53,6 +54,12 @@ function eventIn({ event: type, id, data }: EventSourceMessage): AnyWatchEvent |
     }
     case 'cluster':
       return { type, revision: Number(id), event: fieldsIn(data, 'number', 'type') };
+    case 'statuses':
+      return {
+        type,
+        revision: Number(id),
+        group: fieldsIn(data, 'name', 'status', 'ids', 'revisions', 'last_heartbeats_ms'),
+      };
     case 'closed':
       throw endOf(JSON.parse(data));
     default:

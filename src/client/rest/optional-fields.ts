@@ -3,10 +3,11 @@ import { isWrongQuery } from '../calls/call-errors.ts';
 
 /**
  * The fields without which a request still does what matters: the history lacks a reason, the result lacks events
- * that an older member does not record anyway, or a drain that such a member never refuses is not forced.
+ * that an older member does not record anyway, a watch gets single events instead of groups, or a drain that
+ * such a member never refuses is not forced.
  * `client/grpc/later-fields.ts` lists the same fields for gRPC.
  */
-export type OptionalField = 'reason' | 'cluster_events' | 'force';
+export type OptionalField = 'reason' | 'cluster_events' | 'grouped' | 'force';
 
 /**
  * Whether a member of an older release has rejected the request because of the field. The client validates the value

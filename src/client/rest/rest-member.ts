@@ -4,9 +4,9 @@ import { RegistryError } from '../../model/errors.ts';
 import type { Expectation } from '../../model/expectation.ts';
 import type { HistoryQuery } from '../../model/history.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../model/locks/locks.ts';
+import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
 import type {
-  AnyWatchEvent,
   Deregistration,
   InstanceRecord,
   InstanceUpdate,
@@ -85,7 +85,7 @@ function restMember(given: string, ca: CaSource): Member {
     );
   }
 
-  async function* events(query: ClusterWatchQuery, options: ReadOptions): AsyncGenerator<AnyWatchEvent, void> {
+  async function* events(query: ClusterWatchQuery, options: ReadOptions): AsyncGenerator<StreamedEvent, void> {
     const { signal = new AbortController().signal } = options;
     const parameters = withReadOptions(queryOf(query), options);
     const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
@@ -188,11 +188,14 @@ function restMember(given: string, ca: CaSource): Member {
     overview: (options) => get(options, { path: '/v1/overview', returns: ['problems'] }),
 
     async *watch(query, options = {}) {
-      try {
-        yield* events(query, options);
-      } catch (error) {
-        if (query.cluster_events === undefined || !isRejected('cluster_events', error)) throw error;
-        yield* events({ ...query, cluster_events: undefined }, options);
+      for (let sent = query; ; ) {
+        try {
+          return yield* events(sent, options);
+        } catch (error) {
+          const field = (['cluster_events', 'grouped'] as const).find((each) => isRejected(each, error));
+          if (!field || sent[field] === undefined) throw error;
+          sent = { ...sent, [field]: undefined };
+        }
       }
     },
 

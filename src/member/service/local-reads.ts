@@ -16,6 +16,7 @@ import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Overview, SearchQuery, ServiceStates } from '../../model/overview.ts';
 import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { AnyWatchEvent, InstanceRecord, WatchEvent } from '../../model/records.ts';
@@ -352,9 +353,10 @@ export class LocalReads {
     return { ...this.position(), value, revision, staleness_ms };
   }
 
+  watch(query: GroupedWatchQuery, options?: ServedOptions): AsyncIterable<StreamedEvent>;
   watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
   watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
-  watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncIterable<AnyWatchEvent> {
+  watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncIterable<StreamedEvent> {
     return this.#watching.watch(query, this.#optionsFor(query, options));
   }
 

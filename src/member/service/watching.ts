@@ -1,10 +1,12 @@
 import { andThen } from '../../base/eventually.ts';
 import { ClusterEventCursor } from '../../history/cluster-event-reads.ts';
 import type { NextEvents } from '../../history/history.ts';
+import { statusGroupAt } from '../../history/status-groups.ts';
 import { toChangeEvent } from '../../history/watching.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type { AnyWatchEvent, ChangeType, WatchEvent } from '../../model/records.ts';
 import type {
   ClusterWatchQuery,
@@ -76,10 +78,19 @@ export class Watching {
     this.#hub = hub;
   }
 
+  watch(query: GroupedWatchQuery, options: ServedOptions): AsyncGenerator<StreamedEvent, void>;
   watch(query: InstanceWatchQuery, options: ServedOptions): AsyncGenerator<WatchEvent, void>;
   watch(query: ClusterWatchQuery, options: ServedOptions): AsyncGenerator<AnyWatchEvent, void>;
-  async *watch(query: ClusterWatchQuery, options: ServedOptions): AsyncGenerator<AnyWatchEvent, void> {
-    const { from, initial, cluster_events, consul = false, progress = defaultProgressSeconds, ...asked } = query;
+  async *watch(query: Partial<GroupedWatchQuery>, options: ServedOptions): AsyncGenerator<StreamedEvent, void> {
+    const {
+      from,
+      initial,
+      cluster_events,
+      grouped,
+      consul = false,
+      progress = defaultProgressSeconds,
+      ...asked
+    } = query;
     const filter = normalizedForEvents(asked, this.#context.settings.datacenter);
     const { client } = options;
     const withState = from === undefined && initial === true;
@@ -124,7 +135,7 @@ export class Watching {
           continue;
         }
         const hasEvents = next.revisions.length > 0;
-        if (hasEvents && (yield* this.#deliver(next, watch, cluster, consul))) isProgressDue = false;
+        if (hasEvents && (yield* this.#deliver(next, watch, cluster, { consul, grouped }))) isProgressDue = false;
         if (cluster) yield* cluster.take(watch.position);
         const isSearching = !hasEvents && watch.isBehind;
         if (isSearching && this.#context.nowMs() - quietSinceMs < searchProgressMs) continue;
@@ -152,21 +163,30 @@ export class Watching {
    * @returns whether it yielded any event
    */
   async *#deliver(
-    { revisions, eventOf }: NextEvents,
+    next: NextEvents,
     watch: Watch,
     cluster: ClusterEventCursor | null,
-    showsConsul: boolean,
-  ): AsyncGenerator<AnyWatchEvent, boolean> {
+    { consul: showsConsul, grouped }: Pick<GroupedWatchQuery, 'consul' | 'grouped'>,
+  ): AsyncGenerator<StreamedEvent, boolean> {
     let delivered = 0;
-    for (const revision of revisions) {
+    let groupedThrough = 0;
+    for (const [at, revision] of next.revisions.entries()) {
+      if (revision <= groupedThrough) continue;
       if (cluster) yield* cluster.take(revision - 1);
-      const event = eventOf(revision);
+      const event = next.eventOf(revision);
       if (!event) {
         watch.moveTo(revision - 1);
         break;
       }
-      const change = toChangeEvent(event, watch.filter);
-      yield showsConsul ? { ...change, record: withConsul(change.record, event.instance) } : change;
+      // An event of the registry itself could belong between two changes of a group.
+      const group = grouped && !cluster ? statusGroupAt(next, at, watch.filter) : null;
+      if (group) {
+        groupedThrough = group.revision;
+        yield group;
+      } else {
+        const change = toChangeEvent(event, watch.filter);
+        yield showsConsul ? { ...change, record: withConsul(change.record, event.instance) } : change;
+      }
       if (++delivered % eventsPerTurn === 0) await this.#context.scheduler.next(watch.watcher);
     }
     return delivered > 0;

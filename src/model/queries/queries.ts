@@ -4,17 +4,10 @@ import type { WhyQuery } from '../causes/explanation.ts';
 import { RegistryError } from '../errors.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { SearchQuery } from '../overview.ts';
-import type {
-  CapabilityQuery,
-  CatalogQuery,
-  ClusterWatchQuery,
-  Consistency,
-  InstanceFilter,
-  ListQuery,
-  LongPoll,
-} from '../service.ts';
+import type { CapabilityQuery, CatalogQuery, Consistency, InstanceFilter, ListQuery, LongPoll } from '../service.ts';
 import { shortened } from '../validation/json-values.ts';
 import { parseName, parseWith } from '../validation/validation.ts';
+import type { GroupedWatchQuery } from './grouped-watch.ts';
 import { catalogFilters, changeTypes, instanceFilters, serviceFilters } from './query-parameters.ts';
 import {
   catalogLimit,
@@ -160,12 +153,13 @@ export function parseCapabilityQuery(raw: Raw): CapabilityQuery {
 }
 
 /** Works like `parseInstanceFilter`, and also parses the parameters of a watch. */
-export function parseWatchQuery(raw: Raw, alsoAllowed: readonly string[] = []): ClusterWatchQuery {
+export function parseWatchQuery(raw: Raw, alsoAllowed: readonly string[] = []): GroupedWatchQuery {
   return {
     ...parseInstanceFilter(raw, [
       ...serviceFilters,
       'from',
       'initial',
+      'grouped',
       'cluster_events',
       'consul',
       'progress',
@@ -173,6 +167,7 @@ export function parseWatchQuery(raw: Raw, alsoAllowed: readonly string[] = []): 
     ]),
     from: single(raw, 'from'),
     initial: single(raw, 'initial'),
+    grouped: single(raw, 'grouped'),
     consul: single(raw, 'consul'),
     progress: single(raw, 'progress'),
     cluster_events: single(raw, 'cluster_events'),

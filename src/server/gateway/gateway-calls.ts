@@ -10,6 +10,7 @@ import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { parseNodeMaintenance } from '../../model/drains/node-request.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ExpectationResult } from '../../model/expectation.ts';
+import type { GroupedWatchQuery, StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type {
   AnyWatchEvent,
   DeregistrationResult,
@@ -204,9 +205,10 @@ export class GatewayCalls extends RegistryCalls {
   }
 
   /** A client resumes a watch with its next token. A gateway has only the token of the request, so it passes the refusal on. */
+  override watch(query: GroupedWatchQuery, options?: ServedOptions): AsyncGenerator<StreamedEvent, void>;
   override watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncGenerator<WatchEvent, void>;
   override watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncGenerator<AnyWatchEvent, void>;
-  override watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncGenerator<AnyWatchEvent, void> {
+  override watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncGenerator<StreamedEvent, void> {
     return super.watch(query, { ...options, onInterrupted: throwIfDenied });
   }
 

@@ -17,9 +17,10 @@ from .read_only import read_only
 from .records import ServiceRecord
 from .registry_calls import RegistryCalls
 from .rotation import is_serving, traffic_status
+from .status_groups import ReportedRecords
 from .viewed_service import Records, ViewedService
 from .watch import Watch
-from .watch_events import WatchEvent
+from .watch_events import GROUPED, WatchEvent
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -90,6 +91,9 @@ class ServiceView:
         self._watch: Optional[Watch] = None
         #: The watch does not cover all services, or is that of another cluster.
         self._needs_new_watch = False
+        self._reported = ReportedRecords()
+        #: Whether the next watch asks for groups. It does not if a group has named an unknown instance.
+        self._wants_groups = True
         #: Of the latest response or event; -1 before the first one.
         self._latest_revision = -1
         #: The services may be from different clusters, so no revision is a position for all of them.
@@ -230,7 +234,7 @@ class ServiceView:
                 self._renew_watch()
             self._latest_revision = revision
             found = _by_service(map(read_only, records))
-            for each in {*self._services, *found} if name is None else (name,):
+            for each in {*self._services, *self._reported.names, *found} if name is None else (name,):
                 is_new_cluster = abs(revision - self._revision_of(each)) > _MAX_CHANGES
                 self._replace(each, found.get(each, ()), revision, is_new_cluster)
             if name is None:
@@ -262,6 +266,7 @@ class ServiceView:
         known = self._revision_of(name) if self._has_all else self._services[name].revision
         if revision < known and not is_new_cluster:
             return  # a later response or event has arrived
+        self._reported.replace(name, found)
         service = self._services.setdefault(name, self._new_service())
         # A service that registers again is up, so a view of another status would not notice.
         is_lost = is_new_cluster and "status" not in dict(self.query)
@@ -295,6 +300,7 @@ class ServiceView:
         for name, service in list(self._services.items()):
             if now - service.read_at >= idle_seconds:
                 del self._services[name]
+                self._reported.replace(name, ())
         self._renew_watch()
 
     def _renew_watch(self) -> None:
@@ -311,7 +317,8 @@ class ServiceView:
         begin = self._position if self._has_all else min(map(self._revision_of, names), default=-1)
         # A watch that cannot name all services is one of the whole registry. The view ignores the others.
         named = names if len(names) <= MAX_SERVICES else []
-        query = (*self.query, *(("service", name) for name in named))
+        query = (*self.query, *(("service", name) for name in named), *([("grouped", "true")] if self._wants_groups else []))
+        self._wants_groups = True
         initial, from_revision = (True, None) if begin < 0 or self._is_mixed else (False, begin)
         watch = Watch(self._calls, query, initial, from_revision, None, self._interrupted, self._max_seconds)
         return watch, frozenset(names)
@@ -327,7 +334,7 @@ class ServiceView:
                 with watch:
                     for event in iter(watch.next_of_any_type, None):
                         self._take(event, names)
-                        if self._needs_new_watch and not watch.has_ready:
+                        if not self._wants_groups or (self._needs_new_watch and not watch.has_ready):
                             break
                 time.sleep(_GROWTH_SECONDS)
         except Exception as problem:
@@ -365,10 +372,13 @@ class ServiceView:
                 self._arriving = []
                 self._is_mixed = self._is_mixed and self._needs_new_watch
                 # The state says nothing about services that the watch does not cover.
-                for name in {*self._services, *found} if self._has_all else names.intersection(self._services):
+                known = {*self._services, *self._reported.names, *found}
+                for name in known if self._has_all else names.intersection(self._services):
                     self._replace(name, found.get(name, ()), revision, self._is_new_cluster)
             elif event.record is not None and is_covered:
                 self._change(event, revision)
+                if not self._wants_groups:
+                    return  # the next watch repeats this change with its whole record
             self._position = self._latest_revision = revision
             self._version += 1
             self._watched = names
@@ -386,7 +396,13 @@ class ServiceView:
             service = self._services[name] = self._new_service()
         # A watch that began before the latest request repeats what that showed.
         if revision > service.revision:
+            if event.type == GROUPED:
+                event = WatchEvent("status", self._reported.complete(event.record or {}), revision)
+                if event.record is None:
+                    self._wants_groups = False
+                    return
             record = _listed(event)
+            self._reported.note(record, event.matches)
             matches = event.matches and self._includes(record, service)
             has_left = event.type == "deregistered" or (event.record is not None and event.record.get("matches") is False)
             if has_left or not service.put_off(record, matches, revision, self._monotonic()):

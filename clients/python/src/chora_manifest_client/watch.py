@@ -191,7 +191,7 @@ class Watch:
         if self._is_closed:
             return
         self._sent_at = self._monotonic()
-        request = Request("GET", "/v1/watch", self._query + self._position(), dispensable=("cluster_events",))
+        request = Request("GET", "/v1/watch", self._query + self._position(), dispensable=("cluster_events", "grouped"))
         self._calls.watch(known, request, self._opened, self._max_seconds)
         self._has_begun = True
 

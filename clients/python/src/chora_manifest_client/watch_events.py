@@ -10,12 +10,16 @@ from .causes import ClusterEvent
 from .errors import ManifestError, error_in
 from .event_stream import SentEvent
 from .records import WatchedRecord
+from .status_groups import parts_in
 
 #: Changes of an instance. Each has a revision of its own, the same on every member.
 CHANGES = frozenset(["registered", "updated", "status", "deregistered", "expired"])
 
 #: Nothing else happened through its revision.
 PROGRESS = "progress"
+
+#: One change out of a group, with a partial record. Only the watch of a cache asks for groups.
+GROUPED = "statuses"
 
 
 @dataclass(frozen=True)
@@ -80,7 +84,7 @@ class EventOrder:
         return bool(self._state)
 
     def take(self, sent: SentEvent, delivered: Optional[int]) -> List[WatchEvent]:
-        """Returns the events to deliver now: none, one, or a state with its end.
+        """Returns the events to deliver now: none, one, the changes of a group, or a state with its end.
 
         Args:
             delivered: everything through this revision was delivered.
@@ -107,6 +111,8 @@ class EventOrder:
             return state
         if sent.event == "cluster":
             return [WatchEvent("cluster", None, max(_revision(sent.id), delivered or 0), cluster_event=_cluster_event(data))]
+        if sent.event == GROUPED:
+            return [WatchEvent(GROUPED, part, part["revision"]) for part in parts_in(data) if part["revision"] > (delivered or 0)]
         if sent.event == PROGRESS or sent.event in CHANGES:
             revision = _revision(sent.id)
             if sent.event == PROGRESS:

@@ -89,7 +89,8 @@ const described = {
       'Only changes before this revision, or entries of the audit before this number. For the next page, use next of the previous one.',
   },
   grouped: {
-    description: 'Combine equal changes of one service that are at most 60 s apart.',
+    description:
+      'Combine equal changes of one service. The history combines changes that are at most 60 s apart, and a watch combines consecutive changes of status.',
     standard: false,
   },
   cluster_events: {

@@ -122,6 +122,7 @@ export const watch = {
     ...serviceFilters,
     'from',
     'initial',
+    'grouped',
     'cluster_events',
     'consul',
     'progress',
@@ -131,7 +132,7 @@ export const watch = {
   responses: {
     200: {
       description:
-        'registered, updated, status, deregistered, expired: a change. Its id is the revision. current: an instance of the current state. synced: the current state is complete. compacted: the history is not available; the current state follows and replaces what you know. If new_cluster is true, the registry lost its data, and running services may not have registered again yet. progress: no other change up to this id. cluster: an event of the registry itself, only with cluster_events=true. A resumed watch can repeat such an event, with the same number. closed: the stream ends, with the reason. Resume at any member.',
+        'registered, updated, status, deregistered, expired: a change. Its id is the revision. statuses: several changes of status, only with grouped=true. current: an instance of the current state. synced: the current state is complete. compacted: the history is not available; the current state follows and replaces what you know. If new_cluster is true, the registry lost its data, and running services may not have registered again yet. progress: no other change up to this id. cluster: an event of the registry itself, only with cluster_events=true. A resumed watch can repeat such an event, with the same number. closed: the stream ends, with the reason. Resume at any member.',
       headers: ['Cache-Control', 'X-Accel-Buffering'],
       content: {
         'text/event-stream': {
@@ -142,6 +143,7 @@ export const watch = {
             status: 'WatchedInstance',
             deregistered: 'WatchedInstance',
             expired: 'WatchedInstance',
+            statuses: 'StatusGroup',
             current: 'CurrentInstance',
             synced: 'Position',
             compacted: 'Compacted',

@@ -33,6 +33,14 @@ export const schemas = {
   Catalog: catalog,
   CurrentInstance: current,
   WatchedInstance: watched,
+  StatusGroup: current
+    .pick({ name: true, status: true, presumed: true })
+    .extend({
+      ids: z.array(z.string()),
+      revisions: z.array(count),
+      last_heartbeats_ms: z.array(count).describe('Milliseconds since the Unix epoch.'),
+    })
+    .describe('Instances of one service that got the same status. The lists have one entry for each change.'),
   History: history,
   SearchHits: searchHits,
   Position: z

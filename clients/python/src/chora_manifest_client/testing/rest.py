@@ -403,7 +403,7 @@ class RestApi:
         return headers
 
     def _watch(self, call: Call) -> Reply:
-        refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "from", "initial", "cluster_events", "consistency"))
+        refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "from", "initial", "grouped", "cluster_events", "consistency"))
         conditions = _filter(call.query, is_of_changes=True)
         begin: Optional[int] = number_in(call.query, "from", 0) if "from" in call.query else None
         last = call.headers.get("last-event-id", "")
