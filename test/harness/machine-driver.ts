@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/model/machine.ts';
 import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/model/records.ts';
+import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
@@ -93,6 +94,10 @@ export function captureOf(state: RegistryState): RegistryCapture {
   return inOneGo(state.capturing());
 }
 
+export function instancesIn(capture: Pick<RegistryCapture, 'instances'>): Instance[] {
+  return Array.from(capture.instances, instanceOf);
+}
+
 export function stateOf(capture: RegistryCapture, limits: Partial<RegistryLimits> = {}): RegistryState {
   return inOneGo(RegistryState.restoring(capture, limits));
 }
@@ -105,8 +110,8 @@ export function hashOf(state: RegistryState): string {
 }
 
 /** Reads a snapshot that came in chunks of `chunkBytes`. */
-export function decodeCapture(bytes: Uint8Array, chunkBytes = bytes.length): RegistryCapture {
-  const decoder = new CaptureDecoder();
+export function decodeCapture(bytes: Uint8Array, chunkBytes = bytes.length, origin?: 'own'): RegistryCapture {
+  const decoder = new CaptureDecoder(undefined, origin);
   for (let begin = 0; begin < bytes.length; begin += chunkBytes) {
     decoder.push(bytes.subarray(begin, begin + chunkBytes));
   }
