@@ -1,5 +1,6 @@
 import type { RegistryEvent } from '../model/machine.ts';
-import { memoryOf } from '../model/stored/logged-registration.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { memoryOfOutline } from '../registry/catalog/packed-registration.ts';
 import { isLocalEvent, type LocalEvents } from './local-events.ts';
 
 /** The state before the first event. */
@@ -64,7 +65,7 @@ export class EventHistory implements LocalEvents {
       throw new Error(`The event of revision ${event.revision} came after that of revision ${this.lastRevision}.`);
     }
     this.#events.push(event);
-    const { name } = event.instance.registration;
+    const { name } = outlineOf(event).instance.registration;
     this.#previous.push(this.#latestOf.get(name) ?? 0);
     if (isLocalEvent(event)) {
       this.#latestOf.set(name, event.revision);
@@ -88,7 +89,7 @@ export class EventHistory implements LocalEvents {
     if (oldest) {
       this.#bytes -= bytesOf(oldest);
       this.#startMs = oldest.atMs;
-      const { name } = oldest.instance.registration;
+      const { name } = outlineOf(oldest).instance.registration;
       if (this.#latestOf.get(name) === oldest.revision) this.#latestOf.delete(name);
     }
     this.#events[this.#forgotten] = null;
@@ -142,18 +143,21 @@ export class EventHistory implements LocalEvents {
  * Estimates the memory that an event keeps alive. A status change costs nothing, because the state or an earlier event
  * keeps its registration anyway.
  */
-function bytesOf({ type, instance, previous }: RegistryEvent): number {
-  if (type === 'status') return 0;
-  const replaced = type === 'updated' && previous ? memoryOf(previous.registration) : 0;
-  return memoryOf(instance.registration) + replaced;
+function bytesOf(event: RegistryEvent): number {
+  if (event.type === 'status') return 0;
+  const { type, instance, previous } = outlineOf(event);
+  const replaced = type === 'updated' && previous ? memoryOfOutline(previous.registration) : 0;
+  return memoryOfOutline(instance.registration) + replaced;
 }
 
 /** Estimated memory of the registration that the state no longer has after this event. */
-export function memoryReplacedBy({ type, previous }: RegistryEvent): number {
-  return previous && type !== 'status' ? memoryOf(previous.registration) : 0;
+export function memoryReplacedBy(event: RegistryEvent): number {
+  const previous = event.type === 'status' ? null : outlineOf(event).previous;
+  return previous ? memoryOfOutline(previous.registration) : 0;
 }
 
 /** Whether an instance became unhealthy or expired. */
-export function isFailure({ type, instance }: RegistryEvent): boolean {
+export function isFailure(event: RegistryEvent): boolean {
+  const { type, instance } = outlineOf(event);
   return type === 'expired' || (type === 'status' && instance.status === 'unhealthy');
 }

@@ -1,6 +1,7 @@
 import type { HistoryQuery } from '../model/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { datacenterOf, localDatacenter } from '../model/regions/datacenters.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
 import { isLocalEvent } from './local-events.ts';
 
 /*
@@ -33,7 +34,7 @@ export interface IndexRow {
 export function encodeIndexRow(page: readonly RegistryEvent[]): Buffer {
   const distinct = new Set<number>();
   for (const event of page) {
-    const { name, id } = event.instance.registration;
+    const { name, id } = outlineOf(event).instance.registration;
     const prefix = isLocalEvent(event) ? '' : copyPrefix;
     distinct.add(hashOf(prefix + name)).add(hashOf(prefix + id));
   }

@@ -1,6 +1,8 @@
 import type { RegistryEvent } from '../model/machine.ts';
 import { BlockDecoder, BlockEncoder } from '../model/stored/instance-blocks.ts';
 import { instanceIn, lineOf } from '../model/stored/instance-lines.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { textsOf } from '../registry/catalog/packed-registration.ts';
 import { blocksLevel, compactHistoryLevel } from '../registry/levels.ts';
 
 /*
@@ -38,11 +40,15 @@ function encodeBlock(events: readonly RegistryEvent[]): string {
   const values: unknown[] = [];
   let last = { revision: 0, atMs: 0 };
   for (const event of events) {
-    const { type, revision, atMs, instance, previous, serviceSize, actor, reason } = event;
+    const { type, revision, atMs, instance, previous, serviceSize, actor, reason } = outlineOf(event);
     const kind = previous === null ? 'none' : previous === instance ? 'same' : 'other';
     values.push(type, revision - last.revision, atMs - last.atMs, kind, serviceSize, actor, reason);
-    encoder.add(instance);
-    if (previous && kind === 'other') encoder.add(previous, previous.registration === instance.registration);
+    encoder.addOutline(instance, textsOf(instance.registration));
+    if (previous && kind === 'other')
+      encoder.addOutline(
+        previous,
+        previous.registration === instance.registration ? null : textsOf(previous.registration),
+      );
     last = event;
   }
   return `${blockMark}${JSON.stringify(values)}\n${encoder.takeLines().join('')}`;

@@ -4,9 +4,10 @@
  */
 
 import type { RegistryEvent } from '../model/machine.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
 
-export function isLocalEvent({ instance }: RegistryEvent): boolean {
-  return instance.registration.datacenter === undefined;
+export function isLocalEvent(event: RegistryEvent): boolean {
+  return outlineOf(event).instance.registration.datacenter === undefined;
 }
 
 /** The events in memory, without those of copies. */

@@ -2,22 +2,39 @@ import { memoize } from '../base/memoize.ts';
 import { RecentWeakMap } from '../base/recent-weak-map.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { inService, type Maintenance } from '../model/maintenance.ts';
+import type { MetadataOutline, Outline } from '../model/outline.ts';
 import { matches, matchesRegistration } from '../model/queries/filters.ts';
-import type { ChangeEvent, Metadata, WatchedRecord } from '../model/records.ts';
+import type { ChangeEvent, WatchedRecord } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
 import { comparedFields, fields, type ShownField, type StoredField } from '../model/stored/fields.ts';
 import { isInMaintenance } from '../model/traffic.ts';
 import { sortedJson } from '../model/validation/json-values.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { instanceOf, PackedRegistration } from '../registry/catalog/packed-registration.ts';
+import { RowFilter } from '../registry/catalog/row-filter.ts';
 import { newRecord, toRecord } from '../registry/catalog/views.ts';
 
 /**
  * Whether a watcher with `filter` must receive an event: the instance matches after the change, or matched before it.
  * The second case tells the watcher that an instance left its selection.
  */
-export function concerns({ type, instance, previous }: RegistryEvent, filter: InstanceFilter): boolean {
+export function concerns(event: RegistryEvent, filter: InstanceFilter): boolean {
+  const { type, instance, previous } = outlineOf(event);
   const gone = type === 'deregistered' || type === 'expired';
-  if (gone ? matchesRemoved(previous ?? instance, filter) : matches(instance, filter)) return true;
-  return previous !== null && matches(previous, filter);
+  if (gone ? matchesRemoved(event.previous ?? event.instance, filter) : matchesOutline(instance, filter)) return true;
+  return previous !== null && matchesOutline(previous, filter);
+}
+
+const rowFilterOf = memoize(
+  new WeakMap<InstanceFilter, RowFilter>(),
+  (filter: InstanceFilter) => new RowFilter(filter),
+);
+
+/** Works like `matches`, but parses a registration only if the filter needs that. */
+export function matchesOutline(outline: Outline, filter: InstanceFilter): boolean {
+  const { registration } = outline;
+  if (!(registration instanceof PackedRegistration)) return matches(instanceOf(outline), filter);
+  return rowFilterOf(filter).matches(registration, outline);
 }
 
 /** A removed instance has the status `down`, and counts as a leader if it led until its removal. */
@@ -41,7 +58,7 @@ export function topicsFor({ services, dependency, tags }: InstanceFilter): reado
 
 /** Returns the topics of an event, for the instance both before and after the change. */
 export function topicsOf(event: RegistryEvent): ReadonlySet<Topic> {
-  const { instance, previous } = event;
+  const { instance, previous } = outlineOf(event);
   const { registration } = instance;
   const isSame = !previous || previous.registration === registration;
   const known = isSame ? knownTopics.get(registration.metadata) : undefined;
@@ -56,17 +73,15 @@ export function topicsOf(event: RegistryEvent): ReadonlySet<Topic> {
 export type TopicKind = 'service' | 'tag' | 'dependency';
 
 /** Visits the service of an event first, and then its tags and dependencies, some of which may be visited twice. */
-export function visitTopics(
-  { instance, previous }: RegistryEvent,
-  visit: (kind: TopicKind, name: string) => void,
-): void {
+export function visitTopics(event: RegistryEvent, visit: (kind: TopicKind, name: string) => void): void {
+  const { instance, previous } = outlineOf(event);
   const { name, metadata } = instance.registration;
   visit('service', name);
   visitLists(metadata, visit);
   if (previous && previous.registration.metadata !== metadata) visitLists(previous.registration.metadata, visit);
 }
 
-function visitLists({ tags, dependencies }: Metadata, visit: (kind: TopicKind, name: string) => void): void {
+function visitLists({ tags, dependencies }: MetadataOutline, visit: (kind: TopicKind, name: string) => void): void {
   if (tags) for (const tag of tags) visit('tag', tag);
   if (dependencies) for (const dependency of dependencies) visit('dependency', dependency);
 }
@@ -104,7 +119,7 @@ function watchedRecord({ type, revision, instance, previous }: RegistryEvent): W
 }
 
 /** Whether the records differ only in the status, the presumption, the revision and the last heartbeat. */
-export function isStatusOnly(instance: Instance, previous: Instance): boolean {
+export function isStatusOnly(instance: Outline, previous: Outline): boolean {
   return (
     instance.status !== previous.status &&
     instance.registration === previous.registration &&
@@ -114,8 +129,6 @@ export function isStatusOnly(instance: Instance, previous: Instance): boolean {
     instance.checks === previous.checks
   );
 }
-
-export const versionsFor = (event: RegistryEvent, _: InstanceFilter) => event;
 
 const onlyStatus: readonly string[] = Object.freeze(['status']);
 

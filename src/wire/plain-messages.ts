@@ -105,7 +105,7 @@ function fieldConverter(field: protobuf.Field): Converter & { readonly name: str
   const { toMessage, toPlain } = resolvedType ? converterOf(resolvedType) : type === 'int64' ? long : unchanged;
   if (repeated || map) {
     const convert = (one: Converter['toPlain']) =>
-      repeated && resolvedType ? (list: unknown) => (list as readonly unknown[]).map(one) : one;
+      repeated && (resolvedType || type === 'int64') ? (list: unknown) => (list as readonly unknown[]).map(one) : one;
     const all = { name, toMessage: convert(toMessage), toPlain: convert(toPlain) };
     if (!isOmittedWhenEmpty(field)) return { ...all, absent: repeated ? [] : {} };
     const unlessEmpty = (items: unknown) => (Object.keys(items as object).length > 0 ? all.toPlain(items) : undefined);

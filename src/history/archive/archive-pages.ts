@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import type { Level } from 'level';
 import { checksum } from '../../codec/checksum.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { memoryOf } from '../../model/stored/logged-registration.ts';
+import { outlineOf } from '../../registry/catalog/packed-events.ts';
+import { memoryOfOutline } from '../../registry/catalog/packed-registration.ts';
 import { encodeIndexRow } from '../event-index.ts';
 import { encodePage } from '../event-page.ts';
 
@@ -98,8 +99,12 @@ export function memoryOfEvents(events: Events): number {
   return events.reduce((sum, event) => sum + memoryOfEvent(event), 0);
 }
 
-function memoryOfEvent({ instance, previous }: RegistryEvent): number {
-  return memoryOf(instance.registration) + (previous && previous !== instance ? memoryOf(previous.registration) : 0);
+function memoryOfEvent(event: RegistryEvent): number {
+  const { instance, previous } = outlineOf(event);
+  return (
+    memoryOfOutline(instance.registration) +
+    (previous && previous !== instance ? memoryOfOutline(previous.registration) : 0)
+  );
 }
 
 /** Prepends a checksum to the bytes, because LevelDB does not always report damage. */

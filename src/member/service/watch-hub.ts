@@ -6,6 +6,7 @@ import { type Topic, topicsOf } from '../../history/watching.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import type { InstanceFilter, ServedOptions, Watcher } from '../../model/service.ts';
+import { outlineOf } from '../../registry/catalog/packed-events.ts';
 import { namedRegionOf } from './regions/region-filters.ts';
 import { Watch } from './watch.ts';
 
@@ -183,7 +184,8 @@ export class WatchHub {
     this.#isOffering = false;
   }
 
-  #isUrgent({ instance, previous }: RegistryEvent): boolean {
+  #isUrgent(event: RegistryEvent): boolean {
+    const { instance, previous } = outlineOf(event);
     if (previous?.status !== 'unknown' || instance.status !== 'up' || this.#watches.size === 0) return true;
     if (this.#recoveries === 0) this.#scheduler.inSlicesAfter(gatherMs, this.#endingPeriod());
     return ++this.#recoveries <= promptRecoveries;

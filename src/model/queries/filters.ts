@@ -2,7 +2,7 @@ import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../machine.ts';
-import type { MetadataOutline, RegistrationOutline } from '../outline.ts';
+import type { MetadataOutline, Outline, RegistrationOutline } from '../outline.ts';
 import type { InstanceRecord, Metadata, Registration } from '../records.ts';
 import { isInDatacenter } from '../regions/datacenters.ts';
 import { carriesTag, isForLeaderOfProduction, isInEnvironment } from '../selector/selector.ts';
@@ -78,7 +78,7 @@ const comparedPerLook = 50;
  * Watches that catch up with past events use the estimate to limit their work. They cannot pause like other long work,
  * because each paused watch would keep a page of events in memory.
  */
-export function matchingCost(filter: InstanceFilter): (instance: Instance) => number {
+export function matchingCost(filter: InstanceFilter): (instance: Outline) => number {
   const { version, tags = [], dependency, metadata: conditions = {} } = filter;
   const ofVersion = version === undefined ? 1 : (rangeOf(version)?.set.length ?? 1);
   const keys = Object.keys(conditions);
@@ -87,7 +87,7 @@ export function matchingCost(filter: InstanceFilter): (instance: Instance) => nu
     let compared = tags.length * (metadata.tags?.length ?? 0);
     if (dependency !== undefined) compared += metadata.dependencies?.length ?? 0;
     for (const key of keys) {
-      const own = metadata[key];
+      const own = (metadata as Metadata)[key];
       if (Array.isArray(own)) compared += own.length;
     }
     return ofVersion + Math.floor(compared / comparedPerLook);
