@@ -76,7 +76,7 @@ function* findingNodeDrains(events: readonly RegistryEvent[]): Sliced<ReadonlyMa
   const found = new Map<string, RegistryEvent>();
   for (const event of events) {
     if (slice.isOver()) yield;
-    const key = isNodeInstance(event.instance.registration) ? drainKeyOf(event) : '';
+    const key = event.type === 'updated' && isNodeInstance(event.instance.registration) ? drainKeyOf(event) : '';
     if (key !== '') found.set(key, event);
   }
   return found;

@@ -128,7 +128,7 @@ class UpToDate(Base):
             self.time.now += 0.001
             self.cache.get_service("s")
         self.assertEqual(self.registry.log, before)
-        self.assertEqual([path for _, path in before], ["/v1/services/s/instances", "/v1/watch?service=s&from=1"])
+        self.assertEqual([path for _, path in before], ["/v1/services/s/instances", "/v1/watch?service=s&grouped=true&from=1"])
 
     def test_every_change_is_visible_without_a_request(self) -> None:
         self.watched_ids()
@@ -288,7 +288,7 @@ class Interrupted(Base):
         self.await_watches()
         self.assertEqual(self.ids(), ["s-2", "s-3"])
         self.assertEqual(len(self.registry.requests), 1)
-        self.assertEqual(self.registry.watches[-1], "/v1/watch?service=s&from=1")
+        self.assertEqual(self.registry.watches[-1], "/v1/watch?service=s&grouped=true&from=1")
 
     def test_without_a_watch_instances_are_requested_again_after_their_lifetime(self) -> None:
         self.watched_ids()

@@ -136,7 +136,7 @@ class Wait(Base):
         found = self.both("wait_for", ["a", "b"])
         self.assertEqual(list(found), ["a", "b"])
         found["a"]["metadata"]["own"] = True  # the record belongs to the caller
-        self.assertEqual(self.registry.watches, ["/v1/watch?service=a&service=b&initial=true"] * 2)
+        self.assertEqual(self.registry.watches, ["/v1/watch?service=a&service=b&grouped=true&initial=true"] * 2)
 
     def test_waits_until_all_are_up_and_reports_progress(self) -> None:
         for is_async in (False, True):

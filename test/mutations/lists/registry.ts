@@ -166,7 +166,7 @@ export const registryMutations: readonly Mutation[] = [
     problem: 37,
     title: 'A watcher does not hear of the instance that left its selection',
     file: 'src/history/watching.ts',
-    search: 'return previous !== null && matches(previous, filter);',
+    search: 'return previous !== null && matchesOutline(previous, filter);',
     replacement: 'return false;',
     caughtBy: [{ test: 'test/history/watching.test.ts' }, { simulatorSeeds: 30 }],
   },

@@ -112,7 +112,8 @@ class EventOrder:
         if sent.event == "cluster":
             return [WatchEvent("cluster", None, max(_revision(sent.id), delivered or 0), cluster_event=_cluster_event(data))]
         if sent.event == GROUPED:
-            return [WatchEvent(GROUPED, part, part["revision"]) for part in parts_in(data) if part["revision"] > (delivered or 0)]
+            parts = [part for part in parts_in(data) if part["revision"] > (delivered or 0)]
+            return [WatchEvent(GROUPED, part, part["revision"]) for part in parts]
         if sent.event == PROGRESS or sent.event in CHANGES:
             revision = _revision(sent.id)
             if sent.event == PROGRESS:
