@@ -293,6 +293,7 @@ export class Catalog {
     this.restarting.remove(before);
     this.restarting.add(after);
     if (before.registration !== after.registration) {
+      objectCache.drop(before.registration);
       this.#untidy.add(service);
       this.#byValue.remove(before.registration.profile, after.leaseId);
       this.#byValue.add(after.registration.profile, after.leaseId);
@@ -338,6 +339,7 @@ export class Catalog {
     }
     this.#byLease.delete(leaseId, slot);
     this.#rows.remove(slot);
+    objectCache.drop(registration);
     this.#byStatus[status].remove(leaseId);
     this.#byValue.remove(registration.profile, leaseId);
     this.#registrationBytes -= registration.memoryBytes;
@@ -435,7 +437,9 @@ export class Catalog {
     const lists = byStatus && (!byValue || byStatus.length < byValue.size) ? [byStatus] : byValue?.lists;
     const size = lists?.reduce((sum, { length }) => sum + length, 0) ?? Number.POSITIVE_INFINITY;
     if (!lists || size > Math.min(most, this.#maxCandidates)) return null;
-    return lists.flatMap((leaseIds) => leaseIds.map((leaseId) => this.#slotOf(leaseId)));
+    const slots: number[] = [];
+    for (const leaseIds of lists) for (const leaseId of leaseIds) slots.push(this.#slotOf(leaseId));
+    return slots;
   }
 
   /**
@@ -455,7 +459,7 @@ export class Catalog {
 
 /** A new registration is often read at once, so its object stays in the cache for a moment. */
 function packFor(service: ListedService, { registration }: Outline): PackedRegistration {
-  const packed = pack(registration, (profileText) => service.similarTo(profileText));
+  const packed = pack(registration, service);
   if (packed !== registration)
     objectCache.keepBriefly(packed, { registration: wholeOf(registration), instance: undefined });
   return packed;
