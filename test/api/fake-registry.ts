@@ -15,8 +15,8 @@ import { defaultWeight, HealthyFirst, shownOf } from '../../src/model/maintenanc
 import type { Overview, SearchQuery, WatcherRecord } from '../../src/model/overview.ts';
 import { cursorAfter, parseCursor } from '../../src/model/queries/cursor.ts';
 import { matchesAs, statusFor } from '../../src/model/queries/filters.ts';
+import type { StreamedEvent } from '../../src/model/queries/grouped-watch.ts';
 import type {
-  AnyWatchEvent,
   ChangeType,
   DeregistrationResult,
   HeartbeatFailure,
@@ -88,7 +88,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
   /** Done before a deregistration is refused or carried out; may throw. */
   afterDeregistration: () => void = () => {};
   /** What each watch delivers. */
-  watched: readonly AnyWatchEvent[] = [{ type: 'progress', revision: 1 }];
+  watched: readonly StreamedEvent[] = [{ type: 'progress', revision: 1 }];
   /** Ends each watch behind what it delivers. */
   watchFailure: Error | null = null;
   /** A watch is over. */
@@ -427,7 +427,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
     this.watches.push(query);
     await this.#enter(options);
     try {
-      // Only a test of the registry's own events puts such events into `watched`.
+      // Only a test of groups or of the registry's own events puts such events into `watched`.
       yield* this.watched as readonly WatchEvent[];
       if (this.watchFailure) throw this.watchFailure;
       await new Promise<void>((resolve) => {

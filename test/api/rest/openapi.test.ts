@@ -331,6 +331,18 @@ test('describes the events of a watch, each with its data', async () => {
       revision: 6,
       event: { number: 1, type: 'restarted', at: record.registered_at, revision: 6, text: 'Restarted.' },
     },
+    {
+      type: 'statuses',
+      revision: 7,
+      group: {
+        name: 'web',
+        status: 'unknown',
+        presumed: 'up',
+        ids: ['a', 'b'],
+        revisions: [6, 7],
+        last_heartbeats_ms: [1, 2],
+      },
+    },
     change('registered'),
     change('updated', { changed: ['version'] }),
     change('status', { changed: ['status'], status: 'unhealthy' }),

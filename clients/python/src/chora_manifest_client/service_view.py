@@ -396,8 +396,8 @@ class ServiceView:
             service = self._services[name] = self._new_service()
         # A watch that began before the latest request repeats what that showed.
         if revision > service.revision:
-            if event.type == GROUPED:
-                event = WatchEvent("status", self._reported.complete(event.record or {}), revision)
+            if event.type == GROUPED and event.record is not None:
+                event = WatchEvent("status", self._reported.complete(event.record), revision)
                 if event.record is None:
                     self._wants_groups = False
                     return
