@@ -25,3 +25,10 @@ export function* collecting<T>(lists: readonly Iterable<T>[]): Sliced<T[]> {
   }
   return all;
 }
+
+/** Yields the items in arrays of at most `size`. */
+export function* inGroups<T>(items: Iterable<T>, size: number): Iterable<T[]> {
+  const group: T[] = [];
+  for (const item of items) if (group.push(item) === size) yield group.splice(0);
+  if (group.length > 0) yield group;
+}

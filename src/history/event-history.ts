@@ -1,5 +1,5 @@
 import type { RegistryEvent } from '../model/machine.ts';
-import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { keepsRegistration, outlineOf } from '../registry/catalog/packed-events.ts';
 import { memoryOfOutline } from '../registry/catalog/packed-registration.ts';
 import { isLocalEvent, type LocalEvents } from './local-events.ts';
 
@@ -139,12 +139,9 @@ export class EventHistory implements LocalEvents {
   }
 }
 
-/**
- * Estimates the memory that an event keeps alive. A status change costs nothing, because the state or an earlier event
- * keeps its registration anyway.
- */
+/** Estimates the memory of the registrations that an event keeps alive. */
 function bytesOf(event: RegistryEvent): number {
-  if (event.type === 'status') return 0;
+  if (keepsRegistration(event)) return 0;
   const { type, instance, previous } = outlineOf(event);
   const replaced = type === 'updated' && previous ? memoryOfOutline(previous.registration) : 0;
   return memoryOfOutline(instance.registration) + replaced;
@@ -152,7 +149,7 @@ function bytesOf(event: RegistryEvent): number {
 
 /** Estimated memory of the registration that the state no longer has after this event. */
 export function memoryReplacedBy(event: RegistryEvent): number {
-  const previous = event.type === 'status' ? null : outlineOf(event).previous;
+  const previous = keepsRegistration(event) ? null : outlineOf(event).previous;
   return previous ? memoryOfOutline(previous.registration) : 0;
 }
 

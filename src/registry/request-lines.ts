@@ -1,11 +1,10 @@
-import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { CommandRefusal, CommandResult } from '../model/machine.ts';
 import { checkCounts, parsed } from '../model/stored/stored-values.ts';
 import { stepsOf } from './keys/key-encoding.ts';
 
 /*
  * A remembered request is kept as its line of a snapshot. Only a repeated request reads the result, so a snapshot does
- * not encode it again, and a start does not parse it. New lines are compressed together in pages.
+ * not encode it again, and a start does not parse it. New lines move out of the heap in pages.
  */
 
 export interface RememberedRequest {
@@ -17,7 +16,7 @@ export interface RememberedRequest {
 /** The estimated memory of a request without its text. */
 const bytesPerLine = 180;
 
-/** Reading one line unpacks its whole page, so a page is closed at this size. */
+/** A page stays in memory until its last line is forgotten. */
 const pageBytes = 64 * 1024;
 
 const beforeId = Buffer.from('{"requestId":"');
@@ -36,20 +35,13 @@ export function hashOfId(requestId: string): number {
   return hash;
 }
 
-interface Page {
-  readonly packed: Uint8Array;
-}
-
-/** The page that was read last. A snapshot reads the lines in their order. */
-let unpacked: { readonly page: Page; readonly texts: readonly string[] } | undefined;
-
 export class RequestLine implements RememberedRequest {
   readonly atLeaseMs: number;
-  /** The estimated memory without compression, because the lines of a loaded snapshot are not compressed. */
+  /** The estimated memory of the request. */
   readonly bytes: number;
   readonly idHash: number;
-  /** The text, or the chunk of a snapshot in which it begins at byte `#at`, or the page in which it is line `#at`. */
-  #source: string | Buffer | Page;
+  /** The text, or the page or the chunk of a snapshot in which it begins at byte `#at`. */
+  #source: string | Buffer;
   #at: number;
 
   constructor(source: string | Buffer, at: number, textBytes: number, idHash: number, atLeaseMs: number) {
@@ -60,23 +52,20 @@ export class RequestLine implements RememberedRequest {
     this.#at = at;
   }
 
-  /** Moves the texts of the lines into one compressed page. */
+  /** Moves the texts of the lines into one page. */
   static pack(lines: readonly RequestLine[]): void {
-    // The result is copied, because it is a part of a larger buffer.
-    const page = { packed: new Uint8Array(deflateRawSync(lines.map(({ text }) => text).join('\n'), { level: 1 })) };
-    lines.forEach((line, at) => {
+    const page = Buffer.from(`${lines.map(({ text }) => text).join('\n')}\n`);
+    let at = 0;
+    for (const line of lines) {
       line.#source = page;
       line.#at = at;
-    });
+      at = page.indexOf(lineBreak, at) + 1;
+    }
   }
 
   get text(): string {
     const source = this.#source;
-    if (typeof source === 'string') return source;
-    if (!('packed' in source)) return source.toString('utf8', this.#at, source.indexOf(lineBreak, this.#at));
-    if (unpacked?.page !== source)
-      unpacked = { page: source, texts: inflateRawSync(source.packed).toString().split('\n') };
-    return unpacked.texts[this.#at] ?? '';
+    return typeof source === 'string' ? source : source.toString('utf8', this.#at, source.indexOf(lineBreak, this.#at));
   }
 
   get requestId(): string {
@@ -92,7 +81,7 @@ export class RequestLine implements RememberedRequest {
   }
 }
 
-/** Turns requests into lines, and compresses the lines whenever they fill a page. */
+/** Turns requests into lines, and packs the lines whenever they fill a page. */
 export class RequestPacker {
   readonly #lines: RequestLine[] = [];
   #bytes = 0;

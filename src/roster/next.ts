@@ -71,7 +71,8 @@ function arrive(roster: Roster, arrival: Extract<Input, { type: 'arrival' }>, ha
   if (roster.serving++ === 0) roster.servingSinceMs = atMs;
   roster.last = undefined;
   roster.starters.delete(id);
-  if (roster.relapses.length > 0) roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, arrival));
+  if (roster.relapses.some((series) => isEndedBy(series, arrival)))
+    roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, arrival));
   const vacancy = placeFor(roster, arrival, hasTwin);
   const note = roster.notes.own(arrival) ?? (vacancy ? undefined : roster.notes.newest());
   if (note) roster.notes.delete(note.of.id);

@@ -35,8 +35,8 @@ export function withFailure(all: readonly Series[], seen: Sighting): readonly Se
 
 /** A process with another version ends a series, as in a rollback. A peer that only returns from a drain does not. */
 export function isEndedBy(series: Series, started: { id?: string; version: string; registeredAtMs: number }): boolean {
-  const isNew = started.registeredAtMs >= series.sinceMs || started.id === series.failures.at(-1)?.id;
-  return isNew && started.version !== series.version;
+  if (started.version === series.version) return false;
+  return started.registeredAtMs >= series.sinceMs || started.id === series.failures.at(-1)?.id;
 }
 
 export function withRecentFailures(all: readonly Series[], isRecent: (atMs: number) => boolean): readonly Series[] {

@@ -1,6 +1,8 @@
 import { type Sliced, slice } from '../base/slices.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { isTakenAsUp } from '../model/traffic.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
+import { instanceOf } from '../registry/catalog/packed-registration.ts';
 import { unhealthySince } from '../roster/failures.ts';
 
 /**
@@ -15,7 +17,8 @@ export function* findingFailuresBeforeRestart(
 ): Sliced<ReadonlyMap<number, number>> {
   const sinceMs = new Map<number, number>();
   const recovered = new Set<number>();
-  for (const { instance, previous, atMs } of history.ofService(service)) {
+  for (const event of history.ofService(service)) {
+    const { instance, previous, atMs } = outlineOf(event);
     if (slice.isOver()) yield;
     const hasFailed = !isTakenAsUp(instance) && (previous === null || isTakenAsUp(previous));
     if (instance.registration.source && hasFailed && !sinceMs.has(instance.leaseId))
@@ -23,7 +26,7 @@ export function* findingFailuresBeforeRestart(
     if (!instance.checks || recovered.has(instance.leaseId)) continue;
     if ((previous && isTakenAsUp(previous)) || isTakenAsUp(instance)) recovered.add(instance.leaseId);
     else if (previous?.status === 'unhealthy' && instance.status === 'unknown') {
-      sinceMs.set(instance.leaseId, unhealthySince(previous));
+      sinceMs.set(instance.leaseId, unhealthySince(instanceOf(previous)));
     }
   }
   return sinceMs;

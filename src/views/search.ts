@@ -4,7 +4,6 @@ import { isNodeInstance, nodeNameOf, standsForNodes } from '../model/nodes/nodes
 import type { SearchHit } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
-import { instanceOf } from '../registry/catalog/packed-registration.ts';
 
 /**
  * Above this length, a search text counts as expensive. A substring search can take time in proportion to the product
@@ -109,11 +108,13 @@ class TextSearch {
 
   /** Fills the result up to its limit with instances whose id, address or version contains the text. */
   *inInstances(services: Iterable<ListedService>): Sliced<void> {
+    const pattern = new RegExp(this.#text.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'), 'iu');
     for (const service of services) {
-      for (const row of service.sortedOutlines()) {
-        const { id, version } = row.registration;
-        const mayMatch = this.#isIn(id) || this.#isIn(version) || row.registration.mayHaveAddressWith(this.#lowerCase);
-        if (mayMatch && id !== this.#text) this.#addInstance(instanceOf(row));
+      for (const registration of service.sortedRegistrations()) {
+        const { id, version } = registration;
+        const mayMatch = pattern.test(id) || pattern.test(version) || registration.mayHaveAddressWith(pattern);
+        const instance = mayMatch && id !== this.#text && service.find(id);
+        if (instance) this.#addInstance(instance);
         if (this.isFull) return;
         if (slice.isOver(this.#step)) yield;
       }

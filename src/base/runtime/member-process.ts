@@ -1,7 +1,7 @@
-/** This file gives a member's process the memory settings that take effect only when a process starts. */
+/** This file gives a member's process the memory setting that takes effect only when a process starts. */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { nodeOptions, youngGenerationFlags } from './process-heap.ts';
+import { nodeOptions } from './process-heap.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -11,12 +11,12 @@ type Execve = (file: string, commandLine: readonly string[], environment: Enviro
 /** A second start would disconnect a debugger, run a preloaded module twice, or lack the permission. */
 const optionsForOneStart = /(^|\s)(-r\s|--(inspect|require|import|(experimental-)?(loader|permission)))/;
 
-/** Returns the flags of Node.js and the variables that a member needs in addition to the user's own settings. */
-export function memberSettings(): { readonly flags: readonly string[]; readonly variables: Environment } {
+/** Returns the variables that a member needs in addition to the user's own settings. */
+export function memberSettings(): Environment {
   const { MALLOC_ARENA_MAX, GLIBC_TUNABLES } = process.env;
   const hasArenaLimit = MALLOC_ARENA_MAX !== undefined || GLIBC_TUNABLES?.includes('arena_max');
   // By default, glibc gives each thread its own arena, and one arena cannot use the free memory of another.
-  return { flags: youngGenerationFlags(), variables: hasArenaLimit ? {} : { MALLOC_ARENA_MAX: '2' } };
+  return hasArenaLimit ? {} : { MALLOC_ARENA_MAX: '2' };
 }
 
 /**
@@ -25,10 +25,10 @@ export function memberSettings(): { readonly flags: readonly string[]; readonly 
  */
 export function restartWithMemberSettings(): void {
   const { execve } = process as { execve?: Execve };
-  const { flags, variables } = memberSettings();
-  if (flags.length === 0 && Object.keys(variables).length === 0) return;
+  const variables = memberSettings();
+  if (Object.keys(variables).length === 0) return;
   if (!execve || optionsForOneStart.test(nodeOptions) || mayLoseFiles()) return;
-  const commandLine = [process.argv0, ...flags, ...process.execArgv, ...process.argv.slice(1)];
+  const commandLine = [process.argv0, ...process.execArgv, ...process.argv.slice(1)];
   execve(process.execPath, commandLine, { ...process.env, ...variables });
 }
 

@@ -46,26 +46,34 @@ export function tuneHeapForLoading(): void {
  */
 export function tuneHeapForServing(): void {
   if (!process.execArgv.includes('--single-threaded-gc')) setFlagsFromString('--parallel-scavenge');
-  // By default, V8 lets the old generation grow to four times its live size before it collects it.
-  if (!/heap[-_]growing[-_]percent/.test(nodeOptions)) setFlagsFromString('--heap-growing-percent=30');
+  limitGrowth();
   // If most objects from one place in the code survive a collection, V8 creates all later ones in the old generation.
   // That can happen by chance to the objects of waiting requests. Each finished request then keeps its young objects
   // alive until a full collection, and the process serves a third fewer lookups from then on.
   setFlagsFromString('--no-allocation-site-pretenuring');
 }
 
-/**
- * Returns the flags that give a new process a young generation of the usual size. There are none if the user has chosen
- * the size, or if it is small anyway, as in a small container.
- */
-export function youngGenerationFlags(): string[] {
-  const isSmallAnyway = reportedBytes === heapLimitBytes;
-  if (isSmallAnyway || /semi[-_]space/.test(nodeOptions)) return [];
-  return [`--max-semi-space-size=${usualSemiSpaceBytes / mebibyte}`];
-}
-
 /** A process with more long-lived objects than this is large. */
-const largeStateBytes = 128 * mebibyte;
+const largeStateBytes = 96 * mebibyte;
+
+let growthObserver: PerformanceObserver | undefined;
+
+/**
+ * By default, V8 lets the old generation grow to four times its live size before it collects it. A small process gets a
+ * larger share than a large one, because it would otherwise collect after every few megabytes.
+ */
+function limitGrowth(): void {
+  if (growthObserver || /heap[-_]growing[-_]percent/.test(nodeOptions)) return;
+  let current = 0;
+  const adjust = (): void => {
+    const percent = usedByLongLived() > largeStateBytes ? 30 : 50;
+    if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
+    current = percent;
+  };
+  adjust();
+  growthObserver = new PerformanceObserver(adjust);
+  growthObserver.observe({ entryTypes: ['gc'] });
+}
 
 /** A process is busy once it is this many collections ahead of a process that collects once a second. */
 const busyCollections = 32;
@@ -73,14 +81,15 @@ const busyCollections = 32;
 let youngGenerationObserver: PerformanceObserver | undefined;
 
 /**
- * Keeps the young generation small in a small and calm process, unless the user has chosen its size. Node.js 24 lets two
- * semi-spaces grow to 64 MiB each in every process. Only a large or busy process gains enough from the fewer collections.
+ * Keeps the young generation at its usual size, unless the user has chosen a size. Node.js 24 lets two semi-spaces grow to
+ * 64 MiB each in every process. Only a busy process with a small state may do that: it serves a quarter more requests
+ * then, and has the memory to spare.
  *
- * A running process cannot change V8's maximum, so this function turns the growth off and on after collections. It does
- * nothing in a process that started with `youngGenerationFlags`, as most members do.
+ * A running process cannot change V8's maximum, so this function turns the growth off and on after collections.
  */
 export function limitYoungGeneration(): void {
-  if (youngGenerationObserver || youngGenerationFlags().length === 0) return;
+  const isSmallAnyway = reportedBytes === heapLimitBytes;
+  if (youngGenerationObserver || isSmallAnyway || /semi[-_]space/.test(nodeOptions)) return;
   let growthFactor = 2;
   let collectionsAhead = 0;
   let adjustedMs = performance.now();
@@ -94,7 +103,7 @@ export function limitYoungGeneration(): void {
     const ahead = Math.max(0, collectionsAhead - (nowMs - adjustedMs) / 1_000) + 1;
     collectionsAhead = isBelowUsual ? 0 : Math.min(ahead, 2 * busyCollections);
     adjustedMs = nowMs;
-    const factor = isBelowUsual || collectionsAhead > busyCollections || usedByLongLived() > largeStateBytes ? 2 : 1;
+    const factor = isBelowUsual || (collectionsAhead > busyCollections && usedByLongLived() < largeStateBytes) ? 2 : 1;
     if (factor !== growthFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
     growthFactor = factor;
   };

@@ -43,8 +43,8 @@ export class DevProcess<Plan extends PlannedProcess = PlannedProcess> {
     const startedMs = performance.now();
     const log = openSync(this.plan.logFile, 'a');
     // A child cannot start again with these settings, because it would lose its channel to this process.
-    const { flags, variables } = memberSettings();
-    const child = spawn(process.execPath, [...flags, program, ...this.plan.commandLine, exitWithParentFlag], {
+    const variables = memberSettings();
+    const child = spawn(process.execPath, [program, ...this.plan.commandLine, exitWithParentFlag], {
       stdio: ['ignore', log, log, 'ipc'],
       env: { ...environmentOfMembers(process.env), ...variables },
       // The child gets its own process group, so that Ctrl+C reaches only `dev`, which then stops its children.

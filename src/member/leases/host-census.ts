@@ -2,9 +2,7 @@
 
 import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { membersService } from '../../model/members-service.ts';
-import { hostOf } from '../../model/nodes/hosts.ts';
 import type { Outline } from '../../model/outline.ts';
-import { wholeOf } from '../../model/outline.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { isRenewed } from './lease-extension.ts';
@@ -46,9 +44,9 @@ export function* countingHosts(state: RegistryState, nowMs: number): Generator<v
   const laterMs = state.massSilence?.lasts ? state.massSilence.fromLeaseMs + togetherMs : Number.POSITIVE_INFINITY;
   const heardLater = new Set<string>();
   let count = 0;
-  for (const instance of instancesIn(state)) {
+  for (const instance of state.catalog.outlines()) {
     if (++count % instancesPerStep === 0) yield;
-    const host = isSender(instance, state) ? hostOf(wholeOf(instance.registration)) : undefined;
+    const host = isSender(instance, state) ? instance.registration.host : undefined;
     if (host === undefined) continue;
     const times = hosts.get(host) ?? { heardMs: Number.NEGATIVE_INFINITY, dueMs: Number.POSITIVE_INFINITY };
     // A cold start renews a lease without a heartbeat.
@@ -71,17 +69,13 @@ export function* countingHosts(state: RegistryState, nowMs: number): Generator<v
 /** Spares a large registry the census after each single death. It returns false if under a tenth of its senders are overdue. */
 export function* suspectingSilence(state: RegistryState, nowMs: number): Generator<void, boolean> {
   let [count, senders, overdue] = [0, 0, 0];
-  for (const instance of instancesIn(state)) {
+  for (const instance of state.catalog.outlines()) {
     if (++count % (10 * instancesPerStep) === 0) yield;
     if (!isSender(instance, state)) continue;
     senders++;
     if (dueMsOf(instance) <= nowMs) overdue++;
   }
   return overdue >= (senders > instancesPerStep ? senders / 10 : leastSilentHosts);
-}
-
-function* instancesIn({ catalog }: RegistryState): Iterable<Outline> {
-  for (const service of catalog.allServices()) for (const instance of service.outlines()) yield instance;
 }
 
 /** The heartbeats of the members' own instances cross no network, so they prove nothing. */

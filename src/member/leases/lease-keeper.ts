@@ -245,7 +245,7 @@ function fateOf(
   leaseId: number,
   due: Deadline,
 ): Fate | 'removed' {
-  const instance = state.catalog.byLease(leaseId);
+  const instance = state.catalog.outlineOfLease(leaseId);
   return instance && due.to === 'unhealthy' ? silence.fateOf(instance, due.atLeaseMs, state, nowMs) : due.to;
 }
 

@@ -1,6 +1,7 @@
-import type { Command, Instance } from '../../model/machine.ts';
-import { hostOf } from '../../model/nodes/hosts.ts';
+import { memoize } from '../../base/memoize.ts';
+import type { Command } from '../../model/machine.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import type { Row } from '../../registry/catalog/rows.ts';
 import type { MassSilence } from '../../registry/journal/cluster-journal.ts';
 import { massSilenceLevel } from '../../registry/levels.ts';
 import { sessionNodesOf } from '../../registry/locks/lost-locks.ts';
@@ -35,6 +36,10 @@ export class SilenceWatch {
   #counting: Generator<void, void> | null = null;
   /** The nodes that had a lock at the latest census, with a session that a silence ends. */
   #holders: ReadonlySet<string> = new Set();
+  /** A kept instance is looked at every second, and must not be parsed each time. */
+  readonly #nodesOf = memoize(new WeakMap<Row['registration'], readonly string[]>(), (packed: Row['registration']) =>
+    sessionNodesOf(packed.parse()),
+  );
 
   constructor(graceMs: number, propose: (command: Command) => void) {
     this.#graceMs = graceMs;
@@ -47,7 +52,7 @@ export class SilenceWatch {
   }
 
   /** @param dueMs when the `unhealthy_after` of the instance passed */
-  fateOf(instance: Instance, dueMs: number, state: RegistryState, nowMs: number): Fate {
+  fateOf(instance: Row, dueMs: number, state: RegistryState, nowMs: number): Fate {
     if (state.position.featureLevel < massSilenceLevel) return 'unhealthy';
     this.#count(state, nowMs);
     const silence = state.massSilence;
@@ -64,14 +69,15 @@ export class SilenceWatch {
   }
 
   /** The processes of a host return one by one, so an instance can still belong to the silence when its host is back. */
-  #isPartOf({ lasts, fromLeaseMs }: MassSilence, { registration, leaseRenewedAtMs }: Instance): boolean {
-    const host = hostOf(registration);
+  #isPartOf({ lasts, fromLeaseMs }: MassSilence, { registration, leaseRenewedAtMs }: Row): boolean {
+    const { host } = registration;
     if (host !== undefined && lasts && this.#census.silent.has(host)) return !this.#census.separate?.has(host);
     return leaseRenewedAtMs <= fromLeaseMs && (host === undefined || this.#firstSilent.has(host));
   }
 
-  #mayBeFormerPrimary(instance: Instance, { sessions }: RegistryState): boolean {
-    return sessionNodesOf(instance.registration).some(
+  #mayBeFormerPrimary(instance: Row, { sessions }: RegistryState): boolean {
+    if (this.#holders.size + sessions.lostLocks.size === 0) return false;
+    return this.#nodesOf(instance.registration).some(
       (node) => this.#holders.has(node) || sessions.lostLocks.isLostSince(node, instance),
     );
   }
@@ -118,6 +124,6 @@ export class SilenceWatch {
 }
 
 /** When most hosts are back, each of the other instances gets its usual time for a heartbeat. */
-function endOfGrace({ fromLeaseMs, untilLeaseMs, graceMs }: MassSilence, { registration }: Instance): number {
+function endOfGrace({ fromLeaseMs, untilLeaseMs, graceMs }: MassSilence, { registration }: Row): number {
   return Math.min(fromLeaseMs + graceMs, untilLeaseMs + registration.ttl.unhealthy_after * 1_000);
 }

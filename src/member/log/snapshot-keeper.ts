@@ -1,9 +1,10 @@
+import { inGroups } from '../../base/lazy-list.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { checksum } from '../../codec/checksum.ts';
 import { memberIds } from '../../raft/membership.ts';
 import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../../raft/snapshot-transfer.ts';
 import type { Entry, NodeId, SnapshotMeta } from '../../raft/types.ts';
-import { latestLevel, columnsLevel, UnsupportedLevelError } from '../../registry/levels.ts';
+import { columnsLevel, latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
 import { RegistryState } from '../../registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
@@ -14,6 +15,8 @@ import { SnapshotTrigger } from './snapshot-trigger.ts';
 
 /** How many chunks, of about 256 KiB each, can be on their way to one follower. */
 const windowChunks = 8;
+/** A busy member that wrote one chunk in each turn of the event loop would need half a minute, in which the log grows. */
+const chunksPerTurn = 4;
 const maxStalls = 5;
 const stallMs = 1_000;
 
@@ -198,9 +201,9 @@ export class SnapshotKeeper {
       if (this.#isPostponed) return this.#discardReception();
     }
     const writer = await this.#storage.stageSnapshot(meta);
-    for (const chunk of encodeCapture(capture, settings.snapshotChunkBytes)) {
-      await writer.append(chunk);
-      // The pause after each chunk lets requests and heartbeats run.
+    for (const chunks of inGroups(encodeCapture(capture, settings.snapshotChunkBytes), chunksPerTurn)) {
+      await Promise.all(chunks.map((chunk) => writer.append(chunk)));
+      // The pause lets requests and heartbeats run.
       await new Promise<void>((resolve) => clock.after(0, resolve));
       if (this.#closed || raft.status().snapshotIndex >= index) return writer.abort();
     }

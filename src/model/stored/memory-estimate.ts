@@ -44,6 +44,7 @@ const needsTwoBytes = /[^\0-\xff]/;
 
 /**
  * Estimates the memory of one registration, without the index entries for values that only it has.
+ * Snapshots store the result, so a change of it needs a feature level.
  * @param json the text of the registration, which always counts, although most instances share the greater part of it
  */
 export function estimateMemory(

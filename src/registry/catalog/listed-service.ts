@@ -7,7 +7,7 @@ import type { Environment, Status } from '../../model/records.ts';
 import type { CatalogConditions, ServiceSummary } from '../../model/service.ts';
 import type { Dependents } from './dependents.ts';
 import { IdOrder } from './id-order.ts';
-import type { Peers, Shareable } from './packed-registration.ts';
+import type { PackedRegistration, Peers, Shareable } from './packed-registration.ts';
 import { instanceOf } from './packed-registration.ts';
 import type { Profile } from './profiles.ts';
 import type { Row, RowReader } from './rows.ts';
@@ -245,6 +245,10 @@ export class ListedService implements Peers {
     if (!isOneOfMany && slots.length <= mostCopiedRows) return slots.map((slot) => this.#parts.rows.at(slot));
     const rows = this.#parts.rows.frozen();
     return mapped(slots, (slot) => rows.at(slot));
+  }
+
+  sortedRegistrations(): readonly PackedRegistration[] {
+    return this.slotsById().map((slot) => this.#parts.rows.registrationAt(slot));
   }
 
   /** Works like `sortedOutlines`. Each instance is parsed when the reader gets to it, so the reader should work in slices. */

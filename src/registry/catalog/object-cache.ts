@@ -61,6 +61,13 @@ export class ObjectCache {
     return objects;
   }
 
+  /** Works like `objectsOf` for an event, which is no sign that somebody will read the instance again. */
+  inPassing(item: Cacheable): Objects {
+    const objects = item.objects ?? { registration: item.parse(), instance: undefined };
+    if (!item.objects) this.keepBriefly(item, objects);
+    return objects;
+  }
+
   /** Takes the objects of an item that has none in the cache. */
   keepBriefly(item: Cacheable, objects: Objects): void {
     if (this.#newerBytes > this.#maxRecentBytes / 2) {

@@ -6,8 +6,8 @@
 
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { EventOutline, Outline } from '../../model/outline.ts';
-import { wholeOf } from '../../model/outline.ts';
 import type { ListedService } from './listed-service.ts';
+import { objectCache } from './object-cache.ts';
 import { instanceOf, PackedRegistration } from './packed-registration.ts';
 import { withRegistration } from './renewal.ts';
 import { Rows, rowsPerPage } from './rows.ts';
@@ -54,6 +54,10 @@ class PackedEvent implements RegistryEvent {
     return wholeEventOf(this).previous;
   }
 
+  get registration(): PackedRegistration {
+    return this.#run.rows.registrationAt(this.#slot);
+  }
+
   outline(): EventOutline {
     const { type, atMs, actor, reason, rows } = this.#run;
     const instance = rows.at(this.#slot);
@@ -85,6 +89,11 @@ export function outlineOf(event: RegistryEvent): EventOutline {
   return last.outline;
 }
 
+/** Whether an event shares its registration with the state or with a later event, and so keeps no further one alive. */
+export function keepsRegistration(event: RegistryEvent): boolean {
+  return event instanceof PackedEvent || event.type === 'status';
+}
+
 /** Returns an event as a plain object. */
 export function wholeEventOf(event: RegistryEvent): RegistryEvent {
   if (!(event instanceof PackedEvent)) return event;
@@ -92,7 +101,7 @@ export function wholeEventOf(event: RegistryEvent): RegistryEvent {
   const known = unpacked[place];
   if (known?.of === event) return known.event;
   const outline = outlineOf(event);
-  const registration = wholeOf(outline.instance.registration);
+  const { registration } = objectCache.inPassing(event.registration);
   const whole = {
     ...outline,
     instance: withRegistration(outline.instance, registration),

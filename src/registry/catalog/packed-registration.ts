@@ -1,5 +1,6 @@
 import { owningNodeOf } from '../../model/access/node-limits.ts';
 import type { Instance } from '../../model/machine.ts';
+import { hostOf } from '../../model/nodes/hosts.ts';
 import type { Outline, RegistrationOutline } from '../../model/outline.ts';
 import { wholeOf } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
@@ -37,10 +38,12 @@ export class PackedRegistration implements RegistrationOutline, Cacheable {
   readonly end: string;
   /** The result of `memoryOf`, by which the quotas count. */
   readonly memoryBytes: number;
+  /** The result of `owningNodeOf`. Snapshots store it, so a change of that rule needs a feature level. */
   readonly owningNode: string | undefined;
   readonly consulKeys: readonly string[] | undefined;
   objects: Objects | undefined = undefined;
   readIn = neverRead;
+  #host: string | undefined | null = null;
 
   constructor(fields: PackedFields) {
     this.profile = fields.profile;
@@ -92,6 +95,12 @@ export class PackedRegistration implements RegistrationOutline, Cacheable {
     return this.profile.isHosted === true;
   }
 
+  /** The result of `hostOf`. It is remembered, because the leader asks for it twice a second during a mass silence. */
+  get host(): string | undefined {
+    if (this.#host === null) this.#host = hostOf(this.objects?.registration ?? this.parse());
+    return this.#host;
+  }
+
   /** The text before `end`. */
   get start(): string {
     return this.middle.startsWith('{') ? this.middle : headOf(this) + this.middle;
@@ -107,9 +116,12 @@ export class PackedRegistration implements RegistrationOutline, Cacheable {
     return end ? { interfaces: JSON.parse(text), metadata: end.metadata } : this.unpack();
   }
 
-  /** Returns false if no address contains the text, whatever the case of its letters. It parses nothing. */
-  mayHaveAddressWith(lowerCase: string): boolean {
-    return interfacesIn(this.middle)?.toLowerCase().includes(lowerCase) ?? true;
+  /** Returns false if no address contains a match of the pattern, which must have no anchor. It parses nothing. */
+  mayHaveAddressWith(pattern: RegExp): boolean {
+    const { middle } = this;
+    const text = this.profile.sharesEnd ? middle : (interfacesIn(middle) ?? this.start + this.end);
+    // An escape could hide a character.
+    return pattern.test(text) || text.includes('\\');
   }
 
   /** Works like `unpack`, but bypasses the cache. */
