@@ -1,5 +1,6 @@
 import { memoize } from '../base/memoize.ts';
 import type { InstanceRecord } from '../model/records.ts';
+import { forCache } from './cached-bytes.ts';
 import type { ElementJson } from './encoding.ts';
 import { RegistrationMemory } from './registration-memory.ts';
 
@@ -12,7 +13,7 @@ const mostCharactersInHeap = 1_000;
 /** Caches the JSON of each registration without its closing brace, so that further fields can be appended. */
 const beginnings = new RegistrationMemory<string | Buffer>((registration) => {
   const json = JSON.stringify(registration).slice(0, -1);
-  return json.length > mostCharactersInHeap ? Buffer.from(json) : json;
+  return json.length > mostCharactersInHeap ? forCache(Buffer.from(json)) : json;
 });
 
 /** Returns the same text as `JSON.stringify(record)`. The fields that the registry sets need no escaping. */
@@ -43,7 +44,7 @@ function candidacyJson({ confirms_handover, leader, leader_token }: InstanceReco
  * while most records stay the same.
  */
 const elementBytes = memoize(new WeakMap<InstanceRecord, Buffer>(), (record: InstanceRecord) =>
-  Buffer.from(`,${recordJson(record)}`),
+  forCache(Buffer.from(`,${recordJson(record)}`)),
 );
 
 const shortTexts = new WeakMap<InstanceRecord, string>();

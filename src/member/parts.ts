@@ -180,7 +180,8 @@ export class Parts implements StateMachine {
     this.watches.applied(event);
     const { type, instance, previous } = outlineOf(event);
     // These parts follow registrations, and reading the instance of a change of status would parse it.
-    if (type !== 'status') {
+    if (type === 'status') this.snapshots.statusChanged();
+    else {
       this.local.applied(event);
       this.replacements.applied(event);
       this.proposals.changed(event);

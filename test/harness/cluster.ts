@@ -20,7 +20,7 @@ export const clusterSecret = 'a-secret-of-a-cluster-that-only-tests-know';
 const memberFlags = [
   ...v8Flags,
   // A member sets these flags itself (`process-heap.ts`). If they are set already, it can complete its cache of compiled code.
-  '--heap-growing-percent=30',
+  '--heap-growing-percent=50',
   '--no-allocation-site-pretenuring',
   '--no-detect-ineffective-gcs-near-heap-limit',
   // Without this flag, Node.js parses its root certificates at each start, although peers trust none of them.

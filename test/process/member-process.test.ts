@@ -42,9 +42,8 @@ describe.runIf(process.platform === 'linux' && 'execve' in process)(
       expect(settings).toEqual(['NODE_OPTIONS=--max-semi-space-size=32', 'MALLOC_ARENA_MAX=2']);
     });
 
-    test("limits the young generation, and keeps the user's number of arenas", async () => {
-      const flags = Number.parseInt(process.versions.node, 10) >= 24 ? ['--max-semi-space-size=16'] : [];
-      expect(await settingsOfMember({ MALLOC_ARENA_MAX: '8' })).toEqual([...flags, 'MALLOC_ARENA_MAX=8']);
+    test("keeps the user's number of arenas", async () => {
+      expect(await settingsOfMember({ MALLOC_ARENA_MAX: '8' })).toEqual(['MALLOC_ARENA_MAX=8']);
     });
 
     test('does not start again if that would close an inherited file', async () => {

@@ -6,6 +6,7 @@ import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
+import { forCache } from '../cached-bytes.ts';
 import type { Call } from '../call.ts';
 import { concatenating } from '../encoding.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
@@ -17,7 +18,7 @@ const page = messageOf<object>('manifest.v1.ListServicesResponse');
 const instancesTag = (1 << 3) | 2;
 
 const registrations = new RegistrationMemory<Uint8Array>((registration, lease) =>
-  instance.serialize({ ...registration, ...lease }),
+  forCache(instance.serialize({ ...registration, ...lease })),
 );
 
 /** Caches each record's encoding as an element of `instances`, including the tag and the length. */
@@ -60,7 +61,8 @@ function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sl
   const pieces: Uint8Array[] = [page.serialize(facts)];
   for (const record of records) {
     const known = elements.get(record);
-    const element = known ?? protobuf.Writer.create().uint32(instancesTag).bytes(recordBytes(record)).finish();
+    const element =
+      known ?? forCache(protobuf.Writer.create().uint32(instancesTag).bytes(recordBytes(record)).finish());
     if (!known) elements.set(record, element);
     pieces.push(element);
     if (slice.isOver(known ? 1 : longStep)) yield;

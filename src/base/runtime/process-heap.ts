@@ -32,11 +32,15 @@ const almostNothingLeft = 0.95;
 const ineffective = 0.8;
 const rowMs = 1_000;
 
+/** While a process loads its state, the size of that state is not known yet. */
+let isLoading = false;
+
 /**
  * Tunes the garbage collector for a process that loads its state. Nearly all new objects survive, and several threads
  * that copy them mostly wait for each other. On two cores, one thread is as fast and needs less CPU time.
  */
 export function tuneHeapForLoading(): void {
+  isLoading = true;
   setFlagsFromString('--no-parallel-scavenge');
 }
 
@@ -45,6 +49,7 @@ export function tuneHeapForLoading(): void {
  * spaces, these settings take effect in a running process.
  */
 export function tuneHeapForServing(): void {
+  isLoading = false;
   if (!process.execArgv.includes('--single-threaded-gc')) setFlagsFromString('--parallel-scavenge');
   limitGrowth();
   // If most objects from one place in the code survive a collection, V8 creates all later ones in the old generation.
@@ -101,7 +106,7 @@ export function limitYoungGeneration(): void {
     const isBelowUsual = bytes < 0.75 * usualSemiSpaceBytes;
     const nowMs = performance.now();
     const ahead = Math.max(0, collectionsAhead - (nowMs - adjustedMs) / 1_000) + 1;
-    collectionsAhead = isBelowUsual ? 0 : Math.min(ahead, 2 * busyCollections);
+    collectionsAhead = isBelowUsual || isLoading ? 0 : Math.min(ahead, 2 * busyCollections);
     adjustedMs = nowMs;
     const factor = isBelowUsual || (collectionsAhead > busyCollections && usedByLongLived() < largeStateBytes) ? 2 : 1;
     if (factor !== growthFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);

@@ -104,6 +104,11 @@ export class SnapshotKeeper {
     this.#trigger.renewed(heartbeats, position.featureLevel >= columnsLevel && appliedIndex >= this.#replayedIndex);
   }
 
+  /** A start needs several times as long for a change of status in the log as for a heartbeat. */
+  statusChanged(): void {
+    if (this.#context.state.position.featureLevel >= columnsLevel) this.#trigger.renewed(4);
+  }
+
   takeIfDue(): void {
     if (this.#taking || this.#closed || this.#isReceiving()) return;
     if (this.#waiting.size > 0) this.#serveWaiting();
