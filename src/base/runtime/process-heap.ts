@@ -41,6 +41,7 @@ let isLoading = false;
  */
 export function tuneHeapForLoading(): void {
   isLoading = true;
+  limitGrowth();
   setFlagsFromString('--no-parallel-scavenge');
 }
 
@@ -65,13 +66,14 @@ let growthObserver: PerformanceObserver | undefined;
 
 /**
  * By default, V8 lets the old generation grow to four times its live size before it collects it. A small process gets a
- * larger share than a large one, because it would otherwise collect after every few megabytes.
+ * larger share than a large one, because it would otherwise collect after every few megabytes. A process that
+ * loads its state has hardly any garbage, but its last collection decides how far the heap grows afterwards.
  */
 function limitGrowth(): void {
   if (growthObserver || /heap[-_]growing[-_]percent/.test(nodeOptions)) return;
   let current = 0;
   const adjust = (): void => {
-    const percent = usedByLongLived() > largeStateBytes ? 30 : 50;
+    const percent = usedByLongLived() > largeStateBytes ? 30 : isLoading ? 100 : 50;
     if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
     current = percent;
   };
