@@ -85,6 +85,9 @@ function limitGrowth(): void {
 /** A process is busy once it is this many collections ahead of a process that collects once a second. */
 const busyCollections = 32;
 
+/** Between two collections, a steady fleet gains no more instances than this. */
+const usualGrowth = 20;
+
 let youngGenerationObserver: PerformanceObserver | undefined;
 
 /**
@@ -93,13 +96,15 @@ let youngGenerationObserver: PerformanceObserver | undefined;
  * then, and has the memory to spare.
  *
  * A running process cannot change V8's maximum, so this function turns the growth off and on after collections.
+ * @param instances returns the size of the state. A process that is busy with growing will not stay small.
  */
-export function limitYoungGeneration(): void {
+export function limitYoungGeneration(instances = (): number => 0): void {
   const isSmallAnyway = reportedBytes === heapLimitBytes;
   if (youngGenerationObserver || isSmallAnyway || /semi[-_]space/.test(nodeOptions)) return;
   let growthFactor = 2;
   let collectionsAhead = 0;
   let adjustedMs = performance.now();
+  let knownInstances = 0;
   const adjust = (): void => {
     const young = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
     if (!young) return;
@@ -108,7 +113,9 @@ export function limitYoungGeneration(): void {
     const isBelowUsual = bytes < 0.75 * usualSemiSpaceBytes;
     const nowMs = performance.now();
     const ahead = Math.max(0, collectionsAhead - (nowMs - adjustedMs) / 1_000) + 1;
-    collectionsAhead = isBelowUsual || isLoading ? 0 : Math.min(ahead, 2 * busyCollections);
+    const isGrowing = isLoading || instances() > knownInstances + usualGrowth;
+    knownInstances = instances();
+    collectionsAhead = isBelowUsual || isGrowing ? 0 : Math.min(ahead, 2 * busyCollections);
     adjustedMs = nowMs;
     const factor = isBelowUsual || (collectionsAhead > busyCollections && usedByLongLived() < largeStateBytes) ? 2 : 1;
     if (factor !== growthFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
