@@ -3,7 +3,7 @@
  * use these names, so the site also has the page under each of them. A static redirect would lose the link's anchor.
  */
 export const formerNames: Readonly<Record<string, readonly string[]>> = {
-  'CHANGELOG.md': ['upgrade-early-builds.html'],
+  'docs/internals/upgrade-early-builds.md': ['upgrade-early-builds.html'],
   'docs/concepts.md': ['glossary.html'],
   'docs/internals/architecture.md': ['internals/overload.html'],
   'docs/internals/testing.md': ['internals/guarantees.html'],
