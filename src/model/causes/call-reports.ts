@@ -1,0 +1,82 @@
+/**
+ * A caller by name tells the registry while its calls fail (docs/witnesses.md). Such a report is evidence for people. It
+ * makes no log entry, and never changes the status or the traffic of an instance.
+ */
+
+import type { Environment } from '../records.ts';
+
+/** A caller sends at most one report in this time. */
+export const reportEveryMs = 10_000;
+
+/** A report names at most this many instances. A caller that has more omits those without failures first. */
+export const maxReportedInstances = 50;
+
+/** `connection` means that no connection was made, or that it broke before a response. */
+export const callFailures = ['connection', 'timeout', '502', '503', '504'] as const;
+
+export type CallFailure = (typeof callFailures)[number];
+
+export interface Caller {
+  /** The service in whose name the caller reports. */
+  readonly name: string;
+  /** The id of the caller's instance. It tells the processes of one service apart, and need not be listed. */
+  readonly id: string;
+  readonly environment?: Environment | undefined;
+}
+
+/**
+ * The attempts of one caller at one instance since its previous report. A caller tests an instance that it avoids only
+ * twice a minute. So the counts of such an instance carry over into the next report, until a call works again.
+ */
+export interface InstanceCalls {
+  readonly name: string;
+  readonly id: string;
+  /** The registration that was called. Its failures say nothing about a later registration with the same id. */
+  readonly lease_id: number;
+  readonly calls: number;
+  readonly failures: number;
+  /** The kind of the latest failure. It is absent if no call has failed. */
+  readonly failure?: CallFailure | undefined;
+}
+
+/** A report has the called instances of each service at which a call has failed. */
+export interface CallReport {
+  readonly caller: Caller;
+  readonly instances: readonly InstanceCalls[];
+}
+
+/** What one caller has reported last about one instance. The times are on the wall clock of the receiving member. */
+export interface Testimony extends InstanceCalls {
+  readonly caller: Caller;
+  /** The address from which the report came. */
+  readonly address: string;
+  readonly atMs: number;
+  /** When the first of the successive reports arrived in which at least half of the calls had failed, or else `atMs`. */
+  readonly sinceMs: number;
+}
+
+/** Reports are successive, and the latest one is current, within this time. So one lost report ends no alarm. */
+export const currentMs = 25_000;
+
+const leastFailures = 5;
+
+export function hasMostlyFailed({ calls, failures }: InstanceCalls): boolean {
+  return failures > 0 && 2 * failures >= calls;
+}
+
+/** The one rule for an alarm. It applies only to an instance that serves, and that still has the reported lease. */
+export function isAlarming(testimony: Testimony, nowMs: number): boolean {
+  const { atMs, sinceMs, failures } = testimony;
+  const isRepeated = atMs - sinceMs >= reportEveryMs / 2;
+  return isRepeated && hasMostlyFailed(testimony) && failures >= leastFailures && nowMs - atMs < currentMs;
+}
+
+/** The testimonies of the last hour that a member knows. They are kept only in memory. */
+export interface Witnesses {
+  /** Returns the names of the services about which there is a testimony. */
+  services(): Iterable<string>;
+  /** Returns at most one testimony for each pair of a caller and an instance of the service. */
+  about(service: string): Iterable<Testimony>;
+  /** Returns the testimonies of one caller about all services. */
+  from(caller: Caller): Iterable<Testimony>;
+}
