@@ -24,6 +24,11 @@ export class RecentMap<K, V extends NonNullable<unknown>> {
     return older;
   }
 
+  /** Works like `get`, but does not count as a use, and so never stores `key`. */
+  peek(key: K): V | undefined {
+    return this.#newer.get(key) ?? this.#older.get(key);
+  }
+
   set(key: K, value: V): void {
     const weight = this.#weightOf(key, value);
     if (this.#newerWeight + weight > this.#half) {

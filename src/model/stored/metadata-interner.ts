@@ -62,9 +62,9 @@ export class MetadataInterner {
   #end(text: string): End | null {
     // The previous end is tried first: comparing is faster than hashing, and similar instances often register in a row.
     if (this.#last?.text === text) return this.#last;
-    const known = this.#known.get(text);
-    const end = known ?? endIn(text);
-    if (end && !known) this.#known.set(end.text, end);
+    // Only the end's own copy of the text may become a key, because `text` can be a part of a large string.
+    const end = this.#known.peek(text) ?? endIn(text);
+    if (end && !this.#known.get(end.text)) this.#known.set(end.text, end);
     this.#last = end;
     return end;
   }

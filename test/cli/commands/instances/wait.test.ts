@@ -71,7 +71,7 @@ describe('wait', () => {
     const { code, err } = await run(['wait', 'a', 'b', '--count', '2', '--version', '^1', '--url', asked.url]);
     expect(code).toBe(0);
     expect(err.split('\n').sort()).toEqual(['', 'a is up', 'b is up', 'waiting for a, b (at most 60s)']);
-    expect(asked.requests[0]?.url.search).toBe('?version=%5E1&service=a&service=b&initial=true');
+    expect(asked.requests[0]?.url.search).toBe('?version=%5E1&service=a&service=b&initial=true&grouped=true');
   });
 
   it('ends with 6 if the time is over, and shows the state of each missing service', async () => {
