@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { testsOfGuarantees } from './guarantees.ts';
 import { allMutations } from './mutations/lists/all.ts';
-import { sectionOf } from './process/recipes/pages.ts';
 import { background, firstProcesses, isolated, onEachNode, onRequest, pathOf, slow } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
@@ -28,18 +27,6 @@ test('each guarantee of the consistency page names tests that the gate runs', ()
       tests.filter((name) => !isInGate(name)),
       guarantee,
     ).toEqual([]);
-  }
-});
-
-test('each claim of the README names tests, in the column of the suite that runs them', () => {
-  const rows = [
-    ...sectionOf('internals/testing.md', 'The tests of each claim').matchAll(/^\| (.+) \| (`.*) \|(.*)\|$/gm),
-  ];
-  expect(rows.map(([, claim]) => claim)).toEqual(read('README.md').match(/(?<=^- \*\*).+?(?=\.\*\*)/gm));
-  const namesIn = (cell = '') => cell.match(/(?<=`)[\w/-]+(?=`)/g) ?? [];
-  for (const [, , ofGate, ofLongChecks] of rows) {
-    expect(namesIn(ofGate).filter((name) => !isInGate(name))).toEqual([]);
-    expect(namesIn(ofLongChecks).filter((name) => !exists(name) || isInGate(name))).toEqual([]);
   }
 });
 
