@@ -28,6 +28,7 @@ import type {
   InstanceWatchQuery,
   ServiceSummary,
 } from '../model/service.ts';
+import { type Witness, witnesses } from './by-name/witness.ts';
 import { checkAddresses, checkObject, queryCopy, targetIn } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';
 import type { Transport } from './calls/member.ts';
@@ -98,6 +99,7 @@ export class ManifestClient {
   readonly #heartbeats: HeartbeatBatches;
   readonly #finder: Finder;
   readonly #locks: ClientLocks;
+  readonly #witness: Witness;
   readonly #members: readonly string[];
   /** The registrations that this client keeps, by `name/id`. */
   readonly #kept = new Map<string, KeptRegistration>();
@@ -122,6 +124,8 @@ export class ManifestClient {
     this.#finder = { calls: this.calls, rotation: new Rotation(this.calls.facilities.random), environment };
     this.#locks = new ClientLocks(this.calls);
     this.#members = named;
+    this.#witness = { calls: this.calls, environment, reporters: new Map() };
+    witnesses.set(this, this.#witness);
   }
 
   /**
@@ -153,6 +157,7 @@ export class ManifestClient {
     const kept = await keepRegistered(keeping, registration, options);
     warnWithoutEnvironment(registration, this.#finder.environment);
     if (kept.state === 'stopped') return kept;
+    this.#noteRegistered(kept, registration);
     const other = this.#keptAs(kept);
     // If two registrations of one instance run at the same time, the later one can return first. The lease id decides.
     const isLatest = other === undefined || other.leaseId < kept.leaseId;
@@ -168,6 +173,7 @@ export class ManifestClient {
   async register(registration: RegistrationBody, options?: RequestOptions): Promise<RegistrationResult> {
     const result = await this.registerQuietly(registration, options);
     warnOnce(result);
+    this.#noteRegistered(result, registration);
     warnWithoutEnvironment(registration, this.#finder.environment);
     return result;
   }
@@ -219,6 +225,10 @@ export class ManifestClient {
       { ...expectation, environment: expectation.environment ?? this.#finder.environment },
       options,
     );
+  }
+
+  #noteRegistered({ name, id }: Pick<InstanceRecord, 'name' | 'id'>, { metadata, permanent }: RegistrationBody): void {
+    if (!permanent) this.#witness.instance = { name, id, environment: metadata?.environment };
   }
 
   #keptAs(target: Partial<HeartbeatTarget>): KeptRegistration | undefined {
@@ -337,7 +347,9 @@ export class ManifestClient {
   /** The matching instances in memory, kept up to date by a watch: reading them costs no request. */
   follow(filter: InstanceFilter = {}, options: FollowOptions = {}): ServiceView {
     checkOnlyFilters(filter);
-    return new ServiceView(this.calls, queryCopy(filter), options, this.#environmentFor(filter));
+    const view = new ServiceView(this.calls, queryCopy(filter), options, this.#environmentFor(filter));
+    witnesses.set(view, this.#witness);
+    return view;
   }
 
   /**

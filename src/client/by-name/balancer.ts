@@ -1,4 +1,5 @@
 import { RecentMap } from '../../base/recent-map.ts';
+import type { CallFailure } from '../../model/causes/call-reports.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { chosenRecords } from '../../model/traffic.ts';
 import { zoneOf } from '../../model/zone.ts';
@@ -18,6 +19,12 @@ export interface BalancerSettings {
   readonly interface: string;
   readonly zone: string | undefined;
   readonly facilities: Pick<Facilities, 'monotonicMs' | 'random'>;
+  readonly reporter?: AttemptListener | undefined;
+}
+
+export interface AttemptListener {
+  /** @param failure `undefined` if the attempt has worked */
+  note(balancer: Balancer, target: Target, failure: CallFailure | undefined): void;
 }
 
 /** An instance that has an HTTP address. */
@@ -84,6 +91,11 @@ export class Balancer {
     if (next && isAvailable && next.experience.openCalls < mostLead) return next;
     const best = this.#best(isAvailable ? this.#usual : this.#candidates, tried, nowMs);
     return next && best.includes(next.record) ? next : this.#targetOf(this.#substitutes.choose(best));
+  }
+
+  /** Returns whether the same registration is still among the instances. */
+  lists({ record, experience }: Target): boolean {
+    return this.#targets.get(record.id)?.experience === experience;
   }
 
   /** Returns the instance that has issued a session, even if it drains. */

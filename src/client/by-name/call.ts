@@ -4,6 +4,7 @@
  * pass `test/client-cases/call-cases.json`.
  */
 
+import type { CallFailure } from '../../model/causes/call-reports.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Balancer, Target } from './balancer.ts';
 import type { Outcome } from './experience.ts';
@@ -61,10 +62,11 @@ export class Call {
   /**
    * Ends the current attempt, and returns whether another attempt has begun.
    * @param session the value of the response's header `Mcp-Session-Id`
+   * @param failure see `end`
    */
-  repeatsAfter(outcome: Outcome, session: string | null = null): boolean {
+  repeatsAfter(outcome: Outcome, session: string | null = null, failure?: CallFailure): boolean {
     const wasDoubted = this.#target.experience.isDoubted;
-    this.end(outcome);
+    this.end(outcome, failure);
     if (outcome === 'worked' && session) this.#balancer.issued(session, this.#target);
     if (outcome !== 'unreached' && !(outcome === 'failed' && this.isRepeatable)) return false;
     this.#tried.push(this.#target.address);
@@ -78,10 +80,12 @@ export class Call {
     return true;
   }
 
-  /** Ends the current attempt and the call. */
-  end(outcome: Outcome): void {
+  /** Ends the current attempt and the call. @param failure the kind of failure, if the attempt has failed */
+  end(outcome: Outcome, failure: CallFailure = 'connection'): void {
     const { budget, settings } = this.#balancer;
     this.#target.experience.end(outcome, settings.facilities.monotonicMs());
+    if (outcome !== 'cancelled')
+      settings.reporter?.note(this.#balancer, this.#target, outcome === 'worked' ? undefined : failure);
     if (outcome === 'worked') budget.succeeded();
     // Only a retry that fails is paid for. Otherwise the crash of an instance with many open calls would use up the budget.
     else if (outcome === 'failed' && this.#isOnBudget) budget.take();

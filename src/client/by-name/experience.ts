@@ -1,3 +1,5 @@
+import type { CallFailure } from '../../model/causes/call-reports.ts';
+
 /**
  * How an attempt has ended:
  * - `worked`: the instance has responded with a status other than 502, 503 and 504
@@ -14,6 +16,10 @@ const longestPauseMs = 30_000;
 /** The status 500 is no failure of the instance, because one bad request could then pause all instances. */
 export function outcomeOfStatus(status: number): Outcome {
   return status >= 502 && status <= 504 ? 'failed' : 'worked';
+}
+
+export function failureOfStatus(status: number): CallFailure | undefined {
+  return outcomeOfStatus(status) === 'failed' ? (String(status) as CallFailure) : undefined;
 }
 
 /** What the calls of this process have shown about one registration of an instance. */

@@ -7,9 +7,10 @@ import { systemFacilities } from '../calls/facilities.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 import { Balancer, type BalancerSettings } from './balancer.ts';
 import { Call } from './call.ts';
-import { outcomeOfStatus } from './experience.ts';
-import { factsOf, optionsOf, outcomeOfError } from './fetch-requests.ts';
+import { failureOfStatus, outcomeOfStatus } from './experience.ts';
+import { factsOf, failureOfError, optionsOf, outcomeOfError } from './fetch-requests.ts';
 import { FollowedServices, type Follower } from './followed-services.ts';
+import { reporterOf } from './witness.ts';
 
 export interface ByNameOptions {
   /** The interface whose address is called. The default is `REST`. */
@@ -23,6 +24,11 @@ export interface ByNameOptions {
   readonly attemptTimeoutMs?: number | undefined;
   /** Limits the instances of single services, as in `{ billing: { version: '^2' } }`. A view has its own filter instead. */
   readonly filters?: Readonly<Record<string, InstanceFilter>> | undefined;
+  /**
+   * The service in whose name failed calls are reported to the registry, or `false` to report nothing. The default is
+   * the instance that the client has registered or serves. Without such an instance or a name, nothing is reported.
+   */
+  readonly reportAs?: string | false | undefined;
 }
 
 const optionNames: readonly string[] = [
@@ -30,6 +36,7 @@ const optionNames: readonly string[] = [
   'zone',
   'attemptTimeoutMs',
   'filters',
+  'reportAs',
 ] satisfies (keyof ByNameOptions)[];
 
 /** The pauses and sessions of at least half of this many services are remembered. */
@@ -45,7 +52,12 @@ const maxBalancers = 2_000;
 export function fetchByName(source: Follower | ServiceView, options: ByNameOptions = {}): typeof fetch {
   checkArguments(source, options);
   const { zone = globalThis.process?.env?.MANIFEST_ZONE, attemptTimeoutMs, filters = {} } = options;
-  const settings: BalancerSettings = { interface: options.interface ?? 'REST', zone, facilities: systemFacilities };
+  const settings: BalancerSettings = {
+    interface: options.interface ?? 'REST',
+    zone,
+    facilities: systemFacilities,
+    reporter: reporterOf(source, options.reportAs),
+  };
   const services = 'follow' in source ? new FollowedServices(source, filters) : { viewOf: () => source };
   const balancers = new RecentMap<string, Balancer>(maxBalancers);
   return async (input, given) => {
@@ -74,12 +86,14 @@ async function send(call: Call, named: URL, given: RequestInit, timeoutMs: numbe
     const url = call.url(named.pathname, named.search.slice(1));
     try {
       const response = await (timeoutMs === undefined ? fetch(url, init) : fetchWithin(timeoutMs, url, init));
-      if (!call.repeatsAfter(outcomeOfStatus(response.status), response.headers.get('mcp-session-id'))) return response;
+      const { status, headers } = response;
+      if (!call.repeatsAfter(outcomeOfStatus(status), headers.get('mcp-session-id'), failureOfStatus(status)))
+        return response;
       response.body?.cancel().catch(() => {});
     } catch (error) {
       const outcome = outcomeOfError(error, url, init);
-      if (init.signal?.aborted) call.end(outcome);
-      else if (call.repeatsAfter(outcome)) continue;
+      if (init.signal?.aborted) call.end(outcome, 'timeout');
+      else if (call.repeatsAfter(outcome, null, failureOfError(error))) continue;
       throw error;
     }
   }
@@ -127,5 +141,8 @@ function checkArguments(source: unknown, options: ByNameOptions): void {
   if (unknown)
     refuse(unknown, `"${unknown}" is not an option of fetchByName. The options are ${optionNames.join(', ')}.`);
   if (options.filters && !isClient) refuse('filters', 'A view has its own filter. To use "filters", pass the client.');
+  const { reportAs = false } = options;
+  if (reportAs !== false && !(typeof reportAs === 'string' && /^[a-z0-9-]{1,64}$/.test(reportAs)))
+    refuse('reportAs', 'reportAs must be the name of the calling service, such as "shop", or false to report nothing.');
   if (options.attemptTimeoutMs !== undefined) atLeast(1, 'attemptTimeoutMs', options.attemptTimeoutMs);
 }

@@ -1,5 +1,6 @@
 /** Translates the arguments and the errors of `fetch` into the terms of `Call`. */
 
+import type { CallFailure } from '../../model/causes/call-reports.ts';
 import type { RequestFacts } from './call.ts';
 import type { Outcome } from './experience.ts';
 
@@ -48,6 +49,11 @@ export function outcomeOfError(error: unknown, url: string, options: RequestInit
   if (signal?.aborted) return signal.reason?.name === 'TimeoutError' ? 'failed' : 'cancelled';
   if (isUnreached(Object(error).cause)) return 'unreached';
   return isValid(url, options) ? 'failed' : 'cancelled';
+}
+
+export function failureOfError(error: unknown): CallFailure {
+  const { name, cause } = Object(error);
+  return name === 'TimeoutError' || cause?.code === 'UND_ERR_HEADERS_TIMEOUT' ? 'timeout' : 'connection';
 }
 
 function isUnreached(cause: unknown): boolean {

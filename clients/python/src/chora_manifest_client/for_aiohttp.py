@@ -15,8 +15,8 @@ from yarl import URL
 
 from .by_name.call import Call
 from .by_name.called_services import CalledServices, Registry, ServiceFilters, begin_call
-from .by_name.experience import outcome_of_status
 from .by_name.target import has_location
+from .by_name.witness import ReportAs
 
 __all__ = ["ServiceMiddleware"]
 
@@ -31,7 +31,13 @@ class ServiceMiddleware:
     """
 
     def __init__(
-        self, registry: Registry, *, interface: str = "REST", zone: Optional[str] = None, filters: ServiceFilters = None
+        self,
+        registry: Registry,
+        *,
+        interface: str = "REST",
+        zone: Optional[str] = None,
+        filters: ServiceFilters = None,
+        report_as: ReportAs = None,
     ) -> None:
         """Sends nothing before the first call.
 
@@ -40,8 +46,10 @@ class ServiceMiddleware:
             interface: the interface whose address is called.
             zone: instances with this ``metadata.zone`` are preferred. The default is the variable ``MANIFEST_ZONE``.
             filters: the filters of single services, as in ``{"billing": {"version": "^2"}}``.
+            report_as: the service in whose name failed calls are reported, or ``False`` to report nothing. The default is
+                the instance that the client has registered.
         """
-        self._services = CalledServices(registry, interface, zone, filters)
+        self._services = CalledServices(registry, interface, zone, filters, report_as)
 
     async def __call__(self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
         named, headers, body = request.url, request.headers, request.body
@@ -65,7 +73,7 @@ class ServiceMiddleware:
                     if _repeats_after(call, error):
                         continue
                     raise
-                if not call.repeats_after(outcome_of_status(response.status), response.headers.get("mcp-session-id")):
+                if not call.repeats_after_status(response.status, response.headers.get("mcp-session-id")):
                     break
                 response.release()
         finally:
@@ -82,9 +90,9 @@ def _repeats_after(call: Call, error: Exception) -> bool:
         return call.repeats_after("unreached")
     if not isinstance(error, (aiohttp.ClientConnectionError, aiohttp.ClientResponseError)):
         # The timeout ``total`` covers all attempts.
-        call.end("failed" if isinstance(error, asyncio.TimeoutError) else "cancelled")
+        call.end("failed" if isinstance(error, asyncio.TimeoutError) else "cancelled", failure="timeout")
         return False
-    if call.repeats_after("failed"):
+    if call.repeats_after("failed", failure="timeout" if isinstance(error, asyncio.TimeoutError) else "connection"):
         return True
     # After these errors, the session would repeat the whole call, even a PUT or a DELETE. It lets their base class pass.
     if isinstance(error, (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError)):

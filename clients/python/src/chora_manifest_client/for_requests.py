@@ -16,8 +16,9 @@ from requests.adapters import DEFAULT_POOLSIZE, HTTPAdapter
 from urllib3.exceptions import ConnectTimeoutError, NewConnectionError
 
 from .by_name.called_services import CalledServices, Registry, ServiceFilters, begin_call
-from .by_name.experience import Outcome, outcome_of_status
+from .by_name.experience import Outcome
 from .by_name.target import has_location
+from .by_name.witness import ReportAs
 
 __all__ = ["ServiceAdapter"]
 
@@ -32,6 +33,7 @@ class ServiceAdapter(HTTPAdapter):
         interface: str = "REST",
         zone: Optional[str] = None,
         filters: ServiceFilters = None,
+        report_as: ReportAs = None,
         pool_connections: int = 100,
         pool_maxsize: int = DEFAULT_POOLSIZE,
     ) -> None:
@@ -42,10 +44,12 @@ class ServiceAdapter(HTTPAdapter):
             interface: the interface whose address is called.
             zone: instances with this ``metadata.zone`` are preferred. The default is the variable ``MANIFEST_ZONE``.
             filters: the filters of single services, as in ``{"billing": {"version": "^2"}}``.
+            report_as: the service in whose name failed calls are reported, or ``False`` to report nothing. The default is
+                the instance that the client has registered.
             pool_connections: the number of instances to which connections stay open.
             pool_maxsize: the number of connections that stay open to each instance.
         """
-        self._services = CalledServices(registry, interface, zone, filters)
+        self._services = CalledServices(registry, interface, zone, filters, report_as)
         super().__init__(pool_connections, pool_maxsize)
 
     def send(
@@ -74,10 +78,11 @@ class ServiceAdapter(HTTPAdapter):
                 try:
                     response = super().send(attempt, stream, timeout, verify, cert, {})
                 except requests.RequestException as error:
-                    if call.repeats_after(_outcome_of(error)):
+                    failure = "timeout" if isinstance(error, requests.Timeout) else "connection"
+                    if call.repeats_after(_outcome_of(error), failure=failure):
                         continue
                     raise
-                if not call.repeats_after(outcome_of_status(response.status_code), response.headers.get("mcp-session-id")):
+                if not call.repeats_after_status(response.status_code, response.headers.get("mcp-session-id")):
                     break
                 response.close()
         finally:

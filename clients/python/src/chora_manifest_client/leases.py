@@ -85,6 +85,8 @@ class Leases:
     def __init__(self, calls: RegistryCalls, environment: Optional[str] = None) -> None:
         self._environment = environment
         self.calls = calls
+        #: The instance that the program has registered last. Failed calls by name are reported in its name.
+        self.own_instance: Optional[Dict[str, str]] = None
         self._process_lock = threading.RLock()
         self._registered: "OrderedDict[_Key, Registration]" = OrderedDict()
         #: With the last lease of this client, if it had one.
@@ -136,6 +138,8 @@ class Leases:
                 raise
             _log_warnings(name, result)
             self._warn_without_environment(name, body)
+            if last_lease_id is None:
+                self._note_own_instance(name, instance_id, json.loads(body))
             term_seconds = float(result["heartbeat_timeout"]) if json.loads(body).get("candidate") else None
             registration = Registration(body, result["lease_id"], float(result["heartbeat_interval"]), None, term_seconds)
             with self._lock:
@@ -143,6 +147,12 @@ class Leases:
                 self._unconfirmed.pop(key, None)
                 self._set_registration(key, registration)
             return registration
+
+    def _note_own_instance(self, name: str, instance_id: str, fields: Mapping[str, Any]) -> None:
+        """A permanent instance stands for another program."""
+        if not fields.get("permanent"):
+            environment = (fields.get("metadata") or {}).get("environment")
+            self.own_instance = {"name": name, "id": instance_id, **({"environment": environment} if environment else {})}
 
     def _warn_without_environment(self, name: str, body: bytes) -> None:
         if self._environment and not json.loads(body).get("metadata", {}).get("environment"):

@@ -12,6 +12,7 @@ from ..registry_calls import RetryBudget
 from ..rotation import Rotation, best_records
 from ..viewed_service import Records
 from .experience import Experience
+from .reporter import Reporter
 from .target import Target
 
 #: An instance that has this many more open calls than another instance is skipped, because it may hang.
@@ -26,6 +27,7 @@ class Settings(NamedTuple):
     zone: Optional[str]
     monotonic: Callable[[], float]
     random: Callable[[], float]
+    reporter: Optional[Reporter] = None
 
 
 class Balancer:
@@ -72,6 +74,11 @@ class Balancer:
         if in_turn and any(record is in_turn.record for record in best):
             return in_turn
         return self._targets[self._substitutes.choose(best)["id"]] if best else None
+
+    def lists(self, target: Target) -> bool:
+        """Returns whether the same registration is still among the instances."""
+        listed = self._targets.get(target.record["id"])
+        return listed is not None and listed.experience is target.experience
 
     def owner_of(self, session: str) -> Optional[Target]:
         """Returns the instance that has issued a session, even if it drains."""

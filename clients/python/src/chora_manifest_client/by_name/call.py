@@ -6,7 +6,7 @@ from typing import Optional, Tuple
 
 from ..errors import ServiceNotFoundError
 from .balancer import Balancer
-from .experience import Outcome
+from .experience import Outcome, outcome_of_status
 
 _MOST_ATTEMPTS = 3
 _SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
@@ -41,19 +41,24 @@ class Call:
         #: Whether the current attempt costs a retry of the budget if it fails.
         self._is_on_budget = False
 
-    def repeats_after(self, outcome: Outcome, session: Optional[str] = None) -> bool:
+    def repeats_after(self, outcome: Outcome, session: Optional[str] = None, failure: str = "connection") -> bool:
         """Ends the current attempt, and returns whether another attempt has begun.
 
         Args:
             session: the value of the response's header ``Mcp-Session-Id``.
+            failure: ``connection``, ``timeout`` or the status. It counts only if the outcome is ``failed``.
         """
         if outcome == "unreached" or (outcome == "failed" and self._is_repeatable):
             with self._balancer.lock:
-                return self._moves_after(outcome)
-        self.end(outcome, session)
+                return self._moves_after(outcome, failure)
+        self.end(outcome, session, failure)
         return False
 
-    def end(self, outcome: Outcome = "cancelled", session: Optional[str] = None) -> None:
+    def repeats_after_status(self, status: int, session: Optional[str]) -> bool:
+        """Works like ``repeats_after`` for an attempt that has got a response."""
+        return self.repeats_after(outcome_of_status(status), session, str(status))
+
+    def end(self, outcome: Outcome = "cancelled", session: Optional[str] = None, failure: str = "connection") -> None:
         """Ends the current attempt, unless it has ended already."""
         if not self._is_open:
             return
@@ -61,6 +66,9 @@ class Call:
         balancer = self._balancer
         with balancer.lock:
             self.target.experience.end(outcome)
+            if balancer.settings.reporter and outcome != "cancelled":
+                kind = None if outcome == "worked" else failure if outcome == "failed" else "connection"
+                balancer.settings.reporter.note(balancer, self.target, kind)
             if outcome == "worked":
                 balancer.budget.succeeded()
                 if session:
@@ -69,9 +77,9 @@ class Call:
             elif outcome == "failed" and self._is_on_budget:
                 balancer.budget.take()
 
-    def _moves_after(self, outcome: Outcome) -> bool:
+    def _moves_after(self, outcome: Outcome, failure: str) -> bool:
         was_doubted = self.target.experience.is_doubted
-        self.end(outcome)
+        self.end(outcome, None, failure)
         self._tried += (self.target.address,)
         target = self._balancer.choose(self._tried) if len(self._tried) < self._most_attempts else None
         if target is None:

@@ -13,6 +13,7 @@ from ..filters import InstanceFilters
 from ..recent_map import RecentMap
 from .balancer import Balancer, Settings
 from .call import Call
+from .witness import ReportAs, reporter_of
 
 Registry = Union[CachedRegistry, ManifestClient]
 ServiceFilters = Optional[Mapping[str, InstanceFilters]]
@@ -24,7 +25,9 @@ _MAX_BALANCERS = 2_000
 class CalledServices:
     """Has a balancer for each service from its first call on. Threads and forked children can share this object."""
 
-    def __init__(self, registry: Registry, interface: str, zone: Optional[str], filters: ServiceFilters) -> None:
+    def __init__(
+        self, registry: Registry, interface: str, zone: Optional[str], filters: ServiceFilters, report_as: ReportAs = None
+    ) -> None:
         if not isinstance(registry, (CachedRegistry, ManifestClient)):
             raise _invalid("registry", f"Pass a ManifestClient or a CachedRegistry; got {type(registry).__name__}.")
         zone = os.environ.get("MANIFEST_ZONE", "") if zone is None else zone
@@ -38,7 +41,8 @@ class CalledServices:
         self._cache = registry if isinstance(registry, CachedRegistry) else CachedRegistry(registry)
         self._filtered = {name: self._cache._instances_of(name, each) for name, each in filters.items()}
         environment = self._cache._client._calls.environment
-        self._settings = Settings(interface, zone, environment.monotonic, environment.random)
+        reporter = reporter_of(self._cache._client, report_as)
+        self._settings = Settings(interface, zone, environment.monotonic, environment.random, reporter)
         self.forget_after_fork()
         fork_safety.watch(self)
 

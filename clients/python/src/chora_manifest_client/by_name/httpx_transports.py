@@ -9,8 +9,9 @@ from ..errors import ValidationError
 from .balancer import Balancer
 from .call import Call
 from .called_services import CalledServices, Registry, ServiceFilters, begin_call
-from .experience import Outcome, outcome_of_status
+from .experience import Outcome
 from .target import has_location
+from .witness import ReportAs
 
 
 class _Address:
@@ -49,6 +50,7 @@ class _Transport:
         interface: str = "REST",
         zone: Optional[str] = None,
         filters: ServiceFilters = None,
+        report_as: ReportAs = None,
         transport: Any = None,
     ) -> None:
         """Sends nothing before the first call.
@@ -58,9 +60,11 @@ class _Transport:
             interface: the interface whose address is called.
             zone: instances with this ``metadata.zone`` are preferred. The default is the variable ``MANIFEST_ZONE``.
             filters: the filters of single services, as in ``{"billing": {"version": "^2"}}``.
+            report_as: the service in whose name failed calls are reported, or ``False`` to report nothing. The default is
+                the instance that the client has registered.
             transport: sends the attempts. It has the settings for TLS and for the pool, as in ``HTTPTransport(verify=...)``.
         """
-        self._services = CalledServices(registry, interface, zone, filters)
+        self._services = CalledServices(registry, interface, zone, filters, report_as)
         default = self._library.HTTPTransport if isinstance(self, SyncTransport) else self._library.AsyncHTTPTransport
         self._transport = transport or default()
 
@@ -87,6 +91,9 @@ class _Transport:
             attempt.headers["Host"] = address.host
         return attempt
 
+    def _failure_of(self, error: Exception) -> str:
+        return "timeout" if isinstance(error, self._library.TimeoutException) else "connection"
+
     def _outcome_of(self, error: Exception) -> Outcome:
         library = self._library
         if isinstance(error, (library.ConnectError, library.ConnectTimeout, library.InvalidURL)):
@@ -104,10 +111,10 @@ class SyncTransport(_Transport):
                     attempt = self._attempt(call, request)
                     response = self._transport.handle_request(attempt)
                 except Exception as error:
-                    if call.repeats_after(self._outcome_of(error)):
+                    if call.repeats_after(self._outcome_of(error), failure=self._failure_of(error)):
                         continue
                     raise
-                if not call.repeats_after(outcome_of_status(response.status_code), response.headers.get("mcp-session-id")):
+                if not call.repeats_after_status(response.status_code, response.headers.get("mcp-session-id")):
                     return _named(response, call, attempt)
                 response.close()
         finally:
@@ -126,10 +133,10 @@ class AsyncTransport(_Transport):
                     attempt = self._attempt(call, request)
                     response = await self._transport.handle_async_request(attempt)
                 except Exception as error:
-                    if call.repeats_after(self._outcome_of(error)):
+                    if call.repeats_after(self._outcome_of(error), failure=self._failure_of(error)):
                         continue
                     raise
-                if not call.repeats_after(outcome_of_status(response.status_code), response.headers.get("mcp-session-id")):
+                if not call.repeats_after_status(response.status_code, response.headers.get("mcp-session-id")):
                     return _named(response, call, attempt)
                 await response.aclose()
         finally:

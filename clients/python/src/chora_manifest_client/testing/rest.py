@@ -155,6 +155,8 @@ class RestApi:
             return LockApi(self.state).operations(path[1:])
         if path == ["services"]:
             return {"GET": self._list, "POST": self._register}
+        if path == ["call-reports"]:
+            return {"POST": lambda call: Reply(204)}  # a registry for tests draws no conclusions from failed calls
         if path == ["heartbeat"]:
             return {"PUT": lambda call: self._renew(call, self._target(call, {}))}
         if path == ["heartbeats"]:

@@ -1,0 +1,148 @@
+"""Counts attempts while calls fail, and decides when to report them (docs/witnesses.md).
+
+It does no I/O. The TypeScript client has the same rules, and both clients pass ``test/client-cases/report-cases.json``.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+import weakref
+from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Tuple
+
+from ..errors import ManifestError
+from .experience import Experience
+from .target import Target
+
+if TYPE_CHECKING:
+    from .balancer import Balancer
+
+_logger = logging.getLogger("chora_manifest_client")
+
+_EVERY_SECONDS = 10.0
+_MAX_INSTANCES = 50
+
+#: An older member, or a token without the right, would refuse the next report too.
+_QUIET_AFTER_REFUSAL_SECONDS = 300.0
+
+#: An avoided instance that gets no more tests, such as one in another zone, may have recovered after this time.
+_CARRY_SECONDS = 60.0
+
+Fields = Dict[str, Any]
+
+
+class _Tally:
+    """The attempts at one instance."""
+
+    def __init__(self, target: Target) -> None:
+        self._target = target
+        self._calls = self._failures = self._failures_in_a_row = 0
+        #: The failures in a row that earlier reports have had. Carrying successes too would hide an outage.
+        self.carried = 0
+        self._failure, self._failed_at = "", 0.0
+
+    def worked(self) -> None:
+        self._calls += 1
+        self._failures_in_a_row = self.carried = 0
+
+    def failed(self, failure: str, now: float) -> None:
+        self._calls += 1
+        self._failures += 1
+        self._failures_in_a_row += 1
+        self._failure, self._failed_at = failure, now
+
+    def take(self, balancer: Balancer, now: float) -> Fields:
+        """Returns the counts for a report, and begins those of the next report."""
+        record, experience = self._target.record, self._target.experience
+        is_tested = now - self._failed_at < _CARRY_SECONDS or experience.open_calls > 0
+        is_avoided = experience.is_doubted and is_tested and balancer.lists(self._target)
+        carried = self.carried if is_avoided else 0
+        counts: Fields = {"name": record["name"], "id": record["id"], "lease_id": record.get("lease_id")}
+        counts.update(calls=self._calls + carried, failures=self._failures + carried)
+        self.carried = self._failures_in_a_row if is_avoided else 0
+        self._calls = self._failures = 0
+        return {**counts, "failure": self._failure} if counts["failures"] else counts
+
+
+_Tallies = Dict[Experience, _Tally]
+
+
+class Reporter:
+    """The balancers of a client share one reporter through their settings."""
+
+    def __init__(
+        self,
+        monotonic: Callable[[], float],
+        after: Callable[[float, Callable[[], None]], None],
+        caller: Callable[[], Optional[Fields]],
+        send: Callable[[Fields], object],
+    ) -> None:
+        """Nothing is counted or sent while ``caller`` returns ``None``. ``after`` may raise ``RuntimeError``."""
+        self._monotonic, self._after, self._caller, self._send = monotonic, after, caller, send
+        self._quiet_until = float("-inf")
+        self.forget_after_fork()
+
+    def forget_after_fork(self) -> None:
+        """A child has neither the calls nor the timer of its parent."""
+        self._lock = threading.RLock()
+        #: A service is counted only from a failure on.
+        self._counted: weakref.WeakKeyDictionary[Balancer, _Tallies] = weakref.WeakKeyDictionary()
+        #: The counted services that were called since the last report. A timer runs only while there is one.
+        self._due: Dict[Balancer, _Tallies] = {}
+
+    def note(self, balancer: Balancer, target: Target, failure: Optional[str]) -> None:
+        """Counts an attempt. ``failure`` is ``None`` if the attempt has worked."""
+        # Only its own region can judge a copy. A call to a copy still shows that the service is called.
+        is_copy = bool(target.record.get("datacenter"))
+        if ((is_copy or not failure) and balancer not in self._counted) or not self._caller():
+            return
+        with self._lock:
+            if not self._due:
+                try:
+                    self._after(_EVERY_SECONDS, self._report)
+                except RuntimeError:
+                    return  # no thread can start, which must not fail the call
+            tallies = self._due[balancer] = self._counted.setdefault(balancer, {})
+            if is_copy:
+                return
+            tally = tallies[target.experience] = tallies.get(target.experience) or _Tally(target)
+            if failure:
+                tally.failed(failure, self._monotonic())
+            else:
+                tally.worked()
+
+    def _report(self) -> None:
+        now = self._monotonic()
+        with self._lock:
+            due, self._due = self._due, {}
+            counts = [each for balancer, tallies in due.items() for each in self._take(balancer, tallies, now)]
+        caller = self._caller()
+        if not caller or not counts or now < self._quiet_until:
+            return
+        try:
+            self._send({"caller": caller, "instances": _worst_of(counts)})
+        except Exception as error:
+            _logger.debug("The report of failed calls was not accepted: %s", error)
+            if isinstance(error, ManifestError) and not error.retryable:
+                self._quiet_until = now + _QUIET_AFTER_REFUSAL_SECONDS
+
+    def _take(self, balancer: Balancer, tallies: _Tallies, now: float) -> List[Fields]:
+        counts = [tally.take(balancer, now) for tally in tallies.values()]
+        self._counted[balancer] = {experience: tally for experience, tally in tallies.items() if tally.carried}
+        if not self._counted[balancer]:
+            del self._counted[balancer]
+        return [each for each in counts if each["calls"]] if any(each["failures"] for each in counts) else []
+
+
+def _worst_of(counts: List[Fields]) -> List[Fields]:
+    """Names each instance once. Several balancers can have called the same instance."""
+    merged: Dict[Tuple[str, str], Fields] = {}
+    for each in counts:
+        key = (each["name"], each["id"])
+        known = merged.get(key)
+        if known and known["lease_id"] == each["lease_id"]:
+            merged[key] = {**known, **each, **{field: known[field] + each[field] for field in ("calls", "failures")}}
+        # A report exists only because of failures, so a registration without any does not replace one that has some.
+        elif not known or each["failures"]:
+            merged[key] = each
+    return sorted(merged.values(), key=lambda each: -each["failures"])[:_MAX_INSTANCES]

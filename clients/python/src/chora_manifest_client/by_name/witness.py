@@ -1,0 +1,55 @@
+"""Connects reporters with a client, which gives them their name and sends their reports."""
+
+from __future__ import annotations
+
+import os
+import uuid
+import weakref
+from typing import Callable, Dict, Literal, Optional, Union
+
+from .. import arguments, fork_safety
+from ..client import ManifestClient
+from ..member import Request
+from .reporter import Fields, Reporter
+
+ReportAs = Union[str, Literal[False], None]
+
+#: The reporters of each client, by the option ``report_as``.
+_reporters: weakref.WeakKeyDictionary[ManifestClient, Dict[Optional[str], Reporter]] = weakref.WeakKeyDictionary()
+
+
+def reporter_of(client: ManifestClient, report_as: ReportAs) -> Optional[Reporter]:
+    if report_as is False:
+        return None
+    name = None if report_as is None else arguments.service_name(report_as, "report_as")
+    known = _reporters.setdefault(client, {})
+    return known.get(name) or known.setdefault(name, _new_reporter(client, name))
+
+
+def _new_reporter(client: ManifestClient, name: Optional[str]) -> Reporter:
+    # The reporter must not refer to the client, which could then never be collected.
+    calls, leases, environment = client._calls, weakref.ref(client._leases), client._environment
+    suffix = uuid.uuid4().hex[:8]
+
+    def caller() -> Optional[Fields]:
+        own = known.own_instance if (known := leases()) else None
+        if name is None or (own and own["name"] == name):
+            return own
+        # The process id tells forked workers apart.
+        return {"name": name, "id": f"{name}-{suffix}-{os.getpid()}", **({"environment": environment} if environment else {})}
+
+    def after(seconds: float, task: Callable[[], None]) -> None:
+        def run() -> None:
+            calls.environment.sleep(seconds)
+            fork_safety.check()
+            task()
+
+        calls.environment.in_background(run)
+
+    def send(report: Fields) -> None:
+        calls.check_open()
+        calls.call(Request("POST", "/v1/call-reports", body=arguments.json_body(report)))
+
+    reporter = Reporter(calls.environment.monotonic, after, caller, send)
+    fork_safety.watch(reporter)
+    return reporter

@@ -1,0 +1,148 @@
+/**
+ * Counts attempts while calls fail, and decides when to report them (docs/witnesses.md). It does no I/O. The Python
+ * client has the same rules, and both clients pass `test/client-cases/report-cases.json`.
+ */
+
+import {
+  type Caller,
+  type CallFailure,
+  type CallReport,
+  type InstanceCalls,
+  maxReportedInstances,
+  reportEveryMs,
+} from '../../model/causes/call-reports.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { Facilities } from '../calls/facilities.ts';
+import type { AttemptListener, Balancer, Target } from './balancer.ts';
+import type { Experience } from './experience.ts';
+
+/** An older member, or a token without the right, would refuse the next report too. */
+const quietAfterRefusalMs = 300_000;
+
+/** An avoided instance that gets no more tests, such as one in another zone, may have recovered after this time. */
+const carryMs = 60_000;
+
+export interface ReporterSettings {
+  readonly facilities: Pick<Facilities, 'monotonicMs' | 'after'>;
+  /** Nothing is counted or sent while this returns `undefined`. */
+  caller(): Caller | undefined;
+  send(report: CallReport): Promise<unknown>;
+}
+
+/** The attempts at one instance. */
+class Tally {
+  readonly #target: Target;
+  #calls = 0;
+  #failures = 0;
+  #failuresInARow = 0;
+  /** The failures in a row that earlier reports have had. Carrying successes too would hide an outage. */
+  #carried = 0;
+  #failure: CallFailure | undefined;
+  #failedAtMs = 0;
+
+  constructor(target: Target) {
+    this.#target = target;
+  }
+
+  worked(): void {
+    this.#calls++;
+    this.#failuresInARow = 0;
+    this.#carried = 0;
+  }
+
+  failed(failure: CallFailure, nowMs: number): void {
+    this.#calls++;
+    this.#failures++;
+    this.#failuresInARow++;
+    this.#failure = failure;
+    this.#failedAtMs = nowMs;
+  }
+
+  get carriesOver(): boolean {
+    return this.#carried > 0;
+  }
+
+  /** Returns the counts for a report, and begins those of the next report. */
+  take(balancer: Balancer, nowMs: number): InstanceCalls {
+    const { record, experience } = this.#target;
+    const isTested = nowMs - this.#failedAtMs < carryMs || experience.openCalls > 0;
+    const isAvoided = experience.isDoubted && isTested && balancer.lists(this.#target);
+    const carried = isAvoided ? this.#carried : 0;
+    const [calls, failures] = [this.#calls + carried, this.#failures + carried];
+    this.#carried = isAvoided ? this.#failuresInARow : 0;
+    this.#calls = 0;
+    this.#failures = 0;
+    const { name, id, lease_id } = record;
+    return { name, id, lease_id, calls, failures, ...(failures > 0 && { failure: this.#failure }) };
+  }
+}
+
+type Tallies = Map<Experience, Tally>;
+
+/** The balancers of a client share one reporter through their settings. */
+export class Reporter implements AttemptListener {
+  readonly #settings: ReporterSettings;
+  /** A service is counted only from a failure on. */
+  readonly #counted = new WeakMap<Balancer, Tallies>();
+  /** The counted services that were called since the last report. A timer runs only while there is one. */
+  readonly #due = new Map<Balancer, Tallies>();
+  #quietUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(settings: ReporterSettings) {
+    this.#settings = settings;
+  }
+
+  note(balancer: Balancer, target: Target, failure: CallFailure | undefined): void {
+    let tallies = this.#counted.get(balancer);
+    if ((!tallies && !failure) || !this.#settings.caller()) return;
+    // Only its own region can judge a copy. A call to a copy still shows that the service is called.
+    const isCopy = Boolean(target.record.datacenter);
+    if (!tallies) {
+      if (isCopy) return;
+      tallies = new Map();
+      this.#counted.set(balancer, tallies);
+    }
+    const { facilities } = this.#settings;
+    if (this.#due.size === 0) facilities.after(reportEveryMs, () => void this.#report());
+    this.#due.set(balancer, tallies);
+    if (isCopy) return;
+    const tally = tallies.get(target.experience) ?? new Tally(target);
+    tallies.set(target.experience, tally);
+    if (failure) tally.failed(failure, facilities.monotonicMs());
+    else tally.worked();
+  }
+
+  async #report(): Promise<void> {
+    const nowMs = this.#settings.facilities.monotonicMs();
+    const counts = [...this.#due].flatMap(([balancer, tallies]) => this.#take(balancer, tallies, nowMs));
+    this.#due.clear();
+    const caller = this.#settings.caller();
+    if (!caller || counts.length === 0 || nowMs < this.#quietUntilMs) return;
+    try {
+      await this.#settings.send({ caller, instances: worstOf(counts) });
+    } catch (error) {
+      if (error instanceof RegistryError && !error.retryable) this.#quietUntilMs = nowMs + quietAfterRefusalMs;
+    }
+  }
+
+  #take(balancer: Balancer, tallies: Tallies, nowMs: number): InstanceCalls[] {
+    const counts = [...tallies.values()].map((tally) => tally.take(balancer, nowMs));
+    for (const [experience, tally] of tallies) if (!tally.carriesOver) tallies.delete(experience);
+    if (tallies.size === 0) this.#counted.delete(balancer);
+    return counts.some(({ failures }) => failures > 0) ? counts.filter(({ calls }) => calls > 0) : [];
+  }
+}
+
+/** Names each instance once. Several balancers can have called the same instance. */
+function worstOf(counts: readonly InstanceCalls[]): InstanceCalls[] {
+  const merged = new Map<string, InstanceCalls>();
+  for (const each of counts) {
+    const key = `${each.name}/${each.id}`;
+    const known = merged.get(key);
+    if (known?.lease_id === each.lease_id)
+      merged.set(key, { ...known, ...each, calls: known.calls + each.calls, failures: known.failures + each.failures });
+    // A report exists only because of failures, so a registration without any does not replace one that has some.
+    else if (!known || each.failures > 0) merged.set(key, each);
+  }
+  return [...merged.values()].sort((a, b) => b.failures - a.failures).slice(0, maxReportedInstances);
+}
