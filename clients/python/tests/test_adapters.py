@@ -12,6 +12,7 @@ from unittest import mock
 from support.http_libraries import adapter_of, sender
 
 from chora_manifest_client import ServiceNotFoundError, ValidationError
+from chora_manifest_client.by_name.reporter import Reporter
 from chora_manifest_client.testing import TestRegistry
 
 
@@ -104,6 +105,13 @@ class Httpx(unittest.TestCase):
 
     def test_not_even_the_library_repeats_a_put_that_has_arrived(self) -> None:
         self.assertEqual((self.call("broken", "PUT", "http://billing/x", b"x").count(200), len(self.seen)), (2, 4))
+
+    def test_the_reporter_learns_the_kind_of_each_failure(self) -> None:
+        for kind, failure in {"dead": "connection", "broken": "connection", "sick": "503", "hanging": "timeout"}.items():
+            with mock.patch.object(Reporter, "note") as note:
+                self.call(kind, "GET", "http://billing/x", timeout=0.2 if kind == "hanging" else 30)
+            self.assertIn((kind, failure), [(each.args[1].record["id"], each.args[2]) for each in note.call_args_list])
+            self.client.deregister("billing", kind)
 
     def test_a_stream_is_sent_once(self) -> None:
         self.assertCountEqual(self.call("sick", "POST", "http://billing/x", [b"x"], Idempotency_Key="k"), [200, 503] * 2)

@@ -37,7 +37,7 @@ export function reporterOf(source: object, name: string | false | undefined): Re
 function newReporter(witness: Witness, name: string | undefined): Reporter {
   const { calls, environment } = witness;
   const { facilities } = calls;
-  const named = name ? { name, id: String(withId({ name }, facilities).id), environment } : undefined;
+  const named = name ? withId({ name, environment }, facilities) : undefined;
   return new Reporter({
     facilities: facilities === systemFacilities ? { ...facilities, after: afterInBackground } : facilities,
     caller: () => (named && name !== witness.instance?.name ? named : witness.instance),

@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { systemFacilities } from '../../../src/client/calls/facilities.ts';
 import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
 import { startTestRegistry } from '../../../src/testing/index.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
@@ -142,4 +143,60 @@ test('a scheme, a port or an option that would have no effect is refused', async
     await expect(call(url)).rejects.toThrow('Begin the URL with http://billing/');
   expect(() => fetchByName(client, { timeoutMs: 5 } as object)).toThrow('attemptTimeoutMs');
   expect(() => fetchByName(client.follow(), { filters: {} })).toThrow('pass the client');
+});
+
+/** Returns a client whose timers for reports run only in `reports`. */
+function reportingClient(url: string) {
+  const due = new Set<() => void>();
+  const after = (delayMs: number, callback: () => void) => {
+    if (delayMs !== 10_000) return systemFacilities.after(delayMs, callback);
+    due.add(callback);
+    return () => void due.delete(callback);
+  };
+  const client = new ManifestClient(url, { timeoutMs: 61_000, environment: { ...systemFacilities, after } });
+  onTestFinished(() => client.close());
+  const sent = vi.spyOn(client.calls, 'reportCalls');
+  const reports = async () => {
+    for (const callback of [...due]) callback();
+    await Promise.all(sent.mock.results.map(({ value }) => value));
+    return sent.mock.calls.map(([report]) => report);
+  };
+  return { client, reports };
+}
+
+test.each<[string, Handler | 'closed']>([
+  ['connection', 'closed'],
+  ['503', (response) => response.writeHead(503).end()],
+  ['timeout', () => {}],
+])('a hidden failure of the kind %s is reported in the name of the registered instance', async (failure, handler) => {
+  const { client, reports } = reportingClient((await billing(handler)).registry.url);
+  const caller = { name: 'shop', id: 'shop-1' };
+  await client.register({ ...caller, version: '1.0.0', interfaces: { CLI: 'shop' } });
+  const attemptTimeoutMs = failure === 'timeout' ? 200 : undefined;
+  const calls = ([undefined, undefined, false] as const).map((reportAs) =>
+    fetchByName(client, { zone: 'first', attemptTimeoutMs, reportAs })('http://billing/'),
+  );
+  await Promise.allSettled(calls);
+  const instances = [
+    { id: 'first', calls: 2, failures: 2, failure },
+    { id: 'second', calls: 2 },
+  ];
+  expect(await reports()).toMatchObject([{ caller, instances }]);
+});
+
+test('a named caller with a view reports its own deadline as a timeout, and no other cancellation', async () => {
+  let arrived = () => {};
+  const { client, reports } = reportingClient((await billing(() => arrived())).registry.url);
+  const view = client.follow();
+  await view.ready();
+  expect(() => fetchByName(view, { reportAs: 'My Shop' })).toThrow('reportAs must be');
+  const call = fetchByName(view, { zone: 'first', reportAs: 'portal' });
+  for (const name of ['TimeoutError', 'AbortError']) {
+    const end = new AbortController();
+    arrived = () => end.abort(new DOMException('Ended.', name));
+    await expect(call('http://billing/', { signal: end.signal })).rejects.toThrow('Ended.');
+  }
+  expect(await reports()).toMatchObject([
+    { caller: { name: 'portal' }, instances: [{ calls: 1, failure: 'timeout' }] },
+  ]);
 });
