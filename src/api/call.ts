@@ -337,7 +337,10 @@ export class Call implements Permissions {
       timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
       idempotencyKey: isWriteRight(right) ? idempotencyKeyOf(this.arrival) : undefined,
       actor: isWriteRight(right) ? actorOf(this.#identity, this.client) : undefined,
-      sender: lane === 'heartbeat' ? senderOf(this.arrival, this.client) : undefined,
+      sender:
+        lane === 'heartbeat' || this.#operation === operations.reportCalls
+          ? senderOf(this.arrival, this.client)
+          : undefined,
       // A gateway passes on the source of heartbeats too, so that the members can tell their senders apart.
       source: right === 'write' && (lane !== 'heartbeat' || passTokenOn) ? this.source : undefined,
       environments: right === 'write' ? environmentsOf(this.#identity, service) : undefined,

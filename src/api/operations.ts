@@ -33,6 +33,7 @@ import { actorOf, toIdentityRecord } from './access/identity.ts';
 import { setNodeMaintenance } from './access/node-calls.ts';
 import { hashOf, newToken } from './access/secrets.ts';
 import { changeSource, deleteSource, openSource, sourcesOf } from './access/source-calls.ts';
+import { reportCalls } from './access/witness-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { Invitation, OperatorService } from './api-options.ts';
@@ -172,6 +173,7 @@ export const operations = {
   setMaintenance: write(({ registry }, input: unknown, options) => registry.setMaintenance(input, options)),
   setNodeMaintenance: write(setNodeMaintenance),
   expect: write(({ registry }, input: unknown, options) => registry.expect(input, options)),
+  reportCalls: write(reportCalls),
   resign: write(({ registry }, input: unknown, options) => registry.resign(input, options)),
   deregister: write(({ registry }, input: unknown, options) => registry.deregister(input, options)),
   heartbeat: renewal(renewOne),

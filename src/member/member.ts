@@ -352,7 +352,8 @@ export class Member {
   }
 
   #sendReport(): void {
-    const report = this.#parts.localCluster.ownReport();
+    const testimonies = this.#parts.local.witnesses.takeNews(this.#facilities.clock.wallMs());
+    const report = { ...this.#parts.localCluster.ownReport(), testimonies };
     for (const peer of this.#peers()) this.#send(peer, report);
   }
 

@@ -76,7 +76,7 @@ export interface ServedOptions extends ReadOptions {
   readonly client?: string | undefined;
   /**
    * Tells apart the senders of heartbeats, also behind a gateway or proxy. Clients can forge it, so it decides only
-   * whether a heartbeat waits for the pace. Without it, a heartbeat does not wait.
+   * whether a heartbeat waits for the pace. Without it, a heartbeat does not wait. Reports of calls have it too.
    */
   readonly sender?: string | undefined;
   /** Where a write came from. It restricts the hosts that the checks of a registration may probe. */
@@ -327,6 +327,8 @@ export interface RegistryService {
    * @param update a `NodeMaintenanceUpdate`
    */
   setNodeMaintenance(update: unknown, options?: NodeMaintenanceOptions): Promise<NodeMaintenanceResult>;
+  /** Tells the registry that calls fail. @param report a `CallReport` */
+  reportCalls(report: unknown, options?: ServedOptions): Promise<void>;
   /** Sets the usual number of a service's instances. @param expectation an `Expectation` */
   expect(expectation: unknown, options?: ServedOptions): Promise<ExpectationResult>;
   /**

@@ -23,6 +23,8 @@ export function messageBytes(message: PeerMessage): number {
     case 'snapshot-chunk':
     case 'history-page':
       return message.data.length + 2 * fixedBytes;
+    case 'member-report':
+      return fixedBytes * (1 + 3 * (message.testimonies?.length ?? 0));
     case 'confirm-checks':
       return fixedBytes * (1 + message.checks.length);
     case 'checks-confirmed':

@@ -165,6 +165,8 @@ export interface MemberReport {
   readonly leaseClock?: LeaseClockReport | null;
   /** The client that had most of the waiting work while the sender slowed the lease clock; empty for none. */
   readonly busiestClient?: string;
+  /** What callers have reported to the sender about failed calls. */
+  readonly testimonies?: readonly ReportedTestimony[];
   /** The heartbeats that the sender has refused in the last seconds. */
   readonly refusedHeartbeats?: readonly ReportedRefusal[];
 }
@@ -370,3 +372,12 @@ export interface Transport {
  * snapshots use feature levels instead.
  */
 export const PROTOCOL_VERSION = 6;
+
+/** The message `Testimony` of `raft.proto`. */
+type ReportedTestimony = Readonly<
+  Record<
+    'callerName' | 'callerId' | 'environment' | 'address' | 'client' | 'sender' | 'name' | 'id' | 'failure',
+    string
+  > &
+    Record<'leaseId' | 'calls' | 'failures' | 'atMs' | 'sinceMs' | 'reportedMs', number>
+>;

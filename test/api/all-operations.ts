@@ -68,6 +68,7 @@ export function messageFor(method: string, target: Target): object {
     SetGuardedMaintenance: { ...target, draining: true, min_up: 0 },
     SetNodeMaintenance: { node: target.id, draining: true },
     Expect: { name: target.name, count: 1 },
+    ReportCalls: { caller: target, instances: [] },
     Resign: { ...target, leader_token: 8 },
     Update: { ...target, version: '2.0.0' },
     FindCapabilities: { task: 'b' },

@@ -50,6 +50,7 @@ import type {
   WatchOptions,
   WatchQuery,
 } from '../../src/model/service.ts';
+import { parseCallReport } from '../../src/model/validation/call-report-request.ts';
 import { parseExpectation } from '../../src/model/validation/expectation-request.ts';
 import {
   parseDeregistration,
@@ -295,6 +296,11 @@ export class FakeRegistry implements RegistryService, ClusterService {
     await this.#enter(options);
     const { name, count, environment = 'production' } = parseExpectation(input);
     return { name, environment, count, serving: 0 };
+  }
+
+  async reportCalls(input: unknown, options: CallOptions = {}): Promise<void> {
+    await this.#enter(options);
+    parseCallReport(input);
   }
 
   /** This registry has no host agents, so every node is without instances. */

@@ -24,6 +24,7 @@ export function memberOver(call: Call, watch: Member['watch']): Member {
     update: (update, options) => call(options, ({ registry }) => registry.update(update, keyOf(options))),
     setMaintenance: (update, options) =>
       call(options, ({ registry }) => registry.setMaintenance(update, keyOf(options))),
+    reportCalls: (report, options) => call(options, ({ registry }) => registry.reportCalls(report)),
     expect: (stated, options) => call(options, ({ registry }) => registry.expect(stated, keyOf(options))),
     setNodeMaintenance: (update, options) =>
       call(options, ({ registry }) => registry.setNodeMaintenance(update, keyOf(options))),

@@ -107,6 +107,10 @@ export function registryMethods(pipeline: Pipeline): Translations {
     SetGuardedMaintenance: plain(operations.setMaintenance),
     SetNodeMaintenance: plain(operations.setNodeMaintenance),
     Expect: plain(operations.expect),
+    ReportCalls: unary<unknown>(operations.reportCalls, async (request, call) => {
+      await call.run(operations.reportCalls, request, { consistency: 'stale' });
+      return {};
+    }),
     Resign: plain(operations.resign),
     GetCatalog: unary<ListServicesRequest>(operations.catalog, async (request, call) => {
       const { filter, limit, cursor } = request;

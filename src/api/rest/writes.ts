@@ -18,6 +18,7 @@ import {
   heartbeatInstance,
   heartbeats,
   registerInstance,
+  reportCalls,
   resign,
   setMaintenance,
   setNodeMaintenance,
@@ -71,6 +72,11 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
       reply.send(
         await request.call.run(operations.expect, withBody({ name: pathParameter(request, 'name') }, request)),
       );
+    }),
+    row(reportCalls, async ({ call, body }, reply) => {
+      // The member checks the token against its own state, so that a report needs no leader.
+      await call.run(operations.reportCalls, body, { consistency: 'stale' });
+      reply.status(204).send();
     }),
     row(resign, async (request, reply) => {
       reply.send(await request.call.run(operations.resign, targetOf(request)));

@@ -249,6 +249,13 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#write(options, write, (member, attempt) => member.expect(stated, attempt).catch(advise));
   }
 
+  /** @throws RegistryError `not_found` if the member runs a release without this call */
+  async reportCalls(report: unknown, options: CallOptions = {}): Promise<void> {
+    // A report takes no place that a heartbeat could need, and an older member does not count as failed.
+    const rules = { isWrite: true, isUnlimited: true, expectsNotFound: true };
+    await this.#attempts.call(options, rules, (member, attempt) => member.reportCalls(report, attempt));
+  }
+
   async resign(resignation: unknown, options: CallOptions = {}): Promise<ResignationResult> {
     checkInstance(resignation);
     const rules = { isWrite: true, isUnlimited: true, outlivesClose: true };

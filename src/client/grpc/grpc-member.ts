@@ -84,6 +84,7 @@ export function grpcMember(channel: Channel): Member {
     },
     setNodeMaintenance: async (update, options) => call('SetNodeMaintenance', checkNodeMaintenance(update), options),
     expect: async (expectation, options) => call('Expect', checkExpectation(expectation), options),
+    reportCalls: async (report, options) => void (await call('ReportCalls', report, options)),
     resign: async (resignation, options) => call('Resign', resignation, options),
 
     async getInstances(name, filter = {}, options = {}) {

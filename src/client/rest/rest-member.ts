@@ -151,6 +151,8 @@ function restMember(given: string, ca: CaSource): Member {
       const path = `/v1/expectations/${segmentOf(name, 'name', 'billing')}`;
       return call(options, { method: 'PUT', path, body, returns: ['count', 'serving'] });
     },
+    reportCalls: async (body, options) =>
+      void (await call(options, { method: 'POST', path: '/v1/call-reports', body })),
     resign: async (resignation, options) => {
       const { name, id, ...body } = resignation as Resignation;
       return call(options, { method: 'POST', path: `${pathOf(name, id)}/resign`, body, returns: ['resigned'] });

@@ -6,6 +6,7 @@ import { concerns } from '../../history/cluster-event-reads.ts';
 import type { History } from '../../history/history.ts';
 import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
 import { RefusalRecord } from '../../history/refusal-record.ts';
+import { WitnessRecord } from '../../history/witness-record.ts';
 import { type ClusterEvent, isExpectation } from '../../model/causes/cluster-events.ts';
 import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
@@ -69,6 +70,7 @@ const graphAgeMs = 10_000;
 /** Serves reads and watches from this member's state, as soon as that state is as up to date as the client requires. */
 export class LocalReads {
   readonly refusals = new RefusalRecord();
+  readonly witnesses = new WitnessRecord();
   protected readonly listings: Listings;
   protected readonly followers: Followers;
   readonly #context: MemberContext;

@@ -58,6 +58,7 @@ import { LocalTokens } from './local-tokens.ts';
 import type { Readiness } from './readiness.ts';
 import { Updates } from './updates.ts';
 import type { WatchHub } from './watch-hub.ts';
+import { noteCallReport } from './writes/call-reports.ts';
 import { withOwningNode } from './writes/owning-node.ts';
 import { instanceRequestId } from './writes/request-ids.ts';
 import { type ResultOf, type WriteParts, Writes } from './writes/writes.ts';
@@ -293,6 +294,10 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
 
   expect(input: unknown, options: WriteOptions = {}): Promise<ExpectationResult> {
     return setExpectation(this.#context, this.#writes, input, { ...options, actor: this.#actorOf(options) });
+  }
+
+  async reportCalls(input: unknown, options: ServedOptions = {}): Promise<void> {
+    noteCallReport(this.#context, this.witnesses, input, options);
   }
 
   async resign(input: unknown, options: WriteOptions = {}): Promise<ResignationResult> {

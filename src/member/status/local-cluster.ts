@@ -1,6 +1,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { RefusalRecord } from '../../history/refusal-record.ts';
+import type { WitnessRecord } from '../../history/witness-record.ts';
 import { expiriesOfUsedTokens, tokenFindings } from '../../model/advice/expiry.ts';
 import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
@@ -83,7 +84,7 @@ export interface ObservedParts extends Stores {
   readonly rejectedHeartbeats: RecentClients;
   readonly rejectedXdsClients: RecentClients;
   readonly slowGateways: RecentClients;
-  readonly local: { readonly refusals: Pick<RefusalRecord, 'news' | 'heard'> };
+  readonly local: { readonly refusals: Pick<RefusalRecord, 'news' | 'heard'>; readonly witnesses: WitnessRecord };
   readonly replacements: Pick<ReplacementDetector, 'findingsAt'>;
 }
 
@@ -126,6 +127,8 @@ export class LocalCluster implements ClusterService, Reports {
     this.#copies.heard(from, machine, this.#context.nowMs());
     this.#reports.heard(from, report, machine);
     this.#parts.local.refusals.heard(report.refusedHeartbeats ?? []);
+    const aheadMs = this.#reports.of(from)?.clockAheadMs;
+    this.#parts.local.witnesses.heard(report.testimonies ?? [], this.#context.facilities.clock.wallMs(), aheadMs);
   }
 
   /** Notes that the process of a peer has ended. */

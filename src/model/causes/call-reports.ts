@@ -60,7 +60,7 @@ export const currentMs = 25_000;
 
 const leastFailures = 5;
 
-export function hasMostlyFailed({ calls, failures }: InstanceCalls): boolean {
+export function hasMostlyFailed({ calls, failures }: Pick<InstanceCalls, 'calls' | 'failures'>): boolean {
   return failures > 0 && 2 * failures >= calls;
 }
 

@@ -30,6 +30,7 @@ import type {
   ServedOptions,
 } from '../../model/service.ts';
 import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
+import { parseCallReport } from '../../model/validation/call-report-request.ts';
 import { parseExpectation } from '../../model/validation/expectation-request.ts';
 import {
   parseDeregistration,
@@ -112,6 +113,10 @@ export class GatewayCalls extends RegistryCalls {
   override async expect(input: unknown, options: ServedOptions = {}): Promise<ExpectationResult> {
     this.#pauses.rejectOldWrite(options.arrivedMs);
     return super.expect(parseExpectation(input), options);
+  }
+
+  override async reportCalls(input: unknown, options: ServedOptions = {}): Promise<void> {
+    return super.reportCalls(parseCallReport(input), options);
   }
 
   override async resign(input: unknown, options: ServedOptions = {}): Promise<ResignationResult> {

@@ -349,6 +349,7 @@ describe('gRPC with a token', () => {
   ];
   const guardedWrites: typeof writes = [
     ['SetGuardedMaintenance', {}],
+    ['ReportCalls', {}],
     ['Expect', {}],
     ['SetNodeMaintenance', {}],
   ];
@@ -367,7 +368,7 @@ describe('gRPC with a token', () => {
   });
 
   const isWrite = (method: string) =>
-    /^(Register|Heartbeat.*|Deregister|Update|Set.*Maintenance|Resign|Expect)$/.test(method);
+    /^(Register|Heartbeat.*|Deregister|Update|Set.*Maintenance|Resign|Expect|ReportCalls)$/.test(method);
   const reads = [registry, 'manifest.v1.Cluster'].flatMap((service) =>
     Object.entries(serviceOf(service))
       .filter(([method, { responseStream }]) => !responseStream && !isWrite(method))

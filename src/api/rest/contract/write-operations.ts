@@ -143,6 +143,27 @@ export const expectInstances = {
   errors: ['service_not_found'],
 } as const satisfies Endpoint;
 
+export const reportCalls = {
+  id: 'reportCalls',
+  operation: operations.reportCalls,
+  group: 'Instances',
+  method: 'POST',
+  path: '/call-reports',
+  prefixes: ['/v1'],
+  summary: 'Report failed calls',
+  description:
+    "Tells the registry which instances have failed a caller. A report never changes the status or the traffic of an instance. It needs the right to write the caller's service. The member ignores instances that it does not know, or that the caller's environment does not reach.",
+  body: {
+    schema: 'CallReport',
+    required: true,
+    example: {
+      caller: { name: 'billing', id: 'billing-1' },
+      instances: [{ name: 'ledger', id: 'ledger-1', lease_id: 7, calls: 41, failures: 41, failure: '503' }],
+    },
+  },
+  responses: { 204: { description: 'The member has received the report.' } },
+} as const satisfies Endpoint;
+
 export const resign = {
   id: 'resign',
   operation: operations.resign,

@@ -60,6 +60,7 @@ export function attemptsOn(machine: Machine): Partial<Record<keyof typeof operat
         neverWorks: /limited to the node/,
       },
     ],
+    reportCalls: [native('POST', '/call-reports', 'Registry/ReportCalls', {}, { caller: own, instances: [] })],
     resign: [ofInstance('POST', '/resign', 'Resign', { leader_token: leaderToken })(own)],
     deregister: instances.map(ofInstance('DELETE', '', 'Deregister')),
     heartbeat: [own, node].map(ofInstance('PUT', '/heartbeat', 'Heartbeat')),

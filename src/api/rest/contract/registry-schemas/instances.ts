@@ -21,6 +21,7 @@ import type {
 } from '../../../../model/records.ts';
 import { presumptions } from '../../../../model/records.ts';
 import { comparedFields } from '../../../../model/stored/fields.ts';
+import { callReportBody } from '../../../../model/validation/call-report-request.ts';
 import { expectationBody } from '../../../../model/validation/expectation-request.ts';
 import {
   maintenanceBody,
@@ -189,6 +190,7 @@ export const instanceSchemas = {
     instances: z.array(z.object({ name, id })),
     revision,
   }),
+  CallReport: callReportBody,
   Expectation: expectationBody.partial({ name: true }).describe('If you send name, it must match the path.'),
   ExpectationResult: fieldsOf<ExpectationResult>()({
     name,

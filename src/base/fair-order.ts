@@ -1,0 +1,24 @@
+/**
+ * Groups the items by the first key, and lets the groups take turns. The next key does the same within each group. So the
+ * beginning of the result has a fair share of every group. Apart from that, earlier items stay earlier.
+ */
+export function inFairOrder<T>(items: readonly T[], keys: readonly (keyof T)[]): readonly T[] {
+  const key = keys[0];
+  if (key === undefined || items.length < 3) return items;
+  const groups = new Map<unknown, T[]>();
+  for (const item of items) append(groups, item[key], item);
+  const innerKeys = keys.slice(1);
+  if (groups.size === 1) return inFairOrder(items, innerKeys);
+  const turns = new Map<number, T[]>();
+  for (const group of groups.values()) {
+    let turn = 0;
+    for (const item of inFairOrder(group, innerKeys)) append(turns, turn++, item);
+  }
+  return [...turns.values()].flat();
+}
+
+function append<Key, T>(lists: Map<Key, T[]>, key: Key, item: T): void {
+  const list = lists.get(key);
+  if (list) list.push(item);
+  else lists.set(key, [item]);
+}

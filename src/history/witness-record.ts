@@ -1,0 +1,244 @@
+import { inFairOrder } from '../base/fair-order.ts';
+import {
+  type Caller,
+  type CallReport,
+  callFailures,
+  currentMs,
+  hasMostlyFailed,
+  isAlarming,
+  type Testimony,
+  type Witnesses,
+} from '../model/causes/call-reports.ts';
+import type { Environment } from '../model/records.ts';
+
+const keptMs = 3_600_000;
+const sweepEveryMs = 60_000;
+
+/** A full record drops many testimonies at once, because the choice takes a pass over all of them. */
+const maxTestimonies = 8_000;
+const keptWhenFull = 7_000;
+
+/** A report to the other members must fit into one window of HTTP/2, or it would delay the messages of Raft. */
+const maxNewsBytes = 56 * 1024;
+
+/** A report to another member can get lost, so news are repeated while there is room. */
+const sendings = 3;
+
+/** Smaller differences between the members' clocks are not corrected, so that all members show the same times. */
+const clockStepMs = 2_000;
+
+/** Says whose share of the record a report uses. */
+export interface Reporter {
+  /** The client as the limits for each client count it. */
+  readonly client: string;
+  /** The client behind a proxy that is not trusted. It can be forged, so it only divides the share of `client`. */
+  readonly sender: string;
+}
+
+/** A testimony as members keep and exchange it. An empty text stands for an absent one. */
+export interface SharedTestimony extends Reporter, Omit<Testimony, 'caller' | 'lease_id' | 'failure'> {
+  readonly callerName: string;
+  readonly callerId: string;
+  readonly environment: string;
+  readonly leaseId: number;
+  readonly failure: string;
+  /** When the latest report arrived. It is after `atMs` if that report had no failure, and the last failure was kept. */
+  readonly reportedMs: number;
+}
+
+const shares = ['client', 'sender', 'callerName', 'name'] as const;
+
+/** The order in which one sender's news are sent. A change is the beginning or the end of an alarm. */
+const ranks = { change: 0, failure: 1, other: 2, repetition: 3 } as const;
+
+type Index = Map<string, Set<SharedTestimony>>;
+
+/** Remembers what callers have reported to this member, and what the other members have passed on. */
+export class WitnessRecord implements Witnesses {
+  readonly #all = new Map<string, SharedTestimony>();
+  readonly #byService: Index = new Map();
+  /** The key is the id of the caller, which callers of several services can share. */
+  readonly #byCaller: Index = new Map();
+  /** The rank of each testimony that this member has yet to send, with the longest waiting first. */
+  readonly #news = new Map<SharedTestimony, number>();
+  #sweptMs = 0;
+
+  services(): Iterable<string> {
+    return [...this.#byService.keys()];
+  }
+
+  about(service: string): readonly Testimony[] {
+    return Array.from(this.#byService.get(service) ?? [], testimonyOf);
+  }
+
+  from({ name, id, environment }: Caller): readonly Testimony[] {
+    return [...(this.#byCaller.get(id) ?? [])]
+      .filter((each) => each.callerName === name && each.environment === (environment ?? ''))
+      .map(testimonyOf);
+  }
+
+  /** Notes a report that this member has received and checked. */
+  add({ caller, instances }: CallReport, address: string, nowMs: number, reporter?: Reporter): void {
+    const { client = address, sender = '' } = reporter ?? {};
+    const { name: callerName, id: callerId, environment = '' } = caller;
+    for (const { name, id, lease_id: leaseId, calls, failures, failure = '' } of instances) {
+      const given = {
+        callerName,
+        callerId,
+        environment,
+        address,
+        client,
+        sender,
+        name,
+        id,
+        leaseId,
+        calls,
+        failures,
+        failure,
+        atMs: nowMs,
+        sinceMs: nowMs,
+        reportedMs: nowMs,
+      };
+      const key = keyOf(given);
+      const before = this.#all.get(key);
+      // One report can name two registrations of an id, of which the later one matters.
+      if (before?.reportedMs === nowMs && before.leaseId > leaseId) continue;
+      const after = before ? joined(before, given) : given;
+      this.#put(key, after);
+      this.#news.set(after, Math.min(this.#news.get(after) ?? ranks.other, rankOf(before, after, nowMs)));
+    }
+    this.#tidy(nowMs);
+  }
+
+  /** Returns the testimonies for this member's next report to the others. Those that do not fit wait for a later one. */
+  takeNews(nowMs: number): readonly SharedTestimony[] {
+    this.#tidy(nowMs);
+    const byRank: SharedTestimony[][] = [];
+    this.#news.forEach((rank, each) => {
+      byRank[rank] ??= [];
+      byRank[rank].push(each);
+    });
+    const unsent = inFairOrder(byRank.slice(0, ranks.repetition).flat(), shares);
+    const taken: SharedTestimony[] = [];
+    let bytes = 0;
+    for (const each of unsent.concat(byRank.slice(ranks.repetition).flat())) {
+      bytes += wireBytesOf(each);
+      if (bytes > maxNewsBytes) break;
+      taken.push(each);
+      const next = Math.max(ranks.repetition, (this.#news.get(each) ?? 0) + 1);
+      if (next < ranks.other + sendings) this.#news.set(each, next);
+      else this.#news.delete(each);
+    }
+    return taken;
+  }
+
+  /** Notes the news of another member, whose clock is ahead of this member's by `aheadMs`. */
+  heard(news: readonly SharedTestimony[], nowMs: number, aheadMs = 0): void {
+    const shiftMs = Math.trunc(aheadMs / clockStepMs) * clockStepMs;
+    for (const each of news) {
+      const given = shiftMs === 0 ? each : earlierBy(shiftMs, each);
+      const isPlausible = given.sinceMs >= 0 && given.sinceMs <= given.atMs && given.atMs <= given.reportedMs;
+      if (!isPlausible || given.reportedMs > nowMs + currentMs) continue;
+      const key = keyOf(given);
+      const known = this.#all.get(key);
+      if (!known) this.#put(key, given);
+      else this.#put(key, given.reportedMs > known.reportedMs ? joined(known, given) : joined(given, known));
+    }
+    this.#tidy(nowMs);
+  }
+
+  #put(key: string, after: SharedTestimony): void {
+    const before = this.#all.get(key);
+    if (before === after) return;
+    this.#all.set(key, after);
+    this.#byService.set(after.name, (this.#byService.get(after.name) ?? new Set<SharedTestimony>()).add(after));
+    this.#byCaller.set(after.callerId, (this.#byCaller.get(after.callerId) ?? new Set<SharedTestimony>()).add(after));
+    if (!before) return;
+    const rank = this.#news.get(before);
+    if (rank !== undefined) this.#news.set(after, rank);
+    this.#unlist(before);
+  }
+
+  #unlist(testimony: SharedTestimony): void {
+    this.#news.delete(testimony);
+    remove(this.#byService, testimony.name, testimony);
+    remove(this.#byCaller, testimony.callerId, testimony);
+  }
+
+  #drop(testimony: SharedTestimony): void {
+    this.#all.delete(keyOf(testimony));
+    this.#unlist(testimony);
+  }
+
+  #tidy(nowMs: number): void {
+    if (Math.abs(nowMs - this.#sweptMs) >= sweepEveryMs) {
+      this.#sweptMs = nowMs;
+      for (const each of this.#all.values()) if (nowMs - each.atMs >= keptMs) this.#drop(each);
+    }
+    if (this.#all.size <= maxTestimonies) return;
+    // The longest current failures stay, because an alarm needs the previous report. Of the rest, the latest stay.
+    const [failing, rest]: [SharedTestimony[], SharedTestimony[]] = [[], []];
+    for (const each of this.#all.values())
+      (isFailing(each) && nowMs - each.atMs < currentMs ? failing : rest).push(each);
+    failing.sort((a, b) => a.sinceMs - b.sinceMs);
+    rest.sort((a, b) => b.atMs - a.atMs);
+    for (const each of inFairOrder(failing.concat(rest), shares).slice(keptWhenFull)) this.#drop(each);
+  }
+}
+
+function remove(index: Index, key: string, testimony: SharedTestimony): void {
+  const listed = index.get(key);
+  if (listed?.delete(testimony) && listed.size === 0) index.delete(key);
+}
+
+function keyOf({ callerName, callerId, environment, name, id }: SharedTestimony): string {
+  return [callerName, callerId, environment, name, id].join('/');
+}
+
+function isFailing(testimony: SharedTestimony): boolean {
+  return testimony.reportedMs === testimony.atMs && hasMostlyFailed(testimony);
+}
+
+/** Joins two testimonies of one caller about one instance. Different members may have received them. */
+function joined(earlier: SharedTestimony, later: SharedTestimony): SharedTestimony {
+  // The last failure stays as a fact. It raises no alarm, because it no longer counts as repeated.
+  if (later.failures === 0 && earlier.failures > 0)
+    return { ...earlier, sinceMs: earlier.atMs, reportedMs: later.reportedMs };
+  const isSuccessive = earlier.leaseId === later.leaseId && later.sinceMs - earlier.atMs < currentMs;
+  const continues = isSuccessive && isFailing(earlier) && isFailing(later) && earlier.sinceMs < later.sinceMs;
+  return continues ? { ...later, sinceMs: earlier.sinceMs } : later;
+}
+
+function rankOf(before: SharedTestimony | undefined, after: SharedTestimony, nowMs: number): number {
+  if (before && isAlarming(testimonyOf(before), nowMs) !== isAlarming(testimonyOf(after), nowMs)) return ranks.change;
+  return isFailing(after) ? ranks.failure : ranks.other;
+}
+
+function earlierBy(ms: number, testimony: SharedTestimony): SharedTestimony {
+  const { atMs, sinceMs, reportedMs } = testimony;
+  return { ...testimony, atMs: atMs - ms, sinceMs: sinceMs - ms, reportedMs: reportedMs - ms };
+}
+
+/** The numbers, the tags and the kind of failure take about 64 bytes. */
+function wireBytesOf({
+  callerName,
+  callerId,
+  environment,
+  address,
+  client,
+  sender,
+  name,
+  id,
+}: SharedTestimony): number {
+  return [callerName, callerId, environment, address, client, sender, name, id].reduce(
+    (sum, text) => sum + text.length,
+    64,
+  );
+}
+
+function testimonyOf(shared: SharedTestimony): Testimony {
+  const { callerName, callerId, environment, name, id, leaseId, calls, failures, address, atMs, sinceMs } = shared;
+  const caller = { name: callerName, id: callerId, environment: (environment || undefined) as Environment | undefined };
+  const failure = callFailures.find((kind) => kind === shared.failure);
+  return { caller, name, id, lease_id: leaseId, calls, failures, failure, address, atMs, sinceMs };
+}

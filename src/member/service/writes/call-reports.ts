@@ -1,0 +1,65 @@
+/** Decides what a member keeps of a caller's report. It reads only the member's own state, so it needs no leader. */
+
+import type { WitnessRecord } from '../../../history/witness-record.ts';
+import { crossingOf, outsideEnvironments } from '../../../model/access/environments.ts';
+import { owningNodeOf, refusalOutsideNode } from '../../../model/access/node-limits.ts';
+import type { Caller, InstanceCalls } from '../../../model/causes/call-reports.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import { wholeOf } from '../../../model/outline.ts';
+import { isReached } from '../../../model/selector/reach.ts';
+import type { InstanceKey, ServedOptions } from '../../../model/service.ts';
+import { parseCallReport } from '../../../model/validation/call-report-request.ts';
+import { environments as allEnvironments } from '../../../model/validation/registration-schemas.ts';
+import type { MemberContext } from '../../context/member-context.ts';
+
+type State = MemberContext['state'];
+
+/** @throws RegistryError if the report is invalid, or if the token may not speak for its caller */
+export function noteCallReport(
+  { state, facilities }: MemberContext,
+  witnesses: WitnessRecord,
+  input: unknown,
+  options: ServedOptions,
+): void {
+  const { caller, instances } = parseCallReport(input);
+  checkCaller(state, caller, options);
+  const known = instances.flatMap((calls) => {
+    const key = reachedInstance(state, caller, calls);
+    return key ? { ...calls, name: key.name, id: key.id } : [];
+  });
+  const { source, client = '', sender = '' } = options;
+  const behindProxy = source?.isProxy ? sender.split(/[ ,]/).at(-1) : '';
+  const reporter = { client: copyOf(client), sender: copyOf(behindProxy) };
+  witnesses.add({ caller, instances: known }, copyOf(source?.address ?? client), facilities.clock.wallMs(), reporter);
+}
+
+/** A part of a header would keep the whole header in memory. */
+function copyOf(address = ''): string {
+  return Buffer.from(address.slice(0, 64)).toString();
+}
+
+function checkCaller({ catalog }: State, caller: Caller, { environments, onNode }: ServedOptions): void {
+  if (environments && !environments.includes(caller.environment ?? '')) {
+    const message = `This token may report only for callers in ${environments.join(' or ')}. Set the environment of the caller, or use another token.`;
+    throw new RegistryError('forbidden', message, { field: 'caller.environment' });
+  }
+  const listed = catalog.outlineOf(caller.name, caller.id)?.registration;
+  if (!listed) return;
+  const crossing = environments && crossingOf(environments, listed);
+  if (crossing) throw outsideEnvironments(caller, crossing, environments);
+  const refusal = onNode?.isOfToken && refusalOutsideNode(onNode, 'instance', owningNodeOf(wholeOf(listed)));
+  if (refusal) throw refusal;
+}
+
+/** Returns the member's own names of an instance, if it is listed or has a tombstone, and if the caller reaches it. */
+function reachedInstance(state: State, { environment }: Caller, { name, id }: InstanceCalls): InstanceKey | undefined {
+  const service = state.catalog.service(name);
+  const listed = service?.outlineOf(id)?.registration;
+  const tombstone = listed ? undefined : state.tombstone(name, id);
+  if (environment === undefined) return listed ?? tombstone;
+  const hasOwn = Boolean(service?.sizeIn(environment));
+  const placed = listed ?? tombstone?.drain ?? tombstone?.kept;
+  if (placed) return isReached(placed.metadata.environment, environment, hasOwn) ? (listed ?? tombstone) : undefined;
+  // Most tombstones have no environment. They count only if the service runs in no other environment.
+  return allEnvironments.some((other) => other !== environment && service?.sizeIn(other)) ? undefined : tombstone;
+}

@@ -1,0 +1,57 @@
+import { z } from 'zod';
+import { type CallReport, callFailures, maxReportedInstances } from '../causes/call-reports.ts';
+import { RegistryError } from '../errors.ts';
+import { checkJson } from './json-values.ts';
+import { environments, instanceId, serviceName } from './registration-schemas.ts';
+import { parseWith } from './validation.ts';
+
+const countProblem = 'must be a whole number that is not negative';
+const count = z.int(countProblem).min(0, countProblem);
+
+const instanceCalls = z
+  .strictObject(
+    {
+      name: serviceName,
+      id: instanceId,
+      lease_id: count.describe('The lease of the registration that was called.'),
+      calls: count.describe('The number of attempts since the previous report.'),
+      failures: count.describe('How many of these attempts have failed.'),
+      failure: z
+        .enum(callFailures, `must be one of the texts ${callFailures.join(', ')}`)
+        .optional()
+        .describe('The kind of the latest failure. It is required if a call has failed.'),
+    },
+    'must be an object with name, id, lease_id, calls and failures',
+  )
+  .refine(({ calls, failures }) => failures <= calls, { path: ['failures'], error: 'must not be more than calls' })
+  .refine(({ failures, failure }) => failures === 0 || failure !== undefined, {
+    path: ['failure'],
+    error: 'must name the kind of the latest failure',
+  });
+
+const environment = z.enum(environments, 'must be "development", "staging" or "production"').optional();
+
+export const callReportBody = z.strictObject(
+  {
+    caller: z
+      .strictObject({ name: serviceName, id: instanceId, environment }, 'must be an object with name and id')
+      .describe('The service and the instance that made the calls. The instance need not be listed.'),
+    instances: z.array(instanceCalls, 'must be a list of the called instances').max(maxReportedInstances),
+  },
+  'must be an object with caller and instances',
+);
+
+/** @throws RegistryError `payload_too_large` */
+function checkReportLength(instances: number): void {
+  if (instances <= maxReportedInstances) return;
+  const message = `A report can name at most ${maxReportedInstances} instances. Omit those without failures first.`;
+  throw new RegistryError('payload_too_large', message, { field: 'instances' });
+}
+
+/** @throws RegistryError `validation_error` with the field, or `payload_too_large` */
+export function parseCallReport(input: unknown): CallReport {
+  const { instances } = Object(input);
+  if (Array.isArray(instances)) checkReportLength(instances.length);
+  checkJson(input);
+  return parseWith(callReportBody, input, 'validation_error');
+}
