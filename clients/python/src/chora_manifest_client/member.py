@@ -41,9 +41,13 @@ class Request:
     may_miss: bool = False
     #: A long poll gets this much more time for each attempt.
     wait_seconds: float = 0.0
+    #: The response has no body, and an older member that does not know the path does not count as failed.
+    is_notice: bool = False
 
     def is_missed(self, error: ManifestError) -> bool:
         """Whether a member says that the subject does not exist. A proxy or an old member does not know the path instead."""
+        if self.is_notice:
+            return error.http_status == 404
         is_members = error.http_status == 404 and "url" not in error.details and error.field != "path"
         return self.may_miss and error.error_code == "not_found" and is_members
 
@@ -171,7 +175,7 @@ class Member:
 def _is_whole(request: Request, status: int, content: Any) -> bool:
     """Whether a registry can have sent this response to the request."""
     if content is None:
-        return status == 204 and request.method in ("PUT", "DELETE")
+        return status == 204 and (request.method in ("PUT", "DELETE") or request.is_notice)
     return not request.returns or (isinstance(content, dict) and all(field in content for field in request.returns))
 
 

@@ -48,7 +48,7 @@ def _new_reporter(client: ManifestClient, name: Optional[str]) -> Reporter:
 
     def send(report: Fields) -> None:
         calls.check_open()
-        calls.call(Request("POST", "/v1/call-reports", body=arguments.json_body(report)))
+        calls.call(Request("POST", "/v1/call-reports", body=arguments.json_body(report), is_notice=True))
 
     reporter = Reporter(calls.environment.monotonic, after, caller, send)
     fork_safety.watch(reporter)
