@@ -145,4 +145,4 @@ def _worst_of(counts: List[Fields]) -> List[Fields]:
         # A report exists only because of failures, so a registration without any does not replace one that has some.
         elif not known or each["failures"]:
             merged[key] = each
-    return sorted(merged.values(), key=lambda each: -each["failures"])[:_MAX_INSTANCES]
+    return sorted(merged.values(), key=lambda each: -int(each["failures"]))[:_MAX_INSTANCES]
