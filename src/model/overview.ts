@@ -20,8 +20,17 @@ import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
  *   because all instances are draining. This also applies if it has candidates, and none of them can lead.
  * - `below_minimum`: it has none of these problems, but fewer instances serve than its `min_up` asks for, or a restart is
  *   overdue.
+ * - `failing_calls`: it has none of these problems, but callers report that calls to it, or its own calls, fail.
  */
-export type ProblemKind = 'missing' | 'down' | 'unhealthy' | 'expired' | 'flapping' | 'unserved' | 'below_minimum';
+export type ProblemKind =
+  | 'missing'
+  | 'down'
+  | 'unhealthy'
+  | 'expired'
+  | 'flapping'
+  | 'unserved'
+  | 'below_minimum'
+  | 'failing_calls';
 
 /** The interfaces that have no instance of a service to return, and why. docs/traffic.md explains the names. */
 export interface Unserved {

@@ -39,6 +39,8 @@ export const verdictStates = {
   below_minimum: { word: 'below its minimum', needsAttention: true, serves: true },
   /** Nothing has failed, but a safe restart has not ended its drain in time. */
   restart_overdue: { word: 'stuck in a restart', needsAttention: true, serves: true },
+  /** No instance is lost, but callers report that one fails them, or the service itself reaches no others. */
+  failing_calls: { word: 'failing calls', needsAttention: true, serves: true },
   /** As many instances serve as before, apart from those that were stopped or drained. */
   up: { word: 'up', needsAttention: false, serves: true },
   /** No local instance has failed or serves, and a peer region serves. */
@@ -122,6 +124,23 @@ export interface DrainedInstance {
   readonly overdue: boolean;
 }
 
+/** What callers by name report while their calls fail (docs/witnesses.md). Each list has at most 20 names. */
+export interface FailingCalls {
+  /** When the first of these reports arrived. */
+  readonly since: string;
+  /** Who saw what, in sentences. */
+  readonly text: string;
+  /** The attempts in the latest reports, and how many of them have failed. */
+  readonly calls: number;
+  readonly failures: number;
+  /** The ids of the serving instances that fail their callers. */
+  readonly instances: readonly string[];
+  /** The services to which those callers belong. */
+  readonly callers: readonly string[];
+  /** The services of which a process of this service reaches no instance. */
+  readonly unreached: readonly string[];
+}
+
 /** The verdict on a service in one environment. */
 export interface EnvironmentVerdict {
   /** A later release can add states. */
@@ -158,6 +177,8 @@ export interface EnvironmentVerdict {
   readonly ends_with_expect?: boolean | undefined;
   /** At most 10 drained instances, with restarts first, and then the oldest drain. The field is absent without any. */
   readonly drained?: readonly DrainedInstance[] | undefined;
+  /** Present while the reports of callers raise an alarm, even if the service has a worse state. */
+  readonly failing_calls?: FailingCalls | undefined;
   /** One of the failed instances. */
   readonly failure?: Failure | undefined;
   /** The nearest peer region that serves in place of this region. For `down` and `unknown`, the region with that state. */
@@ -177,6 +198,11 @@ const notRunning = { state: 'stopped', needs_attention: false, serving: 0, faile
 /** Returns the verdict on each environment of a service. */
 export function verdictsOf({ others = [], ...first }: Verdict): readonly EnvironmentVerdict[] {
   return [first, ...others];
+}
+
+/** Returns what callers report in all environments of a verdict. */
+export function failingCallsOf(verdict: Verdict | undefined): readonly FailingCalls[] {
+  return verdict ? verdictsOf(verdict).flatMap((each) => each.failing_calls ?? []) : [];
 }
 
 /** Returns the environment that the instances of a verdict name themselves. */

@@ -103,6 +103,7 @@ export function* makingOverview(
   const failing = surroundings.rosters.unsettledServices();
   const lost = yield* verdicts.findingLostDependents();
   const { doubtful, serving } = yield* findingDoubtful(catalog);
+  const reported = yield* verdicts.findingCalls();
   // `servicesToCheck` can yield a service twice, for example if the service changes between two slices.
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
@@ -112,7 +113,7 @@ export function* makingOverview(
   const silences = new Silences();
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
-  for (const service of servicesToCheck(catalog, failing, lost, doubtful)) {
+  for (const service of servicesToCheck(catalog, failing, lost, [...doubtful, ...reported.keys()])) {
     if (checked.has(service)) continue;
     checked.add(service);
     const hasFailed = failing.has(service);
@@ -196,6 +197,7 @@ export function* makingOverview(
         maxNames,
       ),
       up_history,
+      ...detailsOfCalls(problem),
     });
   }
   const detailed = new Set(worst.items.map(({ summary }) => summary.service));
@@ -331,12 +333,16 @@ function candidateOf(
   const unserved = unservedOf(all);
   const isNeeded = dependents_total > 0 && verdict.state !== 'failed_over';
   const kind = !listed
-    ? kindOfUnlisted(failures, isNeeded)
+    ? kindOfUnlisted(verdict, failures, isNeeded)
     : isDown || !isCalled
       ? 'down'
       : kindOf(listed, all, failures);
   const { up = 0, unhealthy = 0 } = listed?.counts ?? {};
-  const affected: Partial<Record<ProblemKind, number>> = { expired: failures.expired.length, flapping: flapping.size };
+  const affected: Partial<Record<ProblemKind, number>> = {
+    expired: failures.expired.length,
+    flapping: flapping.size,
+    failing_calls: verdict.failing_calls?.instances.length ?? 0,
+  };
   const summary: ProblemSummary = {
     service,
     kind,
@@ -362,7 +368,8 @@ function unservedOf(verdicts: readonly EnvironmentVerdict[]): Unserved | undefin
   return { interfaces: [...interfaces], states: [...new Set(all.flatMap((each) => each.states))].sort() };
 }
 
-function kindOfUnlisted(failures: RecentFailures, isNeeded: boolean): ProblemKind {
+function kindOfUnlisted({ state }: Verdict, failures: RecentFailures, isNeeded: boolean): ProblemKind {
+  if (state === 'failing_calls') return state;
   if (failures.flapping.size > 0 && !hasLost(failures)) return 'flapping';
   return isNeeded ? 'missing' : hasLost(failures) ? 'expired' : 'down';
 }
@@ -380,8 +387,9 @@ function kindOf(
   if (hasLost(failures)) return 'expired';
   if (flapping.size > 0) return 'flapping';
   if (hasFailed) return 'unhealthy';
+  if (verdicts[0]?.state === 'failing_calls') return 'failing_calls';
   return verdicts.every(
-    (each) => !each.needs_attention || each.state === 'below_minimum' || each.state === 'restart_overdue',
+    (each) => !each.needs_attention || ['below_minimum', 'restart_overdue', 'failing_calls'].includes(each.state),
   )
     ? 'below_minimum'
     : 'unserved';
@@ -409,6 +417,7 @@ function severityOf(candidate: Candidate): number {
 }
 
 function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
+  if (summary.kind === 'failing_calls') return 0.5;
   if (isUnheardOf) return 0;
   if (summary.kind === 'unserved' || summary.kind === 'below_minimum') return 1;
   if (canBeCalled && hasMostlyFailed(summary)) return 2;
@@ -463,6 +472,11 @@ function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDepen
       last_seen: last ? { id, ...(label !== id && { label }), version, at: formatTimestamp(last.atMs) } : null,
     },
   };
+}
+
+function detailsOfCalls({ kind, verdict }: ProblemSummary): Pick<Problem, 'since' | 'affected'> | undefined {
+  const calls = kind === 'failing_calls' ? verdict?.failing_calls : undefined;
+  return calls && { since: calls.since, affected: calls.instances.slice(0, maxNames) };
 }
 
 function timestampOf(epochMs: number, latestMs = epochMs): string | null {

@@ -1,5 +1,5 @@
 import type { DependencyGraph } from '../../model/dependencies.ts';
-import { type Verdict, verdictIn } from '../../model/verdict.ts';
+import { failingCallsOf, type Verdict, verdictIn } from '../../model/verdict.ts';
 import { paint, printable } from './output.ts';
 import { colourOfState, type Judged, stateText } from './verdicts.ts';
 
@@ -87,6 +87,14 @@ export function renderTree(graph: DependencyGraph, root: string | null, directio
   return `${[...lines, ...problems(graph, colour)].join('\n')}\n`;
 }
 
+/** Callers need not declare their dependencies, so the tree may lack these edges. */
+function failingEdgesOf({ name, verdict }: DependencyGraph['services'][number]): readonly string[] {
+  return failingCallsOf(verdict).flatMap(({ callers, unreached }) => [
+    ...callers.map((caller) => `${caller} → ${name}`),
+    ...unreached.map((service) => `${name} → ${service}`),
+  ]);
+}
+
 function problems(graph: DependencyGraph, colour: boolean): string[] {
   const lines = [
     // A missing service gets no line if no service in this subgraph requires it, as happens when it is the root.
@@ -96,6 +104,7 @@ function problems(graph: DependencyGraph, colour: boolean): string[] {
         ({ name, required_by, verdict }) =>
           `${stateText({ status: 'missing', verdict })}: ${name}, required by ${required_by.join(', ')}`,
       ),
+    ...graph.services.flatMap(failingEdgesOf).map((edge) => `calls fail: ${edge}`),
     ...graph.cycles.map((cycle) => `cycle: ${[...cycle, cycle[0]].join(' → ')}`),
   ].map((line) => paint(printable(line), 'red', colour));
   return lines.length === 0 ? [] : ['', ...lines];

@@ -51,7 +51,9 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
 export function shortageLines({ service, verdict }: Problem): readonly string[] {
   return (verdict ? verdictsOf(verdict) : []).flatMap((each) => {
     const { count } = shortageTexts(each);
-    const text = [count && `${count}.`, expectAdvice(service, each)].filter(Boolean).join(' ');
+    const text = [count && `${count}.`, each.failing_calls?.text, expectAdvice(service, each)]
+      .filter(Boolean)
+      .join(' ');
     const where = verdict?.others && each.environment ? ` in ${each.environment}` : '';
     return text && each.needs_attention ? `${service}${where}: ${text}` : [];
   });

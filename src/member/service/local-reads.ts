@@ -221,6 +221,7 @@ export class LocalReads {
       catalog,
       copies,
       refusals: this.refusals,
+      calls: { witnesses: this.witnesses, nowMs: this.#context.facilities.clock.wallMs() },
       removed: state,
       rosters: state.rosters,
       clusterEvents: state.clusterEvents(),
@@ -284,7 +285,11 @@ export class LocalReads {
     const requester = await this.#turnToSearch(() => ({}), options, bytes);
     const answer = this.#answer(null, options);
     const { state } = this.#context;
-    return { ...answer, value: await explain(state, this.#history, this.#scheduler, requester, query, this.refusals) };
+    const { refusals, calls } = this.#records();
+    return {
+      ...answer,
+      value: await explain(state, this.#history, this.#scheduler, requester, query, refusals, calls),
+    };
   }
 
   noteRefusedHeartbeat(refusal: Omit<RefusedHeartbeats, 'firstMs' | 'lastMs'>): void {

@@ -3,6 +3,7 @@ import { type DependencyGraph, type RelatedService, related } from '../../model/
 import { GraphMaker } from '../../model/dependency-graph.ts';
 import type { Problem } from '../../model/overview.ts';
 import type { WatchedRecord } from '../../model/records.ts';
+import { type FailingCalls, failingCallsOf } from '../../model/verdict.ts';
 import type { IconName } from '../parts/icon-shapes.ts';
 import { isOutage, servingCount, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
@@ -15,6 +16,8 @@ export interface ShownService {
   readonly isAbsent: boolean;
   /** This is true if the verdict is an outage. */
   readonly isDown: boolean;
+  /** What callers report. The diagram marks the lines on which calls fail. */
+  readonly calls: readonly FailingCalls[];
   /** The step of the start-up order in which the service starts. The first step is 1. */
   readonly step: number;
 }
@@ -82,7 +85,10 @@ export function servicesOf(
         instances > 0 && `${servingCount(service)} of ${instances + (problem?.instances_expired ?? 0)} serving`;
       const state = verdict.state === 'up' && counts ? counts : [text, counts].filter(Boolean).join(', ');
       const isDown = problem !== undefined && isOutage(problem);
-      return [name, { icon, state, isAbsent: instances === 0, isDown, step: steps.get(name) ?? 1 }];
+      return [
+        name,
+        { icon, state, isAbsent: instances === 0, isDown, calls: failingCallsOf(verdict), step: steps.get(name) ?? 1 },
+      ];
     }),
   );
 }

@@ -16,7 +16,7 @@ import { capitalised, count, counted } from '../parts/words.ts';
 /** Returns the verdict on a service and its details, as a phrase that follows the name of the service. */
 export function summaryOf(problem: Problem): string {
   const text = verdictText(verdictOfProblem(problem));
-  if (isToldByCount(problem)) return text;
+  if (isToldByCount(problem) || problem.kind === 'failing_calls') return text;
   // The counts cover all environments, so they would contradict an outage of production alone.
   return isDownInProduction(problem) && !problem.unserved ? text : `${text}: ${detailsOf(problem)}`;
 }
@@ -72,14 +72,16 @@ function countsOf(problem: Problem): string {
   return `${serving} of ${count(instances + expired)} serving${expired > 0 ? `, ${removed}` : ''}`;
 }
 
-/** Returns a sentence for each broken minimum of a service, and for the instances that are not ready. */
+/** Returns a sentence for each broken minimum of a service, for the instances that are not ready, and for failing calls. */
 export function remarksOf(verdict: Verdict): readonly string[] {
   return verdictsOf(verdict).flatMap((each) => {
     const where = verdict.others && each.environment ? ` in ${each.environment}` : '';
     const [below, starting] = [belowMinimumText(each), shortageTexts(each).starting];
-    return [below && `Below its minimum${where}: ${below}.`, starting && `${capitalised(starting)}${where}.`].flatMap(
-      (sentence) => sentence ?? [],
-    );
+    return [
+      below && `Below its minimum${where}: ${below}.`,
+      starting && `${capitalised(starting)}${where}.`,
+      each.failing_calls?.text,
+    ].flatMap((sentence) => sentence ?? []);
   });
 }
 

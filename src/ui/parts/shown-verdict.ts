@@ -38,6 +38,7 @@ const looks: Readonly<Record<VerdictState, Omit<ShownVerdict, 'text'>>> = {
   unserved: { icon: 'degraded', colour: 'warn' },
   below_minimum: { icon: 'degraded', colour: 'warn' },
   restart_overdue: { icon: 'degraded', colour: 'warn' },
+  failing_calls: { icon: 'degraded', colour: 'warn' },
   up: { icon: 'up', colour: '' },
   remote: { icon: 'remote', colour: '' },
   stopped: { icon: 'deregistered', colour: 'soft' },
@@ -60,6 +61,7 @@ const statesOfEarlierWords: Readonly<Record<ProblemKind | ServiceHealth, Verdict
   flapping: 'flapping',
   unserved: 'unserved',
   below_minimum: 'below_minimum',
+  failing_calls: 'failing_calls',
 };
 
 type Judged = { readonly status: ServiceHealth; readonly verdict?: Verdict | undefined };

@@ -1,6 +1,7 @@
 /*
  * Gives the verdict on a service in an environment. `tally.ts` counts its instances here and in the peer regions,
- * `shortage.ts` reads from its roster which of them lack, and `needs.ts` finds who needs the service. `states.ts` turns this evidence into a state.
+ * `shortage.ts` reads from its roster which of them lack, and `needs.ts` finds who needs the service.
+ * `calls.ts` weighs the reports of callers. `states.ts` turns this evidence into a state.
  */
 
 import { type Sliced, slice } from '../../base/slices.ts';
@@ -19,6 +20,8 @@ import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import type { ReadonlyRosters } from '../../roster/rosters.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
 import { findingLongVacancy } from '../unserved.ts';
+import { describingCalls } from './call-texts.ts';
+import { type CallEvidence, type Finding, type Findings, weighingCalls } from './calls.ts';
 import { failureOf } from './failure.ts';
 import { type Environments, findingNeeds, isOutsideProduction, keyOfNeeds } from './needs.ts';
 import { type Scope, scopesOf, sharedBy } from './scopes.ts';
@@ -31,6 +34,7 @@ export interface VerdictContext {
   readonly rosters: ReadonlyRosters;
   readonly copies?: Pick<ReadonlyCopies, 'all'> | undefined;
   readonly refusals?: Refusals | undefined;
+  readonly calls?: CallEvidence | undefined;
   readonly clusterEvents?: readonly ClusterEvent[] | undefined;
   readonly removed?: Pick<RegistryState, 'drainedTombstones'> | undefined;
 }
@@ -49,6 +53,7 @@ interface Subject {
   readonly listed: ListedService | undefined;
   readonly tallies: Tallies;
   readonly needs: Environments;
+  readonly findings: readonly Finding[] | undefined;
 }
 
 type ShortageFields = Pick<
@@ -83,6 +88,7 @@ export function* addingVerdicts<T extends { readonly name: string }>(
 export class Verdicts {
   readonly #records: Records;
   #lost: LostDependents | undefined;
+  #calls: Findings | undefined;
   /** The verdicts on services of which only the needs are known. A few registrations can name thousands of them. */
   readonly #byNeeds = new Map<string, Verdict>();
 
@@ -96,7 +102,14 @@ export class Verdicts {
     return this.#lost;
   }
 
+  *findingCalls(): Sliced<Findings> {
+    const { catalog, calls } = this.#records;
+    this.#calls ??= calls ? yield* weighingCalls(catalog, calls) : new Map();
+    return this.#calls;
+  }
+
   *judging(service: string): Sliced<Verdict> {
+    if (!this.#calls) yield* this.findingCalls();
     const key = this.#isOnlyNeeded(service) ? keyOfNeeds(this.#records.catalog, service) : null;
     if (key === null) return yield* this.#judging(service);
     const verdict = this.#byNeeds.get(key) ?? (yield* this.#judging(service));
@@ -109,7 +122,7 @@ export class Verdicts {
     const { catalog, copies, rosters } = this.#records;
     if (catalog.has(service) || rosters.of(service).length > 0 || !this.#lost || this.#lost.has(service)) return false;
     for (const [, copied] of copies?.all() ?? []) if (copied.has(service)) return false;
-    return true;
+    return !this.#calls?.has(service);
   }
 
   *#judging(service: string): Sliced<Verdict> {
@@ -128,9 +141,11 @@ export class Verdicts {
     if (!present.has(undefined))
       for (const environment of needs) if (!listed || environment === 'production') present.add(environment);
     if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
+    const findings = this.#calls?.get(service);
+    for (const { environment } of findings ?? []) present.add(environment);
     const verdicts: EnvironmentVerdict[] = [];
     for (const scope of scopesOf(present, tallies)) {
-      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs }));
+      verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, findings }));
     }
     const [first, ...others] = verdicts.sort((one, other) => rankOf(one) - rankOf(other));
     if (!first) return { state: 'stopped', needs_attention: false, serving: 0, failed: 0 };
@@ -139,9 +154,9 @@ export class Verdicts {
 
   *#judgingIn(
     { key, covers, fields }: Scope,
-    { service, listed, tallies, needs }: Subject,
+    { service, listed, tallies, needs, findings }: Subject,
   ): Sliced<EnvironmentVerdict> {
-    const { history, rosters, nowMs } = this.#records;
+    const { catalog, history, rosters, nowMs } = this.#records;
     const tally = tallies.get(key) ?? emptyTally();
     const { serving } = tally;
     const roster = rosters.of(service).find(({ environment }) => environment === (key ?? assumedEnvironment));
@@ -154,12 +169,15 @@ export class Verdicts {
       tally.unserved ??
       (awaitsLeader ? yield* findingLongVacancy(key, tally.candidateSinceMs, history.ofService(service), nowMs) : null);
     const drained = tally.drained?.items.map((each) => drainedInstanceOf(each, nowMs));
+    const reported = findings?.filter(({ environment }) => covers(environment));
+    const failing_calls = reported && (yield* describingCalls(catalog, reported));
     const evidence: Evidence = {
       tally,
       shortage,
       isUnserved: unserved !== null,
       isBelowMinimum: counting < minUp,
       hasOverdueRestart: drained?.some(({ overdue }) => overdue) ?? false,
+      hasFailingCalls: failing_calls !== undefined,
       fallsBack: isEmpty && !!tallies.get(undefined)?.serving,
       abroad: serving > 0 ? undefined : yield* this.#lookingAbroad(service, key ?? assumedEnvironment),
       isNeeded: fields.environment ? [...needs].some(covers) : needs.size > 0,
@@ -181,6 +199,7 @@ export class Verdicts {
       ...(drained && { drained }),
       ...(region !== undefined && { region }),
       ...(unserved && { unserved }),
+      ...(failing_calls && { failing_calls }),
       ...(hasVanished && { vanished: true }),
       ...(canEnd && { ends_with_expect: true }),
     };

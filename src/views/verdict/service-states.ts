@@ -17,10 +17,11 @@ export function* findingServiceStates(records: Records): Sliced<ServiceStates> {
   const { catalog } = records;
   const verdicts = new Verdicts(records);
   const lost = yield* verdicts.findingLostDependents();
+  const reported = yield* verdicts.findingCalls();
   const services: ServiceState[] = [];
   // A name can come twice, and Prometheus rejects a repeated series.
   const seen = new Set<string>();
-  for (const service of namesIn(catalog, records.rosters.unsettledServices(), lost.keys())) {
+  for (const service of namesIn(catalog, records.rosters.unsettledServices(), [...lost.keys(), ...reported.keys()])) {
     if (slice.isOver()) yield;
     if (seen.has(service) || standsForNodes(service)) continue;
     seen.add(service);

@@ -16,6 +16,7 @@ export interface Evidence {
   readonly isUnserved: boolean;
   readonly isBelowMinimum: boolean;
   readonly hasOverdueRestart: boolean;
+  readonly hasFailingCalls: boolean;
   /** True if the environment has no instance left, and its callers reach serving instances without an environment. */
   readonly fallsBack: boolean;
   readonly abroad: Abroad | undefined;
@@ -36,7 +37,8 @@ export function stateOf(evidence: Evidence): { readonly state: VerdictState; rea
   if (shortage.relapses.length > 0) return { state: 'flapping' };
   if (region) return { state: evidence.isBelowMinimum ? 'failed_over' : 'remote', region };
   if (tally.unhealthy.length > 0 || evidence.isBelowMinimum) return { state: 'down' };
-  if (!isNeeded) return { state: 'stopped' };
+  // A caller that is cut off need not be registered.
+  if (!isNeeded) return { state: evidence.hasFailingCalls ? 'failing_calls' : 'stopped' };
   return abroad ? { state: abroad.state, region: abroad.region } : { state: 'missing' };
 }
 
@@ -46,6 +48,7 @@ function stateWhileServing({ shortage: { alarming, relapses }, ...evidence }: Ev
   if (relapses.length > 0) return 'flapping';
   if (evidence.isUnserved) return 'unserved';
   if (evidence.isBelowMinimum) return 'below_minimum';
+  if (evidence.hasFailingCalls && !evidence.hasOverdueRestart) return 'failing_calls';
   return evidence.hasOverdueRestart ? 'restart_overdue' : 'up';
 }
 

@@ -18,10 +18,12 @@ import { nodesIn } from '../../registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { describingRefusals, findingNodeProblems } from '../nodes.ts';
+import type { CallEvidence } from '../verdict/calls.ts';
 import { type Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';
 import { type Tallies, tallying } from '../verdict/tally.ts';
 import { describingAbsent } from './absent.ts';
+import { addingCalls, explanationOfCalls } from './calls.ts';
 import { ownCauseOf, type RegistryFacts, registryClauseOf } from './causes.ts';
 import { contrasting, ofDependency, ofRegistry, ofRelease, type Suspect } from './contrast.ts';
 import { describingDependencies, findFailedDependencies, type Search } from './dependencies.ts';
@@ -53,6 +55,7 @@ interface Means {
   readonly state: RegistryState;
   readonly history: History;
   readonly refusals: Refusals;
+  readonly calls: CallEvidence | undefined;
   readonly reader: EventReader;
 }
 
@@ -64,17 +67,21 @@ export function explain(
   requester: Requester,
   query: WhyQuery,
   refusals: Refusals = noRefusals,
+  calls?: CallEvidence,
 ): Promise<Explanation> {
   const queue = queues.get(history) ?? new OneAtATime();
   queues.set(history, queue);
   return queue.run(requester.client, async () => {
     await scheduler.next(requester);
-    return explainNow({ state, history, refusals, reader: new EventReader(history, scheduler, requester) }, query);
+    return explainNow(
+      { state, history, refusals, calls, reader: new EventReader(history, scheduler, requester) },
+      query,
+    );
   });
 }
 
 async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
-  const { state, history, refusals, reader } = means;
+  const { state, history, refusals, calls, reader } = means;
   const { service } = query;
   const nowMs = state.position.wallMs;
   const atMs = query.at === undefined ? undefined : Date.parse(query.at);
@@ -94,7 +101,7 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
     expectations: state.clusterEvents().filter((each) => each.type === 'expected' && each.service === service),
   };
   const { catalog, copies } = state;
-  const records = { catalog, copies, rosters: state.rosters, refusals, history: history.recent, nowMs };
+  const records = { catalog, copies, rosters: state.rosters, refusals, calls, history: history.recent, nowMs };
   const present = inquiry.atMs === undefined ? await reader.run(findingPresent(records, inquiry)) : undefined;
   const [first] = standsForNodes(service) ? nodesIn(catalog) : [];
   if (first) {
@@ -103,7 +110,8 @@ async function explainNow(means: Means, query: WhyQuery): Promise<Explanation> {
   }
   const focused = present ? { ...focusedOn(present, inquiry), rosters: state.rosters.of(service) } : inquiry;
   const investigation = await investigate({ catalog, reader }, focused);
-  const outage = await explainOutage(means, focused, investigation, present);
+  const recorded = await explainOutage(means, focused, investigation, present);
+  const outage = present ? await reader.run(addingCalls(recorded, records, present, focused)) : recorded;
   const budget = { left: budgets.leaders };
   const leaders = await findLeaders(reader, inquiry, investigation.past, state, budget);
   const refused = present ? await reader.run(describingRefusals(catalog, service)) : [];
@@ -166,8 +174,10 @@ async function explainOutage(
   const describePresent = async (named: ReadonlySet<string> = new Set()) =>
     verdict ? reader.run(describingPresent(state, refusals, inquiry, investigation, verdict, named)) : [];
   // A problem of the present is not explained by an outage that is over, unless the instances keep failing.
-  if (!outage || (!lasts && !hasLater && verdict?.needs_attention && verdict.state !== 'flapping')) {
-    const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents, verdict));
+  const ofCalls = explanationOfCalls(service, verdict);
+  if (ofCalls || !outage || (!lasts && !hasLater && verdict?.needs_attention && verdict.state !== 'flapping')) {
+    const calm =
+      ofCalls ?? (await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents, verdict)));
     return { ...calm, summary: [calm.summary, ...(await describePresent()), ...warnings].join(' ') };
   }
   const { own, affected, ...found } = await findCauses(sources, outage, registry, nowMs);

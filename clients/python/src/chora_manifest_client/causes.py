@@ -41,6 +41,8 @@ class EnvironmentVerdict(_VerdictBase, total=False):
     vanished: bool
     #: True if ``expect`` with the number ``serving`` would end the alarm.
     ends_with_expect: bool
+    #: Present while the reports of callers raise an alarm. Its ``text`` says who saw what.
+    failing_calls: Dict[str, Any]
     #: At most 10 drained instances, with restarts first.
     drained: List[Dict[str, Any]]
     #: The ``kind`` of a failure and its ``instance``, and possibly its ``label``, ``reason``, ``refused_from`` or ``node``.

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { environments, instanceId } from '../../../model/validation/registration-schemas.ts';
 import {
   type DrainedInstance,
+  type FailingCalls,
   type Failure,
   type Fate,
   failureKinds,
@@ -56,6 +57,18 @@ const vacancyGroup = fieldsOf<VacancyGroup>()({
   label: z.string().optional().describe('Its name for people. Absent if that name is the id.'),
 });
 
+const failingCalls = fieldsOf<FailingCalls>()({
+  since: timestamp.describe('When the first of these reports arrived.'),
+  text: z.string().describe('Who saw what, in sentences.'),
+  calls: count.describe('Number of attempts in the latest reports.'),
+  failures: count.describe('Number of those attempts that have failed.'),
+  instances: z.array(z.string()).describe('The ids of at most 20 serving instances that fail their callers.'),
+  callers: z.array(z.string()).describe('At most 20 services to which those callers belong.'),
+  unreached: z
+    .array(z.string())
+    .describe('At most 20 services of which a process of this service reaches no instance.'),
+});
+
 const inOneEnvironment = {
   state: z
     .enum(Object.keys(verdictStates) as [VerdictState, ...VerdictState[]])
@@ -89,6 +102,7 @@ const inOneEnvironment = {
     .optional()
     .describe('True if expecting as many instances as serve now would end the alarm.'),
   drained: z.array(drainedInstance).optional().describe('At most 10 drained instances, with restarts first.'),
+  failing_calls: failingCalls.optional().describe('Present while the reports of callers raise an alarm.'),
   failure: failure.optional().describe('One of the failed instances.'),
   region: z.string().optional().describe('The peer region that serves instead, or that has this state.'),
   unserved: unserved.optional().describe('Present if an interface returns no instance of this environment.'),

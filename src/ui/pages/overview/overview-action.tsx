@@ -26,6 +26,8 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     const advice = `The node ${node} has failed, so look at that machine and its agent. Its instances return by themselves when the node works again.`;
     return { title: 'Find out why', advice, commands: [command('why', [service]), command('nodes', [])] };
   }
+  if (kind === 'failing_calls')
+    return { title: 'Find out why', advice: 'This command shows the reports.', commands: [command('why', [service])] };
   if (instances === 0 || kind === 'down') {
     // The command names the environment, because otherwise an instance in another environment would end the wait.
     const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;

@@ -1,0 +1,112 @@
+/** Decides whom the reports of callers point to: the called instances, or a caller that is cut off (docs/witnesses.md). */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import {
+  currentMs,
+  hasMostlyFailed,
+  isAlarming,
+  type Testimony,
+  type Witnesses,
+} from '../../model/causes/call-reports.ts';
+import type { Outline } from '../../model/outline.ts';
+import type { Environment } from '../../model/records.ts';
+import { standingOf } from '../../model/traffic.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+
+export interface CallEvidence {
+  readonly witnesses: Witnesses;
+  /** The member's own wall clock. The clock of the state stands still while the log gets no entry. */
+  readonly nowMs: number;
+}
+
+/** A current testimony, and what it means for one service. */
+export interface Finding {
+  /**
+   * - `fails`: an instance of the service fails the caller.
+   * - `answers`: an instance of the service answers all calls of the caller.
+   * - `excused`: the caller does not reach the service, but is cut off from others too.
+   * - `cut_off`: that caller belongs to the service.
+   */
+  readonly role: 'fails' | 'answers' | 'excused' | 'cut_off';
+  readonly environment: Environment | undefined;
+  readonly testimony: Testimony;
+}
+
+/** The key is the name of a service. */
+export type Findings = ReadonlyMap<string, readonly Finding[]>;
+
+type Heard = Omit<Finding, 'role'>;
+
+/** Requests share the findings for a second if the member has many testimonies. */
+const sharing = { fromTestimonies: 1_000, forMs: 1_000 } as const;
+const shared = new WeakMap<Witnesses, { readonly atMs: number; readonly findings: Findings }>();
+
+export function callerKeyOf({ caller }: Testimony): string {
+  return `${caller.name}/${caller.environment ?? ''}/${caller.id}`;
+}
+
+/** Returns the called instance if it serves, and has not registered again. */
+function servingSubjectOf(catalog: ReadonlyCatalog, { name, id, lease_id }: Testimony): Outline | undefined {
+  const instance = catalog.service(name)?.outlineOf(id);
+  return instance?.leaseId === lease_id && standingOf(instance).serves ? instance : undefined;
+}
+
+export function* weighingCalls(catalog: ReadonlyCatalog, { witnesses, nowMs }: CallEvidence): Sliced<Findings> {
+  const known = shared.get(witnesses);
+  if (known && Math.abs(nowMs - known.atMs) < sharing.forMs) return known.findings;
+  const byCaller = new Map<string, Heard[]>();
+  let read = 0;
+  for (const service of [...witnesses.services()]) {
+    for (const testimony of [...witnesses.about(service)]) {
+      if (slice.isOver()) yield;
+      read++;
+      const instance =
+        nowMs - testimony.atMs < currentMs && testimony.calls > 0 && servingSubjectOf(catalog, testimony);
+      if (instance)
+        append(byCaller, callerKeyOf(testimony), {
+          testimony,
+          environment: instance.registration.metadata.environment,
+        });
+    }
+  }
+  const findings = new Map<string, Finding[]>();
+  for (const heard of byCaller.values()) {
+    if (slice.isOver(heard.length)) yield;
+    if (heard.some(({ testimony }) => isAlarming(testimony, nowMs))) addFindings(findings, catalog, heard, nowMs);
+  }
+  if (read >= sharing.fromTestimonies) shared.set(witnesses, { atMs: nowMs, findings });
+  else shared.delete(witnesses);
+  return findings;
+}
+
+/** @param heard the testimonies of one caller */
+function addFindings(
+  findings: Map<string, Finding[]>,
+  catalog: ReadonlyCatalog,
+  heard: readonly Heard[],
+  nowMs: number,
+): void {
+  const unreached = new Set(heard.map(({ testimony }) => testimony.name));
+  for (const { testimony } of heard) if (!isUnanswered(testimony)) unreached.delete(testimony.name);
+  const isCutOff =
+    unreached.size > 1 && heard.some(({ testimony }) => unreached.has(testimony.name) && isAlarming(testimony, nowMs));
+  for (const { testimony, environment } of heard) {
+    const { name, caller, failures } = testimony;
+    if (isCutOff && unreached.has(name)) {
+      const own = catalog.service(caller.name)?.outlineOf(caller.id)?.registration.metadata ?? caller;
+      append(findings, caller.name, { role: 'cut_off', testimony, environment: own.environment });
+      append(findings, name, { role: 'excused', testimony, environment });
+    } else if (isAlarming(testimony, nowMs)) append(findings, name, { role: 'fails', testimony, environment });
+    else if (failures === 0) append(findings, name, { role: 'answers', testimony, environment });
+  }
+}
+
+function isUnanswered(testimony: Testimony): boolean {
+  return hasMostlyFailed(testimony) && (testimony.failure === 'connection' || testimony.failure === 'timeout');
+}
+
+export function append<Item>(groups: Map<string, Item[]>, key: string, item: Item): void {
+  const group = groups.get(key);
+  if (group) group.push(item);
+  else groups.set(key, [item]);
+}
