@@ -513,6 +513,22 @@ tests:
           - labels: '{alertname="ManifestServiceNeedsAttention", service="shop"}'
             value: 1
 
+  # The callers of billing keep reporting failures, and those of mail do so only for a moment.
+  - interval: 1m
+    input_series:
+      - series: 'manifest_service_metrics_age_seconds{job="manifest-services", instance="a"}'
+        values: "0x5"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="billing", environment="production", state="failing_calls"}'
+        values: "1x5"
+      - series: 'manifest_service_verdict{job="manifest-services", instance="a", service="mail", environment="production", state="failing_calls"}'
+        values: "_x4 1 stale"
+    promql_expr_test:
+      - expr: count by (alertname, service) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - labels: '{alertname="ManifestServiceFailingCalls", service="billing"}'
+            value: 1
+
   # A service with a minimum loses its last instance after 5 minutes, and somebody retires it after 90 minutes.
   - interval: 1m
     input_series:

@@ -282,6 +282,18 @@ groups:
           summary: "{{ $labels.service }} is partly down in {{ $labels.environment }}"
           description: Fewer instances serve than before. "chora-manifest why {{ $labels.service }}" names the instance and its failure. If the remaining instances are enough, run "chora-manifest expect {{ $labels.service }} COUNT --environment {{ $labels.environment }}".
 
+      - alert: ManifestServiceFailingCalls
+        expr: >
+          max by (job, cluster, service, environment) (
+            manifest_service_verdict{state="failing_calls"}
+            and on (job, instance) manifest_service_metrics_age_seconds < 15
+          )
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Calls to or from {{ $labels.service }} fail in {{ $labels.environment }}"
+          description: The instances count as up, but callers report failures. "chora-manifest why {{ $labels.service }}" names the failing instance, or the caller that is cut off.
+
       # This rule covers the other verdicts, and a service whose verdict changes too often for the rules above. Its
       # expression waits for 2 minutes of trouble, except for "flapping", which already means repeated failures.
       - alert: ManifestServiceNeedsAttention

@@ -131,7 +131,8 @@ function linesByLook(
     if (outage === null) {
       const [first, second] = [services.get(from), services.get(to)];
       if (first?.icon === 'missing') return 'missing';
-      if (first?.isDown) return 'down';
+      if (first?.isDown || first?.calls.some(({ callers }) => callers.includes(to))) return 'down';
+      if (second?.calls.some(({ unreached }) => unreached.includes(from))) return 'down';
       // A line between two services of the same start-up step is part of a dependency cycle.
       return first?.step === second?.step ? 'cycle' : '';
     }

@@ -43,8 +43,8 @@ const longestSilenceMs = 5 * repeatEveryMs;
  */
 const discoverEveryMs = 5_000;
 
-/** The member responds to the long poll as soon as something changes, or after this time. */
-const pollMs = 25_000;
+/** The member responds to the long poll as soon as something changes, or after this time. Reports of callers do not end it. */
+const pollMs = 10_000;
 
 /** The shortest time between two reads of the same view, however often the registry changes. */
 const refreshEveryMs = 300;

@@ -57,7 +57,15 @@ type Read = {
 const scheduler = new Scheduler(systemClock);
 
 export function whyOf(world: World, service: string, environment?: string): Promise<Explanation> {
-  return explain(world.state, world.history, scheduler, {}, { service, environment }, world.refusals);
+  return explain(
+    world.state,
+    world.history,
+    scheduler,
+    {},
+    { service, environment },
+    world.refusals,
+    world.records.calls,
+  );
 }
 
 /** Reads once what several reporters share. */

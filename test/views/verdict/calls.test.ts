@@ -1,0 +1,110 @@
+import { Registry } from 'prom-client';
+import { beforeEach, expect, test } from 'vitest';
+import { verdictBeside } from '../../../src/api/mcp/verdicts.ts';
+import { addVerdictGauges } from '../../../src/api/metrics/verdict-gauges.ts';
+import { inOneGo } from '../../../src/base/slices.ts';
+import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import { renderTree } from '../../../src/cli/terminal/graph-views.ts';
+import { WitnessRecord } from '../../../src/history/witness-record.ts';
+import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
+import { serves } from '../../../src/model/verdict.ts';
+import { remarksOf } from '../../../src/ui/pages/problem-summary.ts';
+import { findingVerdict, type Records } from '../../../src/views/verdict/index.ts';
+import { readsOf, whyOf } from './reporters.ts';
+import { World } from './world.ts';
+
+/** Only the member's clock advances here, because reports make no entry in the log. */
+class CalledWorld extends World {
+  readonly calls = { witnesses: new WitnessRecord(), nowMs: this.wallMs };
+
+  override get records(): Records {
+    return { ...super.records, calls: this.calls };
+  }
+}
+
+let world: CalledWorld;
+beforeEach(() => {
+  world = new CalledWorld();
+  world.stop('web', 'exit code 0');
+  for (const each of ['billing/billing-1', 'billing/billing-2', 'stock/stock-1', 'shop/shop-1']) world.start(each);
+});
+
+function report(caller: string, outcomes: Record<string, CallFailure | undefined>, times = 2): void {
+  const instances = Object.entries(outcomes).map(([id, failure]) => {
+    const name = id.slice(0, -2);
+    const lease_id = world.state.catalog.find(name, id)?.leaseId ?? 0;
+    return { name, id, lease_id, calls: 10, failures: failure ? 10 : 0, failure };
+  });
+  for (let i = 0; i < times; i++) {
+    world.calls.nowMs += 10_000;
+    world.calls.witnesses.add(
+      { caller: { name: caller, id: `${caller}-1` }, instances },
+      '10.0.0.7',
+      world.calls.nowMs,
+    );
+  }
+}
+
+const verdictOf = (service: string) => inOneGo(findingVerdict(world.records, service));
+const problems = () => readsOf(world).overview.problems.map(({ service, kind }) => `${service} ${kind}`);
+
+test('every report says who saw which instance fail', async () => {
+  for (const caller of ['shop', 'portal']) report(caller, { 'billing-1': '503', 'billing-2': undefined });
+  const text =
+    'Instance billing-1 sends heartbeats, but 20 of 20 calls from portal and shop got 503. billing-2 answers them.';
+  const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];
+  expect((await whyOf(world, 'billing')).summary.replace(/\S+Z/, 'TIME')).toBe(
+    `billing has failed its callers since TIME. ${text} Now 2 instances serve.`,
+  );
+  expect(renderOverview(overview, false)).toContain(text);
+  expect(remarksOf(verdict)).toEqual([text]);
+  expect(verdictBeside('up', verdict)).toEqual({ verdict: 'failing calls', failing_calls: text });
+  expect(renderTree(graph, null, 'dependencies', false)).toContain('calls fail: shop → billing');
+  expect([serves(verdict), verdict.ends_with_expect]).toEqual([true, undefined]);
+  const registry = new Registry();
+  addVerdictGauges(registry, async () => overview);
+  expect(await registry.metrics()).toMatch(/manifest_service_failed_calls\{service="billing".*\} 20/);
+});
+
+test('one report raises no alarm', () => {
+  report('shop', { 'billing-1': '503' }, 1);
+  expect(problems()).toEqual([]);
+});
+
+test.each<[string, () => unknown]>([
+  ['the reports stop', () => Object.assign(world.calls, { nowMs: world.calls.nowMs + 25_000 })],
+  ['the instance leaves', () => world.stop('billing/billing-1', 'exit code 0')],
+  ['the instance drains', () => world.drain('billing/billing-1')],
+])('only a fact remains after %s', async (_, end) => {
+  report('shop', { 'billing-1': 'timeout' });
+  expect(problems()).toEqual(['billing failing_calls']);
+  end();
+  expect(problems()).toEqual([]);
+  const { summary, facts } = await whyOf(world, 'billing');
+  expect(summary).not.toContain('timed out');
+  expect(facts.map(({ text }) => text)).toContain('At instance billing-1, 10 of 10 calls from shop timed out.');
+});
+
+test('a lost instance ranks first, and does not hide the calls', async () => {
+  report('shop', { 'billing-1': '503' });
+  world.crash('billing/billing-2');
+  expect(verdictOf('billing').state).toBe('degraded');
+  expect((await whyOf(world, 'billing')).summary).toContain('got 503');
+});
+
+test.each(['shop', 'unregistered'])(
+  'the caller %s needs attention if it reaches no instance of two services',
+  async (caller) => {
+    report(caller, { 'billing-1': 'timeout', 'billing-2': 'timeout', 'stock-1': 'connection' });
+    expect(problems()).toEqual([`${caller} failing_calls`]);
+    for (const service of [caller, 'billing', 'stock'])
+      expect((await whyOf(world, service)).summary).toContain(
+        `${caller}-1 at 10.0.0.7 reaches no instance of billing and stock`,
+      );
+  },
+);
+
+test.each([undefined, '503'] as const)('a caller that gets a response is not cut off (failure: %s)', (failure) => {
+  report('shop', { 'billing-1': 'timeout', 'billing-2': failure, 'stock-1': 'connection' });
+  expect(problems()).toEqual(['billing failing_calls', 'stock failing_calls']);
+});
