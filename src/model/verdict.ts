@@ -231,7 +231,9 @@ export function verdictFor(dependent: Verdict | undefined, dependency: Verdict):
 }
 
 /** Returns whether a caller finds an instance that works. A state of a later release counts if it needs no attention. */
-export function serves({ state, needs_attention }: EnvironmentVerdict): boolean {
+export function serves({ state, needs_attention, serving }: EnvironmentVerdict): boolean {
+  // A caller that is cut off has this state even without an instance.
+  if (state === 'failing_calls') return serving > 0;
   return rowOf(state)?.serves ?? !needs_attention;
 }
 

@@ -141,8 +141,7 @@ export class Verdicts {
     if (!present.has(undefined))
       for (const environment of needs) if (!listed || environment === 'production') present.add(environment);
     if (present.size === 0) yield* this.#addingPeerEnvironments(service, present);
-    const findings = this.#calls?.get(service);
-    for (const { environment } of findings ?? []) present.add(environment);
+    const findings = placed(this.#calls?.get(service), present);
     const verdicts: EnvironmentVerdict[] = [];
     for (const scope of scopesOf(present, tallies)) {
       verdicts.push(yield* this.#judgingIn(scope, { service, listed, tallies, needs, findings }));
@@ -263,6 +262,17 @@ export class Verdicts {
         (one.region < other.region ? -1 : 1),
     )[0];
   }
+}
+
+/**
+ * A caller that is not listed can name any environment. Its findings go to a verdict that exists anyway, because a further
+ * verdict could change whether dependents are ready.
+ */
+function placed(findings: readonly Finding[] | undefined, present: Environments): readonly Finding[] | undefined {
+  if (!findings) return undefined;
+  if (present.size === 0) for (const { environment } of findings) present.add(environment);
+  const environment = present.has(assumedEnvironment) ? assumedEnvironment : [...present][0];
+  return findings.map((each) => (present.has(each.environment) ? each : { ...each, environment }));
 }
 
 /** Production comes first if it needs attention, and then the worst state. */

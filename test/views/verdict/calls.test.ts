@@ -97,6 +97,7 @@ test.each(['shop', 'unregistered'])(
   async (caller) => {
     report(caller, { 'billing-1': 'timeout', 'billing-2': 'timeout', 'stock-1': 'connection' });
     expect(problems()).toEqual([`${caller} failing_calls`]);
+    expect(serves(verdictOf(caller))).toBe(caller === 'shop');
     for (const service of [caller, 'billing', 'stock'])
       expect((await whyOf(world, service)).summary).toContain(
         `${caller}-1 at 10.0.0.7 reaches no instance of billing and stock`,

@@ -185,8 +185,8 @@ class _OptionalOfProblem(Judged, total=False):
 class Problem(_OptionalOfProblem):
     """A service that needs attention.
 
-    ``kind`` is ``missing``, ``down``, ``unhealthy``, ``expired``, ``flapping``, ``unserved`` or
-    ``below_minimum``.
+    ``kind`` is ``missing``, ``down``, ``unhealthy``, ``expired``, ``flapping``, ``unserved``,
+    ``below_minimum`` or ``failing_calls``.
     """
 
     service: str
