@@ -60,11 +60,13 @@ const converterOf = memoize(new Map<protobuf.Type | protobuf.Enum, Converter>(),
  */
 function enumConverter({ name, values }: protobuf.Enum): Converter {
   const prefixLength = name.replaceAll(/(?!^)[A-Z]/g, '_$&').length + 1;
+  // The kinds of problems are spelled like the states of a verdict.
+  const separator = name === 'ProblemKind' ? '_' : '-';
   const plainNames = new Map<unknown, string>();
   const numbers = new Map<unknown, number>();
   for (const [key, number] of Object.entries(values)) {
     if (number === 0) continue;
-    const plain = key.slice(prefixLength).toLowerCase().replaceAll('_', '-');
+    const plain = key.slice(prefixLength).toLowerCase().replaceAll('_', separator);
     plainNames.set(number, plain);
     numbers.set(plain, number);
   }

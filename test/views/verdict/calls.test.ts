@@ -10,6 +10,7 @@ import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
 import { serves } from '../../../src/model/verdict.ts';
 import { remarksOf } from '../../../src/ui/pages/problem-summary.ts';
 import { findingVerdict, type Records } from '../../../src/views/verdict/index.ts';
+import { messageOf } from '../../../src/wire/protocol.ts';
 import { readsOf, whyOf } from './reporters.ts';
 import { World } from './world.ts';
 
@@ -64,6 +65,16 @@ test('every report says who saw which instance fail', async () => {
   const registry = new Registry();
   addVerdictGauges(registry, async () => overview);
   expect(await registry.metrics()).toMatch(/manifest_service_failed_calls\{service="billing".*\} 20/);
+});
+
+test('gRPC carries the problem', () => {
+  report('shop', { 'billing-1': '503' });
+  const codec = messageOf<object>('manifest.v1.GetOverviewResponse');
+  expect(codec.deserialize(codec.serialize(readsOf(world).overview))).toMatchObject({
+    problems: [
+      { kind: 'failing_calls', verdict: { failing_calls: { failures: 10, callers: ['shop'], unreached: [] } } },
+    ],
+  });
 });
 
 test('one report raises no alarm', () => {
