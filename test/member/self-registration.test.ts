@@ -39,6 +39,7 @@ class WatchedRegistry {
     setMaintenance: (input) => this.#called('setMaintenance', input),
     setNodeMaintenance: (input) => this.#called('setNodeMaintenance', input),
     expect: (input) => this.#called('expect', input),
+    reportCalls: (input) => this.#called('reportCalls', input),
     resign: (input) => this.#called('resign', input),
     list: () => this.#called('list', null),
     catalog: () => this.#called('catalog', null),

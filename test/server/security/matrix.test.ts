@@ -195,6 +195,7 @@ describe.each([
       heartbeats: { instances: [target] },
       claimLock: metadata,
       revokeLock: metadata,
+      reportCalls: { caller: { ...target, ...metadata }, instances: [] },
     };
     const sent = ofInstance[id as keyof typeof ofInstance] ?? (body?.required ? body.example : undefined);
     const outcomes = await outcomesOf(operation.right, async (token) => {
@@ -218,7 +219,14 @@ test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize 
   const outcomes = await outcomesOf(operation.right, async (token) => {
     const stream = requestBeside(session, path.slice(1), token === null ? {} : { authorization: `Bearer ${token}` });
     stream.end(
-      withPrefix(requestSerialize({ ...messageFor(id, target), ...metadata, ...(id === 'Register' && instance) })),
+      withPrefix(
+        requestSerialize({
+          ...messageFor(id, target),
+          ...metadata,
+          caller: { ...target, ...metadata },
+          ...(id === 'Register' && instance),
+        }),
+      ),
     );
     const status = Number((await once(stream, 'response'))[0]['grpc-status']);
     const inBatch = operation === operations.heartbeats && (await text(stream)).includes('forbidden');

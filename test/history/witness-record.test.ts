@@ -1,0 +1,81 @@
+import { expect, test } from 'vitest';
+import { WitnessRecord } from '../../src/history/witness-record.ts';
+import { type CallReport, isAlarming } from '../../src/model/causes/call-reports.ts';
+
+function report(id: string, failures = 10, name = 'shop', lease_id = 1): CallReport {
+  return {
+    caller: { name, id },
+    instances: [{ name: 'billing', id: 'b-1', lease_id, calls: 10, failures, failure: failures ? '503' : undefined }],
+  };
+}
+
+const alarms = (record: WitnessRecord, nowMs: number) =>
+  record.about('billing').filter((each) => isAlarming(each, nowMs)).length;
+
+test('members agree on 2,000 callers that change their member with each report', () => {
+  const members = [0, 1, 2].map(() => new WitnessRecord());
+  for (const [round, [failures, expected]] of [
+    [10, 0],
+    [10, 2_000],
+    [0, 0],
+    [10, 0],
+  ].entries()) {
+    const nowMs = round * 10_000;
+    for (let i = 0; i < 2_000; i++) members[round % 3]?.add(report(`shop-${i}`, failures), `10.0.0.${i % 200}`, nowMs);
+    for (let ms = nowMs; ms < nowMs + 10_000; ms += 1_000) {
+      for (const member of members) {
+        const news = member.takeNews(ms);
+        for (const other of members.filter((each) => each !== member)) other.heard(news, ms);
+      }
+    }
+    expect(members.map((member) => alarms(member, nowMs))).toEqual([expected, expected, expected]);
+  }
+});
+
+test('a late testimony from a member with a wrong clock completes an alarm', () => {
+  const [one, other] = [new WitnessRecord(), new WitnessRecord()];
+  one.add(report('a'), 'x', 60_000);
+  other.add(report('a'), 'x', 10_000);
+  other.heard(one.takeNews(71_000), 11_000, 60_000);
+  expect(other.about('billing')).toMatchObject([{ sinceMs: 0, atMs: 10_000 }]);
+});
+
+test.each([
+  ['a pause', 30_000, 1],
+  ['a new lease', 10_000, 2],
+])('reports are not successive after %s', (_, nowMs, lease) => {
+  const record = new WitnessRecord();
+  record.add(report('a'), 'x', 0);
+  record.add(report('a', 10, 'shop', lease), 'x', nowMs);
+  expect(alarms(record, nowMs)).toBe(0);
+});
+
+test('the last failure stays for an hour after calls work again', () => {
+  const record = new WitnessRecord();
+  record.add(report('a'), 'x', 0);
+  record.add(report('a', 0), 'x', 10_000);
+  record.takeNews(3_500_000);
+  expect(record.from({ name: 'shop', id: 'a' })).toMatchObject([{ failures: 10, atMs: 0 }]);
+  record.takeNews(3_600_000);
+  expect([...record.services()]).toEqual([]);
+});
+
+test.each([
+  ['another address', (i: number) => ({ client: 'other', sender: `${i}`, name: `s-${i}` })],
+  ['the same gateway', (i: number) => ({ client: 'x', sender: 'other', name: `s-${i}` })],
+  ['the same host', () => ({ client: 'x', sender: '', name: 'other' })],
+])('invented ids from %s displace no other caller', (_, senderOf) => {
+  const record = new WitnessRecord();
+  record.add(report('a', 1), 'x', 0);
+  for (let i = 0; i < 9_000; i++) record.add(report(`i-${i}`, 10, senderOf(i).name), 'x', 1, senderOf(i));
+  expect(record.about('billing').length).toBeLessThanOrEqual(8_000);
+  expect(record.from({ name: 'shop', id: 'a' })).toHaveLength(1);
+  expect(record.takeNews(2).map(({ callerId }) => callerId)).toContain('a');
+});
+
+test('a new alarm is passed on first', () => {
+  const record = new WitnessRecord();
+  for (let i = 0; i < 2_000; i++) record.add(report(`i-${i}`), 'x', 0);
+  record.add(report('i-1999'), 'x', 10_000);
+  expect(record.takeNews(10_000)[0]?.callerId).toBe('i-1999');
+});
