@@ -21,8 +21,9 @@ const keptWhenFull = 7_000;
 /** A report to the other members must fit into one window of HTTP/2, or it would delay the messages of Raft. */
 const maxNewsBytes = 56 * 1024;
 
-/** A report to another member can get lost, so news are repeated while there is room. */
+/** A report to another member can get lost, so its first news are repeated while there is room. */
 const sendings = 3;
+const maxRepeated = 50;
 
 /** Smaller differences between the members' clocks are not corrected, so that all members show the same times. */
 const clockStepMs = 2_000;
@@ -45,6 +46,19 @@ export interface SharedTestimony extends Reporter, Omit<Testimony, 'caller' | 'l
   /** When the latest report arrived. It is after `atMs` if that report had no failure, and the last failure was kept. */
   readonly reportedMs: number;
 }
+
+const changingFields = [
+  'address',
+  'client',
+  'sender',
+  'leaseId',
+  'calls',
+  'failures',
+  'failure',
+  'atMs',
+  'sinceMs',
+  'reportedMs',
+] as const;
 
 const shares = ['client', 'sender', 'callerName', 'name'] as const;
 
@@ -104,8 +118,9 @@ export class WitnessRecord implements Witnesses {
       // One report can name two registrations of an id, of which the later one matters.
       if (before?.reportedMs === nowMs && before.leaseId > leaseId) continue;
       const after = before ? joined(before, given) : given;
-      this.#put(key, after);
-      this.#news.set(after, Math.min(this.#news.get(after) ?? ranks.other, rankOf(before, after, nowMs)));
+      const rank = rankOf(before, after, nowMs);
+      const kept = this.#put(key, after);
+      this.#news.set(kept, Math.min(this.#news.get(kept) ?? rank, rank));
     }
     this.#tidy(nowMs);
   }
@@ -124,9 +139,9 @@ export class WitnessRecord implements Witnesses {
     for (const each of unsent.concat(byRank.slice(ranks.repetition).flat())) {
       bytes += wireBytesOf(each);
       if (bytes > maxNewsBytes) break;
-      taken.push(each);
+      taken.push({ ...each });
       const next = Math.max(ranks.repetition, (this.#news.get(each) ?? 0) + 1);
-      if (next < ranks.other + sendings) this.#news.set(each, next);
+      if (next < ranks.other + sendings && taken.length <= maxRepeated) this.#news.set(each, next);
       else this.#news.delete(each);
     }
     return taken;
@@ -147,27 +162,25 @@ export class WitnessRecord implements Witnesses {
     this.#tidy(nowMs);
   }
 
-  #put(key: string, after: SharedTestimony): void {
-    const before = this.#all.get(key);
-    if (before === after) return;
-    this.#all.set(key, after);
-    this.#byService.set(after.name, (this.#byService.get(after.name) ?? new Set<SharedTestimony>()).add(after));
-    this.#byCaller.set(after.callerId, (this.#byCaller.get(after.callerId) ?? new Set<SharedTestimony>()).add(after));
-    if (!before) return;
-    const rank = this.#news.get(before);
-    if (rank !== undefined) this.#news.set(after, rank);
-    this.#unlist(before);
-  }
-
-  #unlist(testimony: SharedTestimony): void {
-    this.#news.delete(testimony);
-    remove(this.#byService, testimony.name, testimony);
-    remove(this.#byCaller, testimony.callerId, testimony);
+  /** Changes a known testimony in place. Thousands of new long-lived objects would make V8 enlarge its heap. */
+  #put(key: string, given: SharedTestimony): SharedTestimony {
+    const known = this.#all.get(key);
+    if (known) {
+      for (const field of changingFields) if (known[field] !== given[field]) Reflect.set(known, field, given[field]);
+      return known;
+    }
+    const kept = { ...given };
+    this.#all.set(key, kept);
+    this.#byService.set(kept.name, (this.#byService.get(kept.name) ?? new Set<SharedTestimony>()).add(kept));
+    this.#byCaller.set(kept.callerId, (this.#byCaller.get(kept.callerId) ?? new Set<SharedTestimony>()).add(kept));
+    return kept;
   }
 
   #drop(testimony: SharedTestimony): void {
     this.#all.delete(keyOf(testimony));
-    this.#unlist(testimony);
+    this.#news.delete(testimony);
+    remove(this.#byService, testimony.name, testimony);
+    remove(this.#byCaller, testimony.callerId, testimony);
   }
 
   #tidy(nowMs: number): void {

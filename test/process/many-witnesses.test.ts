@@ -11,7 +11,8 @@ test.runIf(process.platform === 'linux')(
   '2,000 callers that report at once cost no lease and at most 30 MiB',
   async () => {
     const env = { MANIFEST_HEARTBEAT_INTERVAL: '1', MANIFEST_UNHEALTHY_AFTER: '5', MANIFEST_REMOVE_AFTER: '10' };
-    const cluster = await startCluster({ env });
+    // With a heap size, the harness omits its own flags for V8, so the members use memory as they do for users.
+    const cluster = await startCluster({ env: { ...env, NODE_OPTIONS: '--max-old-space-size=2048' } });
     const fleet = Array.from(
       { length: 10 },
       (_, i) => new HeartbeatingService(cluster.urls, 'billing', `b-${i}`, 1_000),
