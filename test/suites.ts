@@ -246,6 +246,11 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: 'A restart takes a dead instance for up while its old lease is alive',
   },
   { file: 'process/by-name/failures', coveredBy: ['client-cases/calls', 'process/by-name/adapters'], knownBug: null },
+  {
+    file: 'process/witnesses/incidents',
+    coveredBy: ['simulation/fleet/stories', 'simulation/fleet/calls'],
+    knownBug: null,
+  },
   { file: 'process/dev-regions', coveredBy: ['cli/dev/dev-regions', 'process/start-stop'], knownBug: null },
   {
     file: 'process/docker',

@@ -1,9 +1,9 @@
 /** A program that calls a service by its name. The real rules choose each attempt, and the truth decides its outcome. */
 
-import { Balancer } from '../../../src/client/by-name/balancer.ts';
+import { type AttemptListener, Balancer } from '../../../src/client/by-name/balancer.ts';
 import { Call } from '../../../src/client/by-name/call.ts';
-import type { Outcome } from '../../../src/client/by-name/experience.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
+import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { addressOf, type Caller } from './callers.ts';
@@ -16,24 +16,40 @@ const attemptTimeoutMs = 300;
 
 const methods = ['GET', 'GET', 'GET', 'POST'];
 
-/** It shares the view of another caller and has its own random numbers, so it changes nothing else in a day. */
+const outcomes = { connection: 'unreached', timeout: 'failed', 503: 'failed' } as const;
+
+interface Options {
+  readonly reporter?: AttemptListener | undefined;
+  readonly judgesCalls?: boolean;
+}
+
+/** It has its own random numbers, so without a reporter it changes nothing else in a day. */
 export class CallerByName {
   readonly view: ServiceView;
   readonly #fleet: Fleet;
   readonly #random: SimulatedRandom;
   readonly #balancer: Balancer;
   readonly #promise: CallsSucceed;
+  readonly #host: string;
+  readonly #judgesCalls: boolean;
   #records: readonly InstanceRecord[] = [];
 
-  constructor(fleet: Fleet, { service, machine }: Caller, view: ServiceView) {
+  constructor(
+    fleet: Fleet,
+    { service, machine }: Pick<Caller, 'service' | 'machine'>,
+    view: ServiceView,
+    { reporter, judgesCalls = true }: Options = {},
+  ) {
     const name = `${service.label} from ${machine.name}`;
     const random = fleet.random.fork(name);
     const facilities = { monotonicMs: () => fleet.world.nowMs, random: () => random.fraction() };
     this.view = view;
     this.#fleet = fleet;
     this.#random = random;
-    this.#balancer = new Balancer(service.name, { interface: 'REST', zone: undefined, facilities });
-    this.#promise = new CallsSucceed(fleet, name);
+    this.#balancer = new Balancer(service.name, { interface: 'REST', zone: undefined, facilities, reporter });
+    this.#promise = new CallsSucceed(fleet, name, machine.name);
+    this.#host = machine.name;
+    this.#judgesCalls = judgesCalls;
   }
 
   /** Begins several calls at once. @param allowed the addresses that `pick` returns, which promises 1 and 2 judge */
@@ -55,23 +71,24 @@ export class CallerByName {
     const attempts: Attempt[] = [];
     for (let goesOn = true; goesOn; ) {
       const address = call.url('/', '').slice('http://'.length);
-      const outcome = outcomeAt(truth, address);
+      const failure = truth.isWalled(this.#host) ? 'timeout' : failureAt(truth, address);
       // An immediate response needs no event of the world, and still lets the other calls begin first.
-      await (outcome === 'timeout' ? this.#fleet.sleep(attemptTimeoutMs) : undefined);
-      const attempt = { address, outcome: outcome === 'timeout' ? 'failed' : outcome };
+      await (failure === 'timeout' ? this.#fleet.sleep(attemptTimeoutMs) : undefined);
+      const attempt = { address, outcome: failure ? outcomes[failure] : 'worked' } as const;
       this.#promise.note(attempt, attempts.at(-1));
       attempts.push(attempt);
-      goesOn = call.repeatsAfter(attempt.outcome);
+      goesOn = call.repeatsAfter(attempt.outcome, null, failure);
     }
-    this.#promise.judge(start, attempts);
+    if (this.#judgesCalls) this.#promise.judge(start, attempts);
   }
 }
 
 /** A host without power refuses nothing, so the caller cannot tell it from a process that hangs. */
-function outcomeAt(truth: Truth, address: string): Outcome | 'timeout' {
+function failureAt(truth: Truth, address: string): Exclude<CallFailure, '502' | '504'> | undefined {
   const { place, leftMs } = truth.at(address);
   if (!place || leftMs < Infinity) return 'timeout';
-  if (place.answers) return 'worked';
-  if (place.has('power', 'hung')) return 'timeout';
-  return place.has(...refusals) ? 'unreached' : 'failed';
+  const hidden = place.hiddenFault?.kind;
+  if (place.answers && !hidden) return undefined;
+  if (place.has('power', 'hung') || hidden === 'hung-in-wrapper') return 'timeout';
+  return place.has(...refusals) || hidden === 'wrong-port' ? 'connection' : '503';
 }

@@ -100,11 +100,14 @@ function viewOn(machine: Machine, service: Service): Caller {
       const { process, client } = machine.spawn();
       running = { process, view: client.follow({ services: [name], environment }) };
     }
-    const { view } = running;
-    if (view.state === 'starting') return undefined;
-    return view.get(name).flatMap(() => addressOf(view.pick(name)) ?? []);
+    return choiceIn(running.view, name);
   };
   return { name: `pick on ${machine.name}`, service, machine, takesAnything: true, ask, view: () => running?.view };
+}
+
+export function choiceIn(view: ServiceView, name: string): Choice {
+  if (view.state === 'starting') return undefined;
+  return view.get(name).flatMap(() => addressOf(view.pick(name)) ?? []);
 }
 
 export function addressOf(record: InstanceRecord | null): string | undefined {

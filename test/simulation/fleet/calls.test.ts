@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { RegistryCalls } from '../../../src/client/calls/registry-calls.ts';
 import { live } from './live.ts';
 
 const day = `fleet members=1 hosts=6
@@ -26,4 +27,20 @@ service web health=heartbeats on=h1,h2 ids=new
 test('a call tries an address only once, although several registrations have it', { timeout: 60_000 }, async () => {
   const { breaches, text } = await live(crashLoop, [6]);
   expect(breaches, text).toEqual([]);
+});
+
+const healthyDay = `fleet members=1 hosts=3 witnesses=desk
+service web health=heartbeats on=h1,h2,h3 min_up=2 wrapped=yes
+25s roll-out web h1,h2,h3
+90s end`;
+
+test('a day with a safe restart under load has no report of a caller, and no alarm', { timeout: 60_000 }, async () => {
+  const reports = vi.spyOn(RegistryCalls.prototype, 'reportCalls');
+  onTestFinished(() => reports.mockRestore());
+  const { breaches, text } = await live(healthyDay, [3, 4, 5], false);
+  expect(breaches, text).toEqual([]);
+  expect(text).not.toContain('failing_calls');
+  expect(reports).not.toHaveBeenCalled();
+  await live(healthyDay.replace('roll-out', 'answer-503').replace('90s', '40s'), []);
+  expect(reports, 'the reports of a day on which calls fail').toHaveBeenCalled();
 });

@@ -36,6 +36,8 @@ export interface Service {
   readonly minUp: number;
   readonly hasNewIds: boolean;
   readonly hasLeader: boolean;
+  /** Whether a wrapper sends the heartbeats from the moment at which the process is ready. */
+  readonly isWrapped: boolean;
   /** The label of a service without which the probes of this service fail. */
   readonly needs: string | undefined;
 }
@@ -58,6 +60,8 @@ export interface Day {
   /** The members write a snapshot after this many entries, which is `snapshots=` in the text. */
   readonly snapshotEveryEntries: number | undefined;
   readonly hosts: readonly string[];
+  /** On each of these hosts, which may include `desk`, a program calls every service by name, and reports its failures. */
+  readonly witnesses: readonly string[];
   readonly services: readonly Service[];
   readonly events: readonly DayEvent[];
   readonly endMs: number;
@@ -88,6 +92,7 @@ export function parseDay(text: string): Day {
     graceSeconds: Number(fleet.grace ?? 0),
     snapshotEveryEntries: fleet.snapshots ? Number(fleet.snapshots) : undefined,
     hosts: hostNames(Number(fleet.hosts)),
+    witnesses: fleet.witnesses?.split(',') ?? [],
     services,
     events,
     endMs: end.atMs,
@@ -107,6 +112,7 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     minUp: Number(options.min_up ?? 0),
     hasNewIds: options.ids === 'new',
     hasLeader: options.leader === 'yes',
+    isWrapped: options.wrapped === 'yes',
     needs: options.needs,
   };
 }

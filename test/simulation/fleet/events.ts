@@ -55,6 +55,8 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     kill: (unit) => die(unit, 'killed'),
     'out-of-memory': (unit) => die(unit, 'memory'),
     hang: (unit) => unit.hang(forMs),
+    'answer-503': (unit) => unit.failCalls('503', forMs),
+    'wrong-port': (unit) => unit.failCalls('wrong-port', forMs),
     'crash-loop': (unit) => {
       unit.program = { ...unit.program, livesMs: release.livesMs };
       unit.die('crashed');
@@ -91,6 +93,8 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
       });
     },
     cut: (machine) => machine.cut(forMs),
+    firewall: ({ name }) =>
+      fleet.truth.firewalls.push({ host: name, fromMs: world.nowMs, untilMs: world.nowMs + forMs }),
     'lose-events': (machine) => machine.disturbEngine('lose-events', forMs),
     'break-events': (machine) => machine.disturbEngine('break-events', forMs),
     'kill-engine': (machine) => machine.disturbEngine('kill-engine', forMs),

@@ -13,6 +13,7 @@ import { judgeAgreement } from './promises/members-agree.ts';
 import { MinimumKept } from './promises/minimum-kept.ts';
 import { judgeRollout } from './promises/release-finishes.ts';
 import type { Story } from './story.ts';
+import { startWitness } from './witness.ts';
 
 /** The promises that are judged unless a run names others. */
 export const keptPromises: readonly number[] = [1, 2, 3, 4, 5, 6];
@@ -29,6 +30,8 @@ export async function live(text: string, promises = keptPromises, withAlerts = p
   const operators = new Operators(fleet);
   const onCall = new OnCall(fleet, promises);
   if ([1, 2, 6].some((promise) => promises.includes(promise))) startCallers(fleet, promises);
+  for (const machine of [...fleet.machines, fleet.desk])
+    if (day.witnesses.includes(machine.name)) startWitness(fleet, machine, promises.includes(6));
   if (promises.includes(3)) {
     const minimum = new MinimumKept(fleet);
     operators.onStop = (stop) => minimum.judge(stop);

@@ -7,6 +7,7 @@ import type { Service } from './day.ts';
 import type { Fleet } from './fleet.ts';
 import { CauseTrue } from './promises/cause-true.ts';
 import { TroubleReported } from './promises/trouble-reported.ts';
+import { WitnessesHeard } from './promises/witnesses-heard.ts';
 import { lookEveryMs, readMetrics, readReports, reportsText, truthText } from './reports.ts';
 
 /** By this time, the cluster is founded, and every service has started. */
@@ -17,6 +18,7 @@ interface Watched {
   readonly meter: CapacityMeter;
   readonly trouble: TroubleReported | null;
   readonly cause: CauseTrue | null;
+  readonly calls: WitnessesHeard;
   /** The story repeats the reports only when this outline of them changes. */
   outline: string;
 }
@@ -34,6 +36,7 @@ export class OnCall {
       meter: new CapacityMeter(fleet.truth, service),
       trouble: promises.includes(4) ? new TroubleReported(fleet, service) : null,
       cause: promises.includes(5) ? new CauseTrue(fleet, service) : null,
+      calls: new WitnessesHeard(fleet, service),
       outline: '',
     }));
     fleet.every(lookEveryMs, () => this.#look().catch(expectRefusal));
@@ -67,13 +70,15 @@ export class OnCall {
 
   async #lookAt(watched: Watched, member: Member, look: number): Promise<void> {
     const { story, truth } = this.#fleet;
-    const { service, meter, trouble, cause } = watched;
+    const { service, meter, trouble, cause, calls } = watched;
     const reports = await readReports(member, service);
     const capacity = meter.measure();
     const breaches = story.breaches.length;
     if (noticedUntilMs(truth, service) > 0) {
       trouble?.judge(look, capacity, reports);
       cause?.judge(capacity, reports);
+      if (trouble) calls.judgeAlarm(reports);
+      if (cause) calls.judgeCause(reports);
     }
     const facts = truthText(capacity.places);
     const outline = [facts, reports.verdict?.state, reports.verdict?.serving, reports.why.cause].join();

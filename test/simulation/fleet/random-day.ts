@@ -5,6 +5,7 @@ import { type Day, type Health, hostNames, parseDay } from './day.ts';
 import { withContainers } from './random-containers.ts';
 import { withQuietLosses } from './random-losses.ts';
 import { randomLongWait, randomRestarts } from './random-restarts.ts';
+import { withWitnesses } from './random-witnesses.ts';
 
 /** Returns the text of a day. */
 export function randomDay(random: SimulatedRandom): string {
@@ -12,7 +13,9 @@ export function randomDay(random: SimulatedRandom): string {
   const waits = random.fork('waits');
   if (waits.integer(8) === 0) return randomLongWait(waits);
   const day = waits.chance(0.5) ? withLongCuts(plain) : plain;
-  return withQuietLosses(random.fork('losses'), day);
+  const whole = withQuietLosses(random.fork('losses'), day);
+  const witnesses = random.fork('witnesses');
+  return witnesses.chance(0.5) ? withWitnesses(witnesses, whole) : whole;
 }
 
 /** Lets the longest cuts outlast an expiry and the minute after which a restart can pass as a repair. */

@@ -45,7 +45,8 @@ export async function readMetrics({ registry }: Member): Promise<string> {
 }
 
 export function truthText(places: readonly Place[]): string {
-  const kindsOf = (place: Place) => [...new Set(place.since(Infinity).map(({ kind }) => kind))].join('+');
+  const kindsOf = (place: Place) =>
+    [...new Set([...place.since(Infinity), place.hiddenFault].flatMap((each) => each?.kind ?? []))].join('+');
   return places.map((place) => `${place.host} ${kindsOf(place) || 'answers'}`).join(', ');
 }
 

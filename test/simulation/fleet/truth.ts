@@ -49,6 +49,25 @@ export interface Spell extends Period {
   readonly kind: SpellKind;
 }
 
+/**
+ * A period in which all calls to a process fail, while its heartbeats and probes go on:
+ * - `hung-in-wrapper`: the process hangs, and its wrapper does not.
+ * - `503`: the process gives this status to everything but its probes.
+ * - `wrong-port`: the process does not listen on the port that it has registered.
+ */
+export interface HiddenFault extends Period {
+  readonly kind: 'hung-in-wrapper' | '503' | 'wrong-port';
+}
+
+/** A program that calls every service by name, and reports its failures. */
+export interface Witness {
+  readonly name: string;
+  readonly host: string;
+  readonly cuts: readonly Period[];
+  /** When its process began. It is infinite while none runs. */
+  readonly sinceMs: number;
+}
+
 export interface Program {
   readonly version: string;
   /** It is infinite for a program that never becomes ready. */
@@ -70,6 +89,7 @@ export class Place {
   readonly service: Service;
   readonly host: string;
   readonly spells = new Set<Spell>();
+  readonly hiddenFaults: HiddenFault[] = [];
   /** The ids under which its processes have run, with the latest last. */
   readonly ids: string[] = [];
   readonly installed: { readonly atMs: number; readonly program: Program }[] = [];
@@ -91,6 +111,10 @@ export class Place {
 
   get answers(): boolean {
     return !this.has(...deaths);
+  }
+
+  get hiddenFault(): HiddenFault | undefined {
+    return this.hiddenFaults.find(({ untilMs }) => untilMs > this.#truth.nowMs);
   }
 
   has(...kinds: readonly SpellKind[]): boolean {
@@ -140,10 +164,13 @@ export class Place {
 
 export class Truth {
   readonly places: Place[] = [];
+  readonly witnesses: Witness[] = [];
   /** The periods in which the registry had no majority, or had to elect a leader. */
   readonly outages: Period[] = [];
   /** The periods that the grace of a mass silence may cover. */
   readonly graces: Period[] = [];
+  /** The periods in which the callers on a host reach the members, but no instance. */
+  readonly firewalls: (Period & { readonly host: string })[] = [];
   /** Each IP address that a host has had. */
   readonly addresses = new Map<string, Period & { readonly host: string }>();
   readonly #clock: { readonly nowMs: number };
@@ -154,6 +181,11 @@ export class Truth {
 
   get nowMs(): number {
     return this.#clock.nowMs;
+  }
+
+  /** Returns whether a firewall has stopped the callers on a host at this time or later. */
+  isWalled(host: string, fromMs = this.nowMs): boolean {
+    return this.firewalls.some((each) => each.host === host && each.untilMs > fromMs);
   }
 
   placesOf(label: string | undefined): Place[] {

@@ -4,7 +4,7 @@ import { expectRefusal } from '../hosts.ts';
 import type { Fleet } from './fleet.ts';
 import type { ClientProcess, Machine } from './machine.ts';
 import { nextIdOf, registrationOf } from './registrations.ts';
-import type { Ending, Place, Program } from './truth.ts';
+import type { Ending, HiddenFault, Place, Program } from './truth.ts';
 
 /** The supervisor waits this long before it starts a program again that has crashed by itself. */
 const restartPauseMs = 4_000;
@@ -86,6 +86,8 @@ export class Unit {
     const life = this.#life;
     if (!life) return;
     this.#life = null;
+    const { hiddenFault } = this.place;
+    if (hiddenFault) hiddenFault.untilMs = this.#fleet.truth.nowMs;
     const { process, client, kept } = life;
     const isSupervised = this.isContainer || this.place.service.health === 'pods';
     this.#enter(process.isPaused && !isSupervised ? 'killed' : how);
@@ -107,7 +109,20 @@ export class Unit {
     this.place.begin('unwanted');
   }
 
+  /** The fault ends with its process at the latest. */
+  failCalls(kind: HiddenFault['kind'], forMs: number): void {
+    const { nowMs } = this.#fleet.truth;
+    if (this.runs && !this.place.hiddenFault)
+      this.place.hiddenFaults.push({ kind, fromMs: nowMs, untilMs: nowMs + forMs });
+  }
+
   hang(forMs: number): void {
+    const { health, isWrapped } = this.place.service;
+    if (health === 'heartbeats' && (isWrapped || this.program.isWrapped)) this.failCalls('hung-in-wrapper', forMs);
+    else this.#pause(forMs);
+  }
+
+  #pause(forMs: number): void {
     const life = this.#life;
     if (!life || life.process.isPaused) return;
     const spell = this.place.begin('hung');

@@ -24,10 +24,12 @@ interface Start {
 export class CallsSucceed {
   readonly #fleet: Fleet;
   readonly #name: string;
+  readonly #host: string;
   readonly #latest = new Map<string, string>();
   #retriesLeft = mostFailedRetries;
 
-  constructor(fleet: Fleet, name: string) {
+  constructor(fleet: Fleet, name: string, host: string) {
+    this.#host = host;
     this.#fleet = fleet;
     this.#name = name;
   }
@@ -74,6 +76,8 @@ export class CallsSucceed {
 
   #worksSince(address: string, sinceMs: number): boolean {
     const { place, leftMs } = this.#fleet.truth.at(address);
+    if (this.#fleet.truth.isWalled(this.#host, sinceMs) || place?.hiddenFaults.some(({ untilMs }) => untilMs > sinceMs))
+      return false;
     return leftMs === Infinity && place?.since(sinceMs, deaths).length === 0;
   }
 }

@@ -31,5 +31,11 @@ async function verdictAt(
   const index = member.status().appliedIndex;
   const why = await member.registry.why({ service: name, environment }, { consistency: 'stale' }).catch(expectRefusal);
   if (!why || member.status().appliedIndex !== index) return [];
-  return [{ index, verdict: JSON.parse(JSON.stringify(why.value.verdict ?? null)) }];
+  return [{ index, verdict: JSON.parse(JSON.stringify(why.value.verdict ?? null), withoutCalls) }];
+}
+
+/** The reports of callers are not in the log, and reach the members at different times. `witnesses-heard.ts` judges them. */
+function withoutCalls(key: string, value: unknown): unknown {
+  if (key === 'failing_calls') return undefined;
+  return Object(value).state === 'failing_calls' ? { ...Object(value), state: 'up', needs_attention: false } : value;
 }

@@ -1,0 +1,37 @@
+import { reporterOf } from '../../../src/client/by-name/witness.ts';
+import type { SimulatedProcess } from '../process.ts';
+import { CallerByName } from './caller-by-name.ts';
+import { choiceIn } from './callers.ts';
+import type { Fleet } from './fleet.ts';
+import type { Machine } from './machine.ts';
+
+const callEveryMs = 1_000;
+
+/** Runs a program that calls every service by name while its host is on. The real reporter tells the members of failures. */
+export function startWitness(fleet: Fleet, machine: Machine, judgesCalls: boolean): void {
+  const witness = { name: `shop-${machine.name}`, host: machine.name, cuts: machine.cuts, sinceMs: Infinity };
+  fleet.truth.witnesses.push(witness);
+  const start = (): SimulatedProcess => {
+    const { process, client } = machine.spawn();
+    const reporter = reporterOf(client, witness.name);
+    witness.sinceMs = fleet.truth.nowMs;
+    process.whenDead(() => {
+      witness.sinceMs = Infinity;
+    });
+    for (const service of fleet.day.services) {
+      const view = client.follow({ services: [service.name], environment: service.environment });
+      const caller = new CallerByName(fleet, { service, machine }, view, { reporter, judgesCalls });
+      const call = () => {
+        process.clock.after(callEveryMs, call);
+        const choice = choiceIn(view, service.name);
+        if (choice) caller.call(choice);
+      };
+      call();
+    }
+    return process;
+  };
+  let running: SimulatedProcess | undefined;
+  fleet.every(callEveryMs, () => {
+    if (machine.isOn && !running?.isAlive) running = start();
+  });
+}
