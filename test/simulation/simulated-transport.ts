@@ -14,7 +14,7 @@ type Call = <T>(options: CallOptions | undefined, operation: (member: RunningMem
 const keyOf = ({ idempotencyKey }: CallOptions = {}) => ({ idempotencyKey });
 
 /** Returns a member as the client core sees it. `call` carries each request to the running member, and its response back. */
-export function memberOver(call: Call, watch: Member['watch']): Member {
+export function memberOver(call: Call, watch: Member['watch'], client = ''): Member {
   return {
     register: (input, options) => call(options, ({ registry }) => registry.register(input, keyOf(options))),
     heartbeat: (target, options) => call(options, ({ registry }) => registry.heartbeat(target)),
@@ -24,7 +24,7 @@ export function memberOver(call: Call, watch: Member['watch']): Member {
     update: (update, options) => call(options, ({ registry }) => registry.update(update, keyOf(options))),
     setMaintenance: (update, options) =>
       call(options, ({ registry }) => registry.setMaintenance(update, keyOf(options))),
-    reportCalls: (report, options) => call(options, ({ registry }) => registry.reportCalls(report)),
+    reportCalls: (report, options) => call(options, ({ registry }) => registry.reportCalls(report, { client })),
     expect: (stated, options) => call(options, ({ registry }) => registry.expect(stated, keyOf(options))),
     setNodeMaintenance: (update, options) =>
       call(options, ({ registry }) => registry.setNodeMaintenance(update, keyOf(options))),

@@ -39,6 +39,7 @@ export class LinkTransport implements Transport {
     return memberOver(
       (options, operation) => this.#call(host, options ?? {}, operation),
       (query, options) => this.#watch(host, query, options ?? {}),
+      this.#caller.name,
     );
   }
 
