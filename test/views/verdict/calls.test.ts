@@ -10,6 +10,7 @@ import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
 import { serves } from '../../../src/model/verdict.ts';
 import { remarksOf } from '../../../src/ui/pages/problem-summary.ts';
 import { findingVerdict, type Records } from '../../../src/views/verdict/index.ts';
+import { messageOf } from '../../../src/wire/protocol.ts';
 import { readsOf, whyOf } from './reporters.ts';
 import { World } from './world.ts';
 
@@ -66,6 +67,16 @@ test('every report says who saw which instance fail', async () => {
   expect(await registry.metrics()).toMatch(/manifest_service_failed_calls\{service="billing".*\} 20/);
 });
 
+test('gRPC carries the problem', () => {
+  report('shop', { 'billing-1': '503' });
+  const codec = messageOf<object>('manifest.v1.GetOverviewResponse');
+  expect(codec.deserialize(codec.serialize(readsOf(world).overview))).toMatchObject({
+    problems: [
+      { kind: 'failing_calls', verdict: { failing_calls: { failures: 10, callers: ['shop'], unreached: [] } } },
+    ],
+  });
+});
+
 test('one report raises no alarm', () => {
   report('shop', { 'billing-1': '503' }, 1);
   expect(problems()).toEqual([]);
@@ -97,6 +108,7 @@ test.each(['shop', 'unregistered'])(
   async (caller) => {
     report(caller, { 'billing-1': 'timeout', 'billing-2': 'timeout', 'stock-1': 'connection' });
     expect(problems()).toEqual([`${caller} failing_calls`]);
+    expect(serves(verdictOf(caller))).toBe(caller === 'shop');
     for (const service of [caller, 'billing', 'stock'])
       expect((await whyOf(world, service)).summary).toContain(
         `${caller}-1 at 10.0.0.7 reaches no instance of billing and stock`,
