@@ -224,7 +224,7 @@ export interface SilenceNote {
   /** The number of hosts that sent heartbeats before the silence. */
   readonly hosts: number;
   readonly silentHosts: number;
-  /** For how long the silent instances keep their traffic. */
+  /** The silent instances keep their traffic for this long. */
   readonly graceMs: number;
 }
 

@@ -135,9 +135,9 @@ export interface Silence {
   readonly text: string;
   readonly since: string;
   readonly instances: number;
-  /** At most 100 of the affected services. */
+  /** The list has at most 100 of the affected services. */
   readonly services: readonly string[];
-  /** At most 100 of the nodes whose agents fell silent. The field is absent without any. */
+  /** The list has at most 100 of the nodes whose agents fell silent. The field is absent without any. */
   readonly silent_nodes?: readonly string[] | undefined;
 }
 
@@ -157,20 +157,20 @@ export interface Overview {
   readonly instances_unknown: number;
   /** The number of instances that are up or presumed up, and do not drain. Members of earlier releases omit it. */
   readonly instances_serving?: number | undefined;
-  /** At most 10 drained instances, without those that only drain with their node. This field and the total are absent without any. */
+  /** The list has at most 10 drained instances, without those that only drain with their node. This field and the total are absent without any. */
   readonly drained_instances?: readonly DrainedInstance[] | undefined;
   readonly drained_instances_total?: number | undefined;
-  /** At most 10 groups, with the largest first. A single silent node is in `node_problems`. The field is absent without any. */
+  /** The list has at most 10 groups, with the largest first. A single silent node is in `node_problems`. The field is absent without any. */
   readonly silences?: readonly Silence[] | undefined;
-  /** At most 10 notes, sorted by service. This field and the total are absent without notes. */
+  /** The list has at most 10 notes, sorted by service. This field and the total are absent without notes. */
   readonly service_notes?: readonly ServiceNote[] | undefined;
   readonly service_notes_total?: number | undefined;
-  /** At most 10 long-running services whose instances have all stopped cleanly. They raise no alarm. */
+  /** The list has at most 10 long-running services whose instances have all stopped cleanly. They raise no alarm. */
   readonly vanished_services?: readonly ServiceNote[] | undefined;
   readonly vanished_services_total?: number | undefined;
   /** The instances that the problems and the vanished services lack, and that `instances` omits because they are not listed. */
   readonly instances_lost?: number | undefined;
-  /** At most 10 failed regions. The region with the most failed instances comes first. */
+  /** The list has at most 10 failed regions. The region with the most failed instances comes first. */
   readonly failed_regions: readonly FailedRegion[];
   /**
    * At most 10 nodes that need attention. The node on which the most services lost an instance comes first. This field
@@ -178,10 +178,10 @@ export interface Overview {
    */
   readonly node_problems?: readonly NodeProblem[] | undefined;
   readonly node_problems_total?: number | undefined;
-  /** At most 10 drained nodes, with the oldest drain first. This field and the total are absent while no node is drained. */
+  /** The list has at most 10 drained nodes, with the oldest drain first. This field and the total are absent while no node is drained. */
   readonly drained_nodes?: readonly DrainedNode[] | undefined;
   readonly drained_nodes_total?: number | undefined;
-  /** At most 10 notes, with the services below their minimum first. This field and the total are absent without notes. */
+  /** The list has at most 10 notes, with the services below their minimum first. This field and the total are absent without notes. */
   readonly minimum_notes?: readonly MinimumNote[] | undefined;
   readonly minimum_notes_total?: number | undefined;
   /**

@@ -175,7 +175,7 @@ export interface EnvironmentVerdict {
   readonly vanished?: boolean | undefined;
   /** True if `expect` with the number `serving` would end the alarm. */
   readonly ends_with_expect?: boolean | undefined;
-  /** At most 10 drained instances, with restarts first, and then the oldest drain. The field is absent without any. */
+  /** The list has at most 10 drained instances, with restarts first, and then the oldest drain. The field is absent without any. */
   readonly drained?: readonly DrainedInstance[] | undefined;
   /** Present while the reports of callers raise an alarm, even if the service has a worse state. */
   readonly failing_calls?: FailingCalls | undefined;

@@ -1,3 +1,23 @@
+/**
+ * Raft is safe only if a member never forgets what it has promised. A member that votes, crashes and votes again can
+ * elect two leaders, and one that acknowledges an entry and loses it can undo a commit. Waiting for the disk after each
+ * step would prevent that, but would also stop the member's heartbeats and reads during each write. So the core changes
+ * its state in memory at once, and this file holds back each outgoing message until the state that it depends on is
+ * durable. Everything that changes during one write goes into the next write together.
+ *
+ * These invariants hold:
+ * - The term never decreases. A vote is given once in a term, and is never taken back.
+ * - At most one write runs at a time.
+ * - No message leaves before the term, the vote and the entries that it depends on are durable, unless it is marked as
+ *   `unsynced`.
+ * - A withheld message is dropped once its term has ended, because its entries may have been replaced.
+ *
+ * An entry is committed as soon as a majority has stored it. So a follower whose write takes longer than one Raft
+ * heartbeat *runs ahead* of its disk: it applies committed entries from memory, and marks its early responses as
+ * `unsynced`. They make the leader send more entries, but count neither towards a commit nor as proof that data was
+ * lost in a crash. Votes, snapshots and changes of the membership still wait for the disk.
+ */
+
 import { invariant } from './assert.ts';
 import type { RaftLog } from './log.ts';
 import type { HardState, LogWrite, NodeId, RaftConfig, RaftMessage, SnapshotMeta } from './types.ts';
@@ -18,14 +38,7 @@ interface WriteUnderWay {
   readonly beganTick: number;
 }
 
-/**
- * Holds back outgoing messages until the state that they depend on is durable. It owns the term, the vote and the
- * running disk write.
- *
- * Invariants: the term never decreases; a vote is given once per term and never taken back; at most one write runs at a
- * time; no message leaves before the term, vote and entries that it depends on are durable, unless it is marked as
- * `unsynced`; a withheld message is dropped once its term has ended.
- */
+/** Owns the term, the vote and the running disk write. */
 export class Persistence {
   readonly #log: RaftLog;
   #term: number;

@@ -3,6 +3,10 @@
  * never asks which instance has replaced which: one that stops serving opens a vacancy, and one that begins to serve
  * closes one. docs/internals/roster.md has the rules and their limits, and `next.ts` applies them.
  *
+ * The reason is that the events do not show who replaces whom. A repair, a restart with a new id and a scale-out can all
+ * look alike, so any rule that pairs instances must guess, and a wrong guess hides a failure or keeps an alarm. A count
+ * needs no guess. Where the count is not what a person wants, that person states the number with `expect`.
+ *
  * Invariants: `serving` equals the number of serving instances in the catalog; an id is in at most one of `vacancies`,
  * `starters` and `notes`; a vacancy that was closed never opens again.
  */
@@ -43,7 +47,7 @@ export class Roster {
   /** Since when at least one instance has served without a gap. */
   servingSinceMs = 0;
   isLongRunning = false;
-  /** For each serving instance above the usual number, the time at which it will count. */
+  /** The list has the time at which each serving instance above the usual number will count. */
   surplus: number[] = [];
   /** Change the vacancies only through `open` and `close`. */
   readonly vacancies = new Places<Vacancy>();

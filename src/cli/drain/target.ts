@@ -55,7 +55,7 @@ export interface RestartTarget {
   readonly unguarded: readonly string[];
   /** What the proof cannot show, as of the last `drain`. */
   readonly gaps: readonly string[];
-  /** As of the last `obstacle`. */
+  /** This field shows the renewal as the last call of `obstacle` has found it. */
   readonly renewal: Renewal;
   /** The earlier ids of the target that never expire, because their checks now reach its new process. */
   readonly leftovers?: readonly string[];

@@ -100,7 +100,7 @@ export interface MemberSettings {
   /** The quota for the number of Consul's keys. It is `defaultMaxKeys` if it is absent. */
   readonly maxKeys?: number | undefined;
 
-  /** For how long instances keep their traffic in a mass silence. It is 0 if it is absent. */
+  /** Instances keep their traffic for this long in a mass silence. The default is 0. */
   readonly massSilenceGraceSeconds?: number | undefined;
 
   /** Overrides limits of watches and of the history. Absent limits have their production values. */

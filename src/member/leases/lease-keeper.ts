@@ -1,3 +1,24 @@
+/**
+ * A missing heartbeat says something about an instance only if the registry could have accepted that heartbeat. With
+ * the time of day, an outage of the registry would remove every running service. So leases age by the *lease clock*,
+ * which counts only the time in which the cluster can accept heartbeats.
+ *
+ * A tick advances the clock only if the leader has committed an entry of its term, a quorum has responded recently,
+ * entries are being applied, the log has room, and the process was not paused. An outage counts until the leader
+ * notices it, which takes `maxContactAgeTicks`. Heartbeats can also wait in the queues of any member, so the clock
+ * advances only as fast as the slowest member works off its queues (see `Backlog`).
+ *
+ * These invariants hold:
+ * - The clock never goes back. The leader writes it into the log at least once a second, and a new leader continues
+ *   from the greatest value there. So the clocks of two machines are never compared (leases across leader change).
+ * - Applying an entry reads no clock of a machine, so all members compute the same deadline for each lease.
+ * - An expiry is a log entry that names the leader's term and the last heartbeat that the leader saw. It has no effect
+ *   if the term has changed or a newer heartbeat has arrived.
+ *
+ * The leader keeps a timer for each lease in a wheel. A heartbeat does not move that timer, because heartbeats are far
+ * more frequent than expiries. When the timer fires, the leader checks whether the lease was renewed meanwhile.
+ */
+
 import type { Command, ExpiryItem } from '../../model/machine.ts';
 import type { Outline } from '../../model/outline.ts';
 import type { RaftStatus } from '../../raft/types.ts';
@@ -61,18 +82,7 @@ interface Leadership {
   readonly silence: SilenceWatch;
 }
 
-/**
- * Runs the cluster's lease clock while this member is the leader, and expires leases by that clock.
- *
- * The clock counts only the time in which the cluster can accept heartbeats. A new leader continues from the greatest
- * clock value in the log, so the clocks of two machines are never compared (leases across leader change). A tick
- * advances the clock only if the leader has committed an entry of its term, a quorum responded recently, entries are
- * being applied, the log has room, and the process was not paused. An outage counts until the leader notices it, which
- * takes `maxContactAgeTicks`.
- *
- * Heartbeats can also wait in the queues of any member. So the clock advances only as fast as the slowest member works
- * off its queues: see `Backlog`.
- */
+/** Runs the cluster's lease clock while this member is the leader, and expires leases by that clock. */
 export class LeaseKeeper {
   readonly #context: MemberContext;
   /**

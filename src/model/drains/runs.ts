@@ -14,7 +14,7 @@ export interface RestartRun {
   readonly step?: (typeof runSteps)[number] | undefined;
   /** After how many seconds from now the restart is overdue. A run begins with 600 by default. */
   readonly due_in?: number | undefined;
-  /** For how many seconds the instances of a node must at least stay up after its boot. */
+  /** The instances of a node must stay up for at least this many seconds after its boot. */
   readonly hold?: number | undefined;
 }
 

@@ -109,7 +109,7 @@ export interface FoundKeys {
 
 /** The keys of a cluster, as a member serves them. The caller has already checked the rights of the client. */
 export interface KeyService {
-  /** With `options.longPoll`, it first waits until the index of the result is above `after`. */
+  /** A read with `options.longPoll` first waits until the index of the result is above `after`. */
   read(query: KeysQuery, options: ServedOptions): Promise<FoundKeys>;
   /** @throws RegistryError if a limit or the quota is exceeded; nothing has changed then */
   transact(operations: readonly KeyOperation[], options: ServedOptions): Promise<TransactionResult>;

@@ -69,7 +69,7 @@ export interface SessionService {
   authorize(id: string, guard: SessionGuard, options: ServedOptions): Promise<void>;
   /** Ends the session and frees its keys in one log entry. It is no error if the session has ended already. */
   destroy(id: string, guard: SessionGuard, options: ServedOptions): Promise<void>;
-  /** With `options.longPoll`, it first waits until the index of the result is above `after`. */
+  /** A read with `options.longPoll` first waits until the index of the result is above `after`. */
   read(query: { readonly id?: string; readonly node?: string }, options: ServedOptions): Promise<FoundSessions>;
 }
 

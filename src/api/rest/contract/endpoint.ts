@@ -81,7 +81,7 @@ export interface SuccessfulResponse {
 
 export interface Content {
   readonly schema: SchemaName;
-  /** For an event stream, this maps the name of each event to the schema of its data. */
+  /** This field maps the name of each event of a stream to the schema of its data. */
   readonly events?: Readonly<Record<string, SchemaName>>;
   readonly example?: unknown;
 }

@@ -22,7 +22,7 @@ interface XdsAddressProps {
   readonly consul: readonly ConsulEntry[];
 }
 
-/** For a service with a gRPC interface, shows the address that gRPC clients dial, and the instances that they miss. */
+/** Shows the address at which gRPC clients dial a service, and the instances that they miss. */
 export function XdsAddress({ name, instances, consul }: XdsAddressProps) {
   const obstacles = instances.map(({ interfaces }) => xdsObstacleOf(interfaces));
   // A service from Consul's API keeps its original name in xDS.
