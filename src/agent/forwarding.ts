@@ -24,6 +24,7 @@ export interface ForwardingOptions {
   /** Returns the token for the agent's own requests. */
   readonly agentToken: () => string | undefined;
   readonly dnsSettings: DnsResolverOptions['settings'];
+  readonly limits?: DnsResolverOptions['limits'];
   readonly facilities: Facilities;
   readonly wallMs: () => number;
   readonly log: AgentLog;
@@ -51,7 +52,7 @@ export function createForwarding(options: ForwardingOptions): Forwarding {
   return {
     link: ownLink(failover, agentToken),
     http: new Forwarder({ ...shared, nodeName }),
-    dns: new DnsResolver({ ...shared, settings: dnsSettings }),
+    dns: new DnsResolver({ ...shared, settings: dnsSettings, limits: options.limits }),
     async start() {
       const found = await file.read();
       if (found) pool.restore(found);

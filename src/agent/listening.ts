@@ -1,11 +1,30 @@
+import { isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { isLoopback } from '../base/loopback.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { endpointText } from '../model/endpoints.ts';
+import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
 import { StartError } from './start-error.ts';
 
-const isEveryInterface = (host: string): boolean => host === '0.0.0.0' || host === '::';
+export const isEveryInterface = (host: string): boolean => host === '0.0.0.0' || host === '::';
+
+/** A machine without IPv6 refuses a listener with one of these codes. */
+const withoutIpv6: ReadonlySet<string | undefined> = new Set(['EAFNOSUPPORT', 'EPROTONOSUPPORT', 'EADDRNOTAVAIL']);
+
+/** As in Consul, `0.0.0.0` stands for both IP versions. A list that names IPv6 addresses gets only those. */
+const impliesIpv6 = (hosts: readonly string[]): boolean =>
+  hosts.includes('0.0.0.0') && !hosts.some((host) => isIPv6(host));
+
+/** Returns how many listeners the agent opens at most. HTTPS counts as HTTP. */
+export function listenersOf(config: AgentConfig): { readonly http: number; readonly dns: number } {
+  const count = (hosts: readonly string[], port: number | null) =>
+    port === null ? 0 : hosts.length + Number(impliesIpv6(hosts));
+  return {
+    http: count(config.httpAddresses, config.httpPort) + count(config.httpsAddresses, config.httpsPort),
+    dns: count(config.dnsAddresses, config.dnsPort),
+  };
+}
 
 /**
  * Listens on all addresses with one port.
@@ -13,15 +32,20 @@ const isEveryInterface = (host: string): boolean => host === '0.0.0.0' || host =
  * @throws StartError
  */
 export async function listenOnAll(
-  front: { listen(host: string, port: number): Promise<number> },
+  front: { listen(host: string, port: number, ipv6Only: boolean): Promise<number> },
   what: 'http' | 'https' | 'dns',
   hosts: readonly string[],
   wanted: number | null,
+  log?: Pick<AgentLog, 'warn'>,
 ): Promise<number | null> {
   if (wanted === null) return null;
   let port = wanted;
   for (const host of hosts) {
-    port = await front.listen(host, port).catch((error: NodeJS.ErrnoException) => {
+    const listening = front.listen(host, port, false).catch((error: NodeJS.ErrnoException) => {
+      if (host === '::' && withoutIpv6.has(error.code)) return front.listen('0.0.0.0', port, false);
+      throw error;
+    });
+    port = await listening.catch((error: NodeJS.ErrnoException) => {
       const place = `cannot serve ${what.toUpperCase()} on ${endpointText({ host, port })}`;
       const otherPort = `set ports.${what} in a configuration file to another port`;
       if (error.code === 'EADDRINUSE') {
@@ -33,6 +57,13 @@ export async function listenOnAll(
         throw new StartError(`${place}: this user may not use the port`, hint);
       }
       throw new StartError(`${place}: ${errorText(error)}`, 'set client_addr to an address of this machine');
+    });
+  }
+  if (impliesIpv6(hosts)) {
+    // IPv6 has its own socket, so that IPv4 callers keep their plain addresses, and are served even if this one fails.
+    await front.listen('::', port, true).catch((error: NodeJS.ErrnoException) => {
+      if (!withoutIpv6.has(error.code))
+        log?.warn({ port, reason: errorText(error) }, `cannot serve ${what.toUpperCase()} over IPv6`);
     });
   }
   return port;

@@ -14,16 +14,28 @@ export function checkedToken(token: string): string {
 
 /**
  * Returns a function that follows the changes of the file. While the file cannot be used, the last token stays.
+ * @param warn is called once for each likely mistake in the file, such as quotes
  * @throws Error if the file cannot be used now. The message omits its name, which can be the token itself by mistake
  */
-export function followTokenFile(file: string, facilities: Pick<Facilities, 'monotonicMs'>): () => string {
-  let latest = tokenIn(file);
+export function followTokenFile(
+  file: string,
+  facilities: Pick<Facilities, 'monotonicMs'>,
+  warn: (problem: string) => void = () => {},
+): () => string {
+  let reported: readonly string[] = [];
+  const read = () => {
+    const { token, problems } = tokenIn(file);
+    for (const problem of problems) if (!reported.includes(problem)) warn(problem);
+    reported = problems;
+    return token;
+  };
+  let latest = read();
   let readAtMs = facilities.monotonicMs();
   return () => {
     if (facilities.monotonicMs() - readAtMs < readEveryMs) return latest;
     readAtMs = facilities.monotonicMs();
     try {
-      latest = tokenIn(file);
+      latest = read();
     } catch {
       // The file is probably being replaced.
     }
@@ -31,7 +43,7 @@ export function followTokenFile(file: string, facilities: Pick<Facilities, 'mono
   };
 }
 
-function tokenIn(file: string): string {
+function tokenIn(file: string): { readonly token: string; readonly problems: readonly string[] } {
   let bytes: Buffer;
   try {
     bytes = readFileSync(file);
@@ -40,7 +52,8 @@ function tokenIn(file: string): string {
       `the file cannot be read (${(error as NodeJS.ErrnoException).code}); check its name and permissions`,
     );
   }
-  const [first] = secretsIn(decodeSavedText(bytes), () => {});
+  const problems: string[] = [];
+  const [first] = secretsIn(decodeSavedText(bytes), (problem) => problems.push(problem));
   if (first === undefined) throw new Error('the file has no token; write the token into it');
-  return checkedToken(first);
+  return { token: checkedToken(first), problems };
 }

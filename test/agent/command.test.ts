@@ -50,6 +50,23 @@ test.each([
   expect([result.code, result.err.includes(file)]).toEqual([code, code !== 0]);
 });
 
+test.each([
+  ['Define fewer services', { services: Array.from({ length: 501 }, (_, at) => ({ name: `web-${at}` })) }, []],
+  ['set client_addr to an address of this machine', { client_addr: '192.0.2.77' }, []],
+  ['ports.http and ports.dns are both 8600', { ports: { http: 8600 } }, []],
+  ['cannot use the data directory', {}, ['--data-dir', import.meta.filename]],
+])('a dry run fails where a start would: %s', async (text, config, args) => {
+  const file = fileWith('agent.json', JSON.stringify(config));
+  const { code, err } = await run(['agent', '--config-file', file, '--dry-run', ...args]);
+  expect([code, err]).toEqual([1, expect.stringContaining(text)]);
+});
+
+test('a dry run warns of quotes in the token file, and does not show the token', async () => {
+  const { out } = await run(['agent', '--token-file', fileWith('token', '"hush-hush"'), '--dry-run']);
+  expect(out).toMatch(/^node .*line 1: the quotes are part of the value/s);
+  expect(out).not.toContain('hush');
+});
+
 test('the token follows its file, and stays while the file is empty', () => {
   const [file, time] = [fileWith('token', 'first\n'), new SteppedTime()];
   const token = followTokenFile(file, time);

@@ -23,13 +23,13 @@ export class DnsFront {
   }
 
   /** @returns the port */
-  async listen(host: string, wanted: number): Promise<number> {
+  async listen(host: string, wanted: number, ipv6Only = false): Promise<number> {
     const tcp = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void this.#serveTcp(socket));
     tcp.maxConnections = this.#limits.dnsConnections;
     this.#servers.push(tcp);
-    await once(tcp.listen(wanted, host), 'listening');
+    await once(tcp.listen({ port: wanted, host, ipv6Only }), 'listening');
     const { port } = tcp.address() as AddressInfo;
-    const udp = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
+    const udp = createSocket({ type: isIPv6(host) ? 'udp6' : 'udp4', ipv6Only });
     this.#udp.add(udp);
     udp.on('message', async (packet, from) => {
       const response = await this.#resolve(packet, false);

@@ -13,6 +13,7 @@ import { withAliasResolved } from './dns-aliases.ts';
 import { fitted, hasAnswers, plainQueryOf, rotated, withDomain, withTtl } from './dns-messages.ts';
 import { ttlOfName } from './dns-ttl.ts';
 import { type Failover, Outage } from './failover.ts';
+import { type AgentLimits, agentLimits } from './limits.ts';
 import { bearer, objectIn, type Reply } from './member-connection.ts';
 import { type MemberPool, probeTickMs } from './member-pool.ts';
 import { type Recursor, recurse } from './recursors.ts';
@@ -26,6 +27,7 @@ export interface DnsResolverOptions {
   readonly defaultToken: () => string | undefined;
   /** Returns the current settings, which a reload can change. */
   readonly settings: () => Pick<AgentConfig, 'domain' | 'altDomain' | 'dnsConfig' | 'recursors'>;
+  readonly limits?: AgentLimits | undefined;
 }
 
 /** The members serve these domains. Another domain of the agent is translated into the first. */
@@ -39,9 +41,6 @@ const limitMs = { unknown: 4_000, remembered: 800, duringOutage: 300 };
 
 /** How long a query without a remembered answer waits for a member to return. */
 const patienceMs = 1_500;
-
-/** Each query to a recursor takes a socket. The limit also ends a loop between the agent and its recursor. */
-const maxRecursions = 256;
 
 /** Answers DNS queries from the members, from memory, or from the recursors. */
 export class DnsResolver {
@@ -122,7 +121,7 @@ export class DnsResolver {
 
   async #askRecursors(recursors: readonly Recursor[], packet: Buffer, isTcp: boolean): Promise<Buffer | ResponseCode> {
     if (recursors.length === 0) return 'REFUSED';
-    if (this.#recursions >= maxRecursions) return 'SERVFAIL';
+    if (this.#recursions >= (this.#options.limits ?? agentLimits).recursions) return 'SERVFAIL';
     this.#recursions++;
     const response = await recurse(recursors, packet, isTcp, this.#options.facilities).finally(
       () => this.#recursions--,

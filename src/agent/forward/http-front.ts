@@ -14,7 +14,7 @@ import type { AgentLog } from '../agent-log.ts';
 import type { AgentTls } from '../config/agent-config.ts';
 import { checkCaller, headersToPassOn, tokenIn } from './callers.ts';
 import type { HostRequest } from './forwarder.ts';
-import type { AgentLimits } from './limits.ts';
+import { type AgentLimits, largeBytes } from './limits.ts';
 import type { Reply } from './member-connection.ts';
 import { kindOf, type RequestKind } from './request-kinds.ts';
 
@@ -54,6 +54,8 @@ export class HttpFront {
   readonly #open = { requests: new Set<ServerResponse>(), blockingQueries: new Set<ServerResponse>() };
   /** This includes connections in their handshake, which a server does not close itself. */
   readonly #secureSockets = new Set<Duplex>();
+  /** How many callers are reading each large body. */
+  readonly #readers = new Map<Buffer, number>();
   #callersCa: string | undefined;
   #heldBytes = 0;
   #writes = 0;
@@ -64,7 +66,7 @@ export class HttpFront {
   }
 
   /** @returns the port */
-  async listen(host: string, port: number, tls?: AgentTls | null): Promise<number> {
+  async listen(host: string, port: number, ipv6Only = false, tls?: AgentTls | null): Promise<number> {
     const { allowedHosts, limits, log } = this.#options;
     const hosts = new HostCheck(allowedHosts);
     const times = { requestTimeout: limits.receiveMs, headersTimeout: limits.receiveMs, keepAliveTimeout: keepAliveMs };
@@ -73,7 +75,7 @@ export class HttpFront {
     server.maxConnections = limits.connections;
     hosts.watch(server);
     this.#servers.push(server);
-    await once(server.listen(port, host), 'listening');
+    await once(server.listen({ port, host, ipv6Only }), 'listening');
     server.on('error', (err) => log.warn({ err }, 'cannot accept a connection'));
     return (server.address() as AddressInfo).port;
   }
@@ -115,6 +117,7 @@ export class HttpFront {
     const gone = new AbortController();
     let held = 0;
     let isOver = false;
+    let release = () => {};
     const hold = (bytes: number) => {
       if (isOver) return;
       held += bytes;
@@ -122,6 +125,7 @@ export class HttpFront {
     };
     const end = () => {
       hold(-held);
+      if (!isOver) release();
       isOver = true;
       open.delete(response);
       socket.off('close', end);
@@ -141,13 +145,30 @@ export class HttpFront {
       // A write goes on without its caller, because a program can send its deregistration and exit.
       const signal = kind.isRead || kind.lane === 'blocking' ? gone.signal : new AbortController().signal;
       const reply = await this.#holding({ method, target, kind, headers, body, token, isFromOwnPage, signal });
-      hold(reply.body.length);
+      if (!isOver && !reply.rest && reply.body.length > largeBytes) release = this.#holdLarge(reply.body);
+      else hold(reply.body.length);
       send(response, reply, isOver);
     } catch (error) {
       if (!request.complete) response.setHeader('connection', 'close');
       if (response.headersSent) response.destroy();
       else if (!isOver) send(response, this.#replyTo(error, kind), false);
     }
+  }
+
+  /** The callers of one remembered answer share its body, so it counts once. @returns a function that releases it */
+  #holdLarge(body: Buffer): () => void {
+    const readers = this.#readers.get(body) ?? 0;
+    if (readers === 0) {
+      if (this.#isHeavy) throw this.#tooHeavy();
+      this.#heldBytes += body.length;
+    }
+    this.#readers.set(body, readers + 1);
+    return () => {
+      const others = (this.#readers.get(body) ?? 1) - 1;
+      if (others > 0) return void this.#readers.set(body, others);
+      this.#readers.delete(body);
+      this.#heldBytes -= body.length;
+    };
   }
 
   /** A write keeps its place and its bytes until it has ended, so that callers gain nothing by disconnecting. */

@@ -14,9 +14,42 @@ export const agentLimits = {
   receiveMs: 30_000,
   dnsQueries: 1_024,
   dnsConnections: 128,
+  /** Each query to a recursor takes a socket. The limit also ends a loop between the agent and its recursor. */
+  recursions: 256,
 };
 
 export type AgentLimits = typeof agentLimits;
+
+/** A response above this size is large. The agent reads few of them at a time, and remembers them apart from the others. */
+export const largeBytes = mebibyte;
+
+/** The agent keeps half of its open files, up to this number, for its checks, its own requests and its data. */
+const reservedFiles = 1_024;
+
+/**
+ * Lowers all limits that cost open files by one factor, until programs cannot take the agent's reserve.
+ * @param listeners on how many addresses the agent serves HTTP or HTTPS, and DNS
+ */
+export function limitsWithin(
+  openFiles: number,
+  listeners: { readonly http: number; readonly dns: number },
+): AgentLimits {
+  const { connections, requests, blockingQueries, dnsConnections, recursions } = agentLimits;
+  // A forwarded request takes a connection to a member besides that of its caller.
+  const needed =
+    listeners.http * connections + requests + blockingQueries + listeners.dns * dnsConnections + recursions;
+  const factor = (openFiles - Math.min(openFiles / 2, reservedFiles)) / needed;
+  if (factor >= 1) return agentLimits;
+  const lowered = (limit: number) => Math.max(1, Math.floor(limit * factor));
+  return {
+    ...agentLimits,
+    connections: lowered(connections),
+    requests: lowered(requests),
+    blockingQueries: lowered(blockingQueries),
+    dnsConnections: lowered(dnsConnections),
+    recursions: lowered(recursions),
+  };
+}
 
 /**
  * How many requests of each kind are at the members at one time. Further requests wait in the agent. A member counts

@@ -67,6 +67,7 @@ export async function writeAnswers(file: string, answers: readonly SavedAnswer[]
 
 /** A small buffer is usually a part of a larger one, which it would keep in memory. */
 export function copyOf(bytes: Buffer): Buffer {
+  if (bytes.length === bytes.buffer.byteLength) return bytes;
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   bytes.copy(copy);
   return copy;

@@ -3,6 +3,7 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import type { OwnCut } from '../../model/own-cut.ts';
 import type { AgentLog } from '../agent-log.ts';
 import { isResponse } from '../forward/dns-messages.ts';
+import { largeBytes } from '../forward/limits.ts';
 import type { MemberConnection, Reply } from '../forward/member-connection.ts';
 import { copyOf, type SavedAnswer } from './answer-file.ts';
 import { AwaitedParts } from './awaited-parts.ts';
@@ -16,8 +17,10 @@ const hourMs = 3_600_000;
 
 export const memoryLimits = {
   answers: 2_000,
-  bytes: 8 * mebibyte,
-  answerBytes: mebibyte,
+  /** Large answers have their own room, so that a few of them cannot displace all others. */
+  bytes: { small: 8 * mebibyte, large: 32 * mebibyte },
+  /** This is enough for 5,000 instances of 3 KiB each. */
+  answerBytes: 16 * mebibyte,
   /** An answer is used for this long after a member gave it. */
   useMs: 24 * hourMs,
   /** A question is forgotten if no program has asked it for this long. */
@@ -68,7 +71,9 @@ export class AnswerMemory {
   readonly #awaited: AwaitedParts;
   /** The entries in the order in which they were last asked for. */
   readonly #entries = new Map<string, Entry>();
-  #bytes = 0;
+  readonly #bytes = { small: 0, large: 0 };
+  /** When each warning about a limit was last logged. */
+  readonly #warnedAtMs = new Map<string, number>();
   /** The identity that a member has last reported, and when the agent first saw it. */
   #cluster: { readonly identity: string; readonly sinceMs: number } | null = null;
   /** Whether the log says that the current outage is bridged with remembered answers. */
@@ -156,6 +161,7 @@ export class AnswerMemory {
     const { key, target } = question;
     const answer = answerIn(target, reply);
     if (!answer) {
+      if (reply.rest && reply.body.length > largeBytes) this.#warnOfLimit(key, 'a response is too large to remember');
       // A caller that the members refuse must not get its old answers during the next outage.
       if (reply.rest || reply.status === 401 || reply.status === 403) this.#forget(key);
       return reply;
@@ -178,7 +184,8 @@ export class AnswerMemory {
     const cut = old && !isServiceKnown && this.#usable(old) && this.#awaited.cutSince(old.confirmedAtMs);
     if (cut) return this.#learnAfterCut(cut, question, old, answer, reply);
     this.#remember(question, answer, reply, false);
-    return reply;
+    // All callers of an unchanged answer share one body.
+    return { ...reply, body: this.#entries.get(key)?.body ?? reply.body };
   }
 
   async #learnAfterCut(cut: OwnCut, question: Question, old: Entry, first: Answer, reply: MemberReply): Promise<Reply> {
@@ -264,30 +271,54 @@ export class AnswerMemory {
 
   #put(entry: Entry): void {
     const old = this.#entries.get(entry.key);
-    this.#bytes += bytesOf(entry) - (old ? bytesOf(old) : 0);
+    const room = roomOf(entry);
+    if (old) this.#bytes[roomOf(old)] -= bytesOf(old);
+    this.#bytes[room] += bytesOf(entry);
     this.#entries.set(entry.key, entry);
-    while (this.#entries.size > memoryLimits.answers || this.#bytes > memoryLimits.bytes)
-      this.#forget(this.#leastUseful());
+    while (this.#bytes[room] > memoryLimits.bytes[room]) this.#displace(room);
+    if (this.#entries.size > memoryLimits.answers) this.#displace('small');
   }
 
   /** Empty answers go first, so that a program that asks for many unknown names displaces nothing useful. */
-  #leastUseful(): string {
-    for (const { key, isEmpty } of this.#entries.values()) if (isEmpty) return key;
-    const [oldest = ''] = this.#entries.keys();
-    return oldest;
+  #displace(room: Room): void {
+    let chosen: Entry | undefined;
+    for (const entry of this.#entries.values()) {
+      if (roomOf(entry) === room && (!chosen || entry.isEmpty)) chosen = entry;
+      if (chosen?.isEmpty) break;
+    }
+    if (!chosen) return;
+    if (!chosen.isEmpty) this.#warnOfLimit(chosen.key, 'the memory of answers is full and has dropped a response');
+    this.#forget(chosen.key);
+  }
+
+  #warnOfLimit(key: string, cause: string): void {
+    const nowMs = this.#facilities.monotonicMs();
+    if (nowMs - (this.#warnedAtMs.get(cause) ?? Number.NEGATIVE_INFINITY) < hourMs) return;
+    this.#warnedAtMs.set(cause, nowMs);
+    const [, path] = key.split(/[ ?]/);
+    this.#log.warn(
+      { path },
+      `${cause}, so this read will fail during an outage; use a filter or DNS for large services`,
+    );
   }
 
   #forget(key: string): void {
     const entry = this.#entries.get(key);
     if (!entry) return;
     this.#entries.delete(key);
-    this.#bytes -= bytesOf(entry);
+    this.#bytes[roomOf(entry)] -= bytesOf(entry);
     this.#changed('questions');
   }
 
   #changed(what: 'answers' | 'questions'): void {
     if (this.unsaved !== 'questions') this.unsaved = what;
   }
+}
+
+type Room = keyof typeof memoryLimits.bytes;
+
+function roomOf({ body }: Entry): Room {
+  return body.length > largeBytes ? 'large' : 'small';
 }
 
 function bytesOf({ key, body }: Entry): number {

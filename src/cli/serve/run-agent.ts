@@ -10,11 +10,13 @@ import { HostAgent, type HostAgentOptions } from '../../agent/host-agent.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
 import { addressAtStart } from '../../agent/own-address.ts';
 import { Inventory } from '../../agent/services/inventory.ts';
+import { checkStart } from '../../agent/start-check.ts';
 import { StartError } from '../../agent/start-error.ts';
 import { takeoverText } from '../../agent/takeover/takeover.ts';
 import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
+import { literalProblem } from '../../base/text/literal-text.ts';
 import { systemFacilities } from '../../client/calls/facilities.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { createLogger } from '../../config/logger.ts';
@@ -45,7 +47,10 @@ const urlHint = 'set MANIFEST_URL or --url to the members, such as http://10.0.0
 
 /** Runs the host agent until a signal or `agent/leave` stops it. */
 export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> {
-  const token = tokenOf(flags);
+  // The log needs the node's name, so the first warnings wait for it.
+  const warnings: string[] = [];
+  let warn = (text: string): void => void warnings.push(text);
+  const token = tokenOf(flags, (text) => warn(text));
   const report = { hasToken: token !== undefined };
   const config = await configOf(flags).catch((error: unknown) => {
     throw error instanceof ConfigError ? new CommandError(error.message, exitCodes.usage) : error;
@@ -56,8 +61,10 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const dataDirectory = flags.dataDir || '.manifest/agent';
   const containers = containersOf(flags);
   if (flags.dryRun) {
+    await checkStart(config, dataDirectory, createLogger('silent', {}, io)).catch(failStart);
     const address = await addressAtStart({ config, urls, dataDirectory, log: createLogger('silent', {}, io) });
     io.write(dryRunText({ ...config, address }, report) + (await takeoverText(dataDirectory, config)));
+    io.write(warnings.map((text) => `Warning: ${text}\n`).join(''));
     const found = containers && (await containerReport(containers.engine, { ...containers, nodeAddress: address }));
     if (found) io.write(found.text);
     if (worksCompletely(config) && (found?.works ?? true)) return;
@@ -72,6 +79,8 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   }
 
   const log = createLogger(flags.logLevel, { node: config.nodeName });
+  warn = (text) => log.warn(text);
+  warnings.forEach(warn);
   const notifyStarted = takeStartNotifier(log);
   const withProblemsLogged = (read: AgentConfig) => {
     for (const line of problemLines(read, report)) log.warn(line);
@@ -98,9 +107,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
       else agent.reload().catch(() => {});
     });
   });
-  await agent.start().catch((error: unknown) => {
-    throw new CommandError(errorText(error), exitCodes.failure, error instanceof StartError ? error.hint : null);
-  });
+  await agent.start().catch(failStart);
   log.info(
     { address: agent.address, http: agent.httpPort, https: config.httpsPort, dns: agent.dnsPort },
     'the agent is ready',
@@ -113,6 +120,10 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   if (stopper === null || hasLeft) log.info('stopping; the node has left');
   else log.info({ reason: stopper }, 'stopping; the services stay registered');
   await Promise.race([agent.stop(), signals.again]);
+}
+
+function failStart(error: unknown): never {
+  throw new CommandError(errorText(error), exitCodes.failure, error instanceof StartError ? error.hint : null);
 }
 
 /** A drop-in can name the members in its own `ExecStart`, whose arguments the unit's `ExecReload` does not get. */
@@ -143,12 +154,15 @@ function urlsOf({ url = '' }: AgentFlags, config: AgentConfig): readonly string[
   return [...new Set(urls.map((each) => each.replace(/\/+$/, '').replace(/\/v1$/, '')))];
 }
 
-function tokenOf({ tokenFile }: AgentFlags): (() => string) | undefined {
+function tokenOf({ tokenFile }: AgentFlags, warn: (text: string) => void): (() => string) | undefined {
   if (tokenFile) {
-    return usable('--token-file (or MANIFEST_AUTH_TOKEN_FILE): ', () => followTokenFile(tokenFile, systemFacilities));
+    const prefix = '--token-file (or MANIFEST_AUTH_TOKEN_FILE): ';
+    return usable(prefix, () => followTokenFile(tokenFile, systemFacilities, (problem) => warn(prefix + problem)));
   }
   const given = process.env.MANIFEST_AUTH_TOKEN?.trim();
   const token = given && usable('MANIFEST_AUTH_TOKEN: ', () => checkedToken(given));
+  const problem = token && literalProblem(token);
+  if (problem) warn(`MANIFEST_AUTH_TOKEN: ${problem}`);
   return token ? () => token : undefined;
 }
 

@@ -114,7 +114,7 @@ export async function askDns(port: number, query: Buffer) {
   return { ...decode(packet), bytes: (packet as Buffer).length };
 }
 
-interface BenchOptions extends Partial<ForwardingOptions> {
+interface BenchOptions extends Partial<Omit<ForwardingOptions, 'limits'>> {
   readonly limits?: Partial<AgentLimits>;
   readonly domain?: string;
   readonly recursors?: readonly Recursor[];
@@ -125,6 +125,7 @@ export async function startForwarder(members: readonly { readonly url: string }[
   const { domain = 'consul', recursors = [], dataDirectory = temporaryDirectory() } = options;
   const time = new SteppedTime();
   const log = { info() {}, warn() {}, error() {} };
+  const limits = { ...agentLimits, ...options.limits };
   const forwarding = createForwarding({
     urls: members.map(({ url }) => url),
     nodeName: 'web-4',
@@ -136,8 +137,8 @@ export async function startForwarder(members: readonly { readonly url: string }[
     wallMs: () => 1e12 + time.nowMs,
     log,
     ...options,
+    limits,
   });
-  const limits = { ...agentLimits, ...options.limits };
   const http = new HttpFront({ serve: (each) => forwarding.http.forward(each), allowedHosts: [], limits, log });
   const dns = new DnsFront(forwarding.dns, limits);
   await forwarding.start();

@@ -190,11 +190,37 @@ test('the memory keeps its limits, drops empty answers first, and forgets what n
   for (let each = 0; each < memoryLimits.answers; each++) await learn(`/unknown-${each}`, '[]');
   expect(memory.toSave()).toHaveLength(memoryLimits.answers);
   expect(memory.recall(questionOf('/useful', undefined))).toBeDefined();
-  for (let each = 0; each < 9; each++) await learn(`/long-${each}`, 'x'.repeat(memoryLimits.answerBytes));
+  for (let each = 0; each < 9; each++) await learn(`/long-${each}`, 'x'.repeat(1024 * 1024));
   expect(memory.toSave()).toHaveLength(7);
   time.nowMs = memoryLimits.keepMs;
   memory.recall(questionOf('/long-8', undefined));
   time.nowMs++;
   expect([...memory.due()].map(({ target }) => target)).toEqual(['/long-8']);
   expect(memory.toSave()).toHaveLength(1);
+});
+
+test('many callers get a service of 5,000 instances at once, and it is remembered through a restart', async () => {
+  const instances = Array.from({ length: 5_000 }, (_, id) => ({ id, notes: 'x'.repeat(1_200) }));
+  const body = JSON.stringify(instances);
+  const member = await scriptedMember((_, response) => response.end(body));
+  const first = await startForwarder([member]);
+  const replies = await Promise.all(Array.from({ length: 8 }, () => first.send(web)));
+  expect(replies.filter(({ text }) => text === body).length).toBe(8);
+  await first.stop();
+  member.stop();
+  const { time, send } = await startForwarder([member], { dataDirectory: first.dataDirectory });
+  expect((await time.until(send(web))).text.length).toBe(body.length);
+});
+
+test('large responses displace no small one, and the log names each limit once', async () => {
+  const member = await scriptedMember(({ url = '' }, response) =>
+    response.end(Buffer.alloc(Number(url.split('-')[1]) * 1e6 + 20, 'x')),
+  );
+  const warnings: unknown[] = [];
+  const log = { info() {}, error() {}, warn: (fields: unknown) => void warnings.push(fields) };
+  const { send } = await startForwarder([member], { log });
+  for (const size of [0, 11, 12, 13, 17, 18]) expect((await send(`${web}-${size}`)).text.length).toBe(size * 1e6 + 20);
+  expect(warnings).toEqual([{ path: `${web}-11` }, { path: `${web}-17` }]);
+  member.stop();
+  expect((await send(`${web}-0`)).status).toBe(200);
 });
