@@ -1,5 +1,6 @@
 import { access, constants, mkdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { openFilesLimit } from '../api/admission/connection-limit.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { type Facilities, systemFacilities } from '../client/calls/facilities.ts';
 import type { CaSource } from '../client/calls/member.ts';
@@ -11,15 +12,15 @@ import { warnOfOtherDatacenter } from './datacenter-warning.ts';
 import { DnsFront } from './forward/dns-front.ts';
 import type { HostRequest } from './forward/forwarder.ts';
 import { HttpFront } from './forward/http-front.ts';
-import { agentLimits } from './forward/limits.ts';
+import { agentLimits, limitsWithin } from './forward/limits.ts';
 import type { Reply } from './forward/member-connection.ts';
 import { withParameter } from './forward/request-kinds.ts';
 import { createForwarding, type Forwarding } from './forwarding.ts';
-import { listenOnAll } from './listening.ts';
+import { listenersOf, listenOnAll } from './listening.ts';
 import { serveMetrics } from './metrics.ts';
 import { ownAddressFinder } from './own-address.ts';
 import { HostServices, type HostServicesOptions } from './services/host-services.ts';
-import { StartError } from './start-error.ts';
+import { unusableDirectory } from './start-check.ts';
 import { TakeoverStore } from './takeover/takeover.ts';
 import { type RunningWatches, startWatches } from './watches.ts';
 
@@ -89,7 +90,16 @@ export class HostAgent {
     this.#options = options;
     this.#config = config;
     const defaultToken = () => token?.() || this.#config.tokens.default;
+    const openFiles = openFilesLimit();
+    const limits = limitsWithin(openFiles, listenersOf(config));
+    if (limits !== agentLimits) {
+      log.warn(
+        { openFiles, connections: limits.connections, blockingQueries: limits.blockingQueries },
+        'the agent may open few files, so it accepts fewer requests; raise LimitNOFILE or "ulimit -n"',
+      );
+    }
     this.#forwarding = createForwarding({
+      limits,
       urls,
       ca,
       nodeName: config.nodeName,
@@ -120,8 +130,8 @@ export class HostAgent {
       onReload,
       onLeave,
     });
-    this.#http = new HttpFront({ serve: (request) => this.#serve(request), allowedHosts, limits: agentLimits, log });
-    this.#dns = new DnsFront(this.#forwarding.dns, agentLimits);
+    this.#http = new HttpFront({ serve: (request) => this.#serve(request), allowedHosts, limits, log });
+    this.#dns = new DnsFront(this.#forwarding.dns, limits);
   }
 
   get address(): string {
@@ -141,21 +151,22 @@ export class HostAgent {
   }
 
   async #start(): Promise<void> {
-    const { dataDirectory } = this.#options;
+    const { dataDirectory, log } = this.#options;
     const { httpAddresses, httpPort, httpsAddresses, httpsPort, tls, dnsAddresses, dnsPort } = this.#config;
     // The port comes first, so that a second agent that is started by mistake touches no file of the first.
-    this.httpPort = await listenOnAll(this.#http, 'http', httpAddresses, httpPort);
-    const secure = { listen: (host: string, port: number) => this.#http.listen(host, port, tls) };
-    await listenOnAll(secure, 'https', httpsAddresses, httpsPort);
+    this.httpPort = await listenOnAll(this.#http, 'http', httpAddresses, httpPort, log);
+    const secure = {
+      listen: (host: string, port: number, ipv6Only: boolean) => this.#http.listen(host, port, ipv6Only, tls),
+    };
+    await listenOnAll(secure, 'https', httpsAddresses, httpsPort, log);
     try {
       await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
       await access(dataDirectory, constants.R_OK | constants.W_OK | constants.X_OK);
     } catch (error) {
-      const message = `cannot use the data directory ${dataDirectory}: ${errorText(error)}`;
-      throw new StartError(message, 'choose a directory that this user may write with --data-dir');
+      throw unusableDirectory(dataDirectory, error);
     }
     await this.#forwarding.start();
-    this.dnsPort = await listenOnAll(this.#dns, 'dns', dnsAddresses, dnsPort);
+    this.dnsPort = await listenOnAll(this.#dns, 'dns', dnsAddresses, dnsPort, log);
     await this.#services.start();
     this.#runWatches();
     this.#compareDatacenter();

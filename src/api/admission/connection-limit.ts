@@ -33,7 +33,7 @@ export function connectionLimit(openFiles: number = openFilesLimit(), heapBytes:
 }
 
 /** Returns the soft limit of open files. Node has raised it to the hard limit at startup. */
-function openFilesLimit(): number {
+export function openFilesLimit(): number {
   // Without this option, the report looks up the name of each connected host, which blocks the member for minutes if no
   // name server responds.
   Object.assign(process.report, { excludeNetwork: true });
