@@ -13,8 +13,9 @@ export function judgeAgreement(fleet: Fleet): void {
   const compare = async (service: Service) => {
     const running = members.hosts.flatMap(({ member }) => member ?? []);
     const answers = (await Promise.all(running.map((member) => verdictAt(member, service)))).flat();
-    for (const [at, { index, verdict }] of answers.entries()) {
-      const peer = answers.slice(0, at).find((each) => each.index === index);
+    for (const [at, { index, verdict, hasReports }] of answers.entries()) {
+      // A member that has not got a caller's report yet rightly says that `expect` would end the alarm.
+      const peer = answers.slice(0, at).find((each) => each.index === index && each.hasReports === hasReports);
       if (!peer) continue;
       const message = `two members judge ${service.label} differently: ${JSON.stringify([verdict, peer.verdict])}`;
       story.expect('4-members-disagree', isDeepStrictEqual(verdict, peer.verdict), message);
@@ -27,11 +28,12 @@ export function judgeAgreement(fleet: Fleet): void {
 async function verdictAt(
   member: Member,
   { name, environment }: Service,
-): Promise<{ index: number; verdict: unknown }[]> {
+): Promise<{ index: number; verdict: unknown; hasReports: boolean }[]> {
   const index = member.status().appliedIndex;
   const why = await member.registry.why({ service: name, environment }, { consistency: 'stale' }).catch(expectRefusal);
   if (!why || member.status().appliedIndex !== index) return [];
-  return [{ index, verdict: JSON.parse(JSON.stringify(why.value.verdict ?? null), withoutCalls) }];
+  const text = JSON.stringify(why.value.verdict ?? null);
+  return [{ index, verdict: JSON.parse(text, withoutCalls), hasReports: text.includes('"failing_calls"') }];
 }
 
 /** The reports of callers are not in the log, and reach the members at different times. `witnesses-heard.ts` judges them. */
