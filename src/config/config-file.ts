@@ -1,6 +1,7 @@
 import { isAlias, isMap, isScalar, parseDocument } from 'yaml';
 import { parseJsonText, repeatedKey } from '../base/text/json-text.ts';
 import { placeIn } from '../base/text/saved-text.ts';
+import { keepTypedDigits } from '../base/text/yaml-numbers.ts';
 
 const notAnObject =
   'the file must contain a JSON object, such as {"rest-port": 8500}, or YAML, such as rest-port: 8500';
@@ -39,6 +40,7 @@ function parseYaml(text: string, warn: (problem: string) => void): unknown {
   }
   if (document.contents === null) throw new Error('the file has only comments; write options into it, or {} for none');
   if (!isMap(document.contents)) return null;
+  keepTypedDigits(document);
   const values = new Map<string, unknown>();
   for (const { key, value } of document.contents.items) {
     if (!isScalar(key)) return null;

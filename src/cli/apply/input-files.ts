@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { isNode, isScalar, parseAllDocuments, type YAMLError } from 'yaml';
 import { errorText } from '../../base/text/error-text.ts';
 import { placeIn } from '../../base/text/saved-text.ts';
+import { keepTypedDigits } from '../../base/text/yaml-numbers.ts';
 import { HclError } from '../../model/hcl/hcl-error.ts';
 import { type HclDocument, parseHcl } from '../../model/hcl/parser.ts';
 import { parseJson, textIn } from '../options/record-flags.ts';
@@ -108,11 +109,29 @@ function yamlIn(text: string, source: string): readonly unknown[] {
       throw invalid(` at ${pastedIn(text) ?? `${placeIn(text, first.pos[0])}: ${yamlAdvice[first.code] ?? usual}`}`);
     }
     try {
-      return document.toJS({ maxAliasCount: 10_000 });
+      const read = (): unknown => document.toJS({ maxAliasCount: 10_000 });
+      const value = read();
+      keepTypedDigits(document);
+      copyTextFields(read(), value);
+      return value;
     } catch (error) {
       throw invalid(`: ${errorText(error).replace(/:.*/s, '')}. Put a value that begins with * in single quotes`);
     }
   });
+}
+
+/** These fields can contain any text. Elsewhere, as in `timeout: 0.50`, a number is meant as a number. */
+const textFields = /^(metadata|meta|tags|headers?|interfaces|dependencies|name|id)$/i;
+
+/** @param seen ends the walk if an alias refers to its own ancestor */
+function copyTextFields(typed: unknown, into: unknown, seen = new Set<unknown>()): void {
+  if (typeof into !== 'object' || into === null || !typed || seen.has(into)) return;
+  seen.add(into);
+  for (const [key, value] of Object.entries(into)) {
+    const asTyped = (typed as Record<string, unknown>)[key];
+    if (textFields.test(key)) Object.assign(into, { [key]: asTyped });
+    else copyTextFields(asTyped, value, seen);
+  }
 }
 
 /** The place of the first Markdown fence or no-break space, and how to fix it. */

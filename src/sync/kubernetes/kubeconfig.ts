@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { decodeSavedText, placeIn } from '../../base/text/saved-text.ts';
+import { keepTypedDigits } from '../../base/text/yaml-numbers.ts';
 import { OriginError } from '../origin-error.ts';
 
 export interface Credentials {
@@ -132,6 +133,8 @@ function parseFile(file: string): z.infer<typeof kubeconfig> {
   const [document] = parseAllDocuments(content, { merge: true, uniqueKeys: false });
   const [error] = document?.errors ?? [];
   if (error) throw invalid(`the kubeconfig "${file}" is not valid YAML at ${placeIn(content, error.pos[0])}`, hint);
+  // A plugin gets its extension as kubectl would pass it on.
+  if (document) keepTypedDigits(document, 'extension');
   let value: unknown;
   try {
     value = document?.toJS();
