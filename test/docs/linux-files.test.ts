@@ -32,6 +32,13 @@ test('the Debian package has no file in /etc, so dpkg asks no question about an 
   expect(readdirSync(root).sort()).toEqual(['DEBIAN', 'usr']);
 });
 
+test('needrestart leaves both units alone, and no other', () => {
+  const script = `${read('deploy/linux/needrestart.conf')}
+    while (($pattern, $restarts) = each %{$nrconf{override_rc}}) { print "$_=$restarts " for grep /$pattern/, @ARGV }`;
+  const names = ['manifest.service', 'chora-manifest-agent.service', 'other-manifest.service'];
+  expect(String(execFileSync('perl', ['-e', script, ...names]))).toBe(`${names[0]}=0 ${names[1]}=0 `);
+});
+
 test('the build refuses a Node.js that needs the libraries of its distribution', () => {
   expect(() => packagesOfLibraries('/usr/bin/node', lddOutput('libnode.so.108', 'libc.so.6', 'libuv.so.1'))).toThrow(
     /^\/usr\/bin\/node needs .* \(libnode\.so\.108, libuv\.so\.1\).* nodejs\.org/,
