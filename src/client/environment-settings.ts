@@ -1,9 +1,10 @@
 import { literalProblem, secretsIn } from '../base/text/literal-text.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
 import { RegistryError } from '../model/errors.ts';
+import { expiryCheck } from './calls/expiry-warnings.ts';
 import type { CaSource } from './calls/member.ts';
 import type { TokenSource } from './calls/token.ts';
-import { warnFirst } from './calls/warnings.ts';
+import { warn, warnFirst } from './calls/warnings.ts';
 
 /** The token in `MANIFEST_AUTH_TOKEN`, or else in the file that `MANIFEST_AUTH_TOKEN_FILE` names. */
 export function tokenFromEnvironment(): TokenSource {
@@ -25,6 +26,9 @@ export function caFromEnvironment(): CaSource {
 /** How often a file with certificates is read again. */
 const caEveryMs = 1_000;
 
+/** All readers of a file share one check, so that the process warns only once. */
+const expiryChecks = new Map<string, (pem: string) => void>();
+
 /**
  * Returns a function that follows the changes of the file. While the file cannot be used, the last certificates stay.
  * @throws RegistryError `invalid_parameter` if the file cannot be used now
@@ -42,6 +46,11 @@ export function certificatesIn(file: string, setting: string): () => string {
     const message = `${setting} "${file}" cannot be used: ${(error as Error).message}. "chora-manifest ca" prints the CA of a cluster.`;
     throw new RegistryError('invalid_parameter', message, { field: 'ca' });
   }
+  const where = `${setting} "${file}"`;
+  const checkExpiry =
+    expiryChecks.get(where) ?? expiryCheck('authorities', where, (text) => warn(text, 'ManifestSettingsWarning'));
+  expiryChecks.set(where, checkExpiry);
+  checkExpiry(latest);
   let readAtMs = performance.now();
   return () => {
     if (performance.now() - readAtMs < caEveryMs) return latest;
@@ -51,6 +60,7 @@ export function certificatesIn(file: string, setting: string): () => string {
     } catch {
       // The file is probably being replaced.
     }
+    checkExpiry(latest);
     return latest;
   };
 }

@@ -1,5 +1,6 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
+import { trusting } from '../base/trust.ts';
 import type { Check, CheckResult } from '../model/checks/checks.ts';
 import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
 import { type Redirect, withRedirect } from './redirects.ts';
@@ -86,7 +87,7 @@ export class Attempt {
   }
 
   #tlsOptions({ host }: Endpoint, protocol: string) {
-    secureContext ??= createSecureContext({ ca: trustedAuthorities() });
+    secureContext ??= createSecureContext(trusting(trustedAuthorities()));
     // After a redirect to another host, the certificate must be valid for that host.
     const configuredName = host === this.endpoint.host ? this.check.tls_server_name : undefined;
     const servername = configuredName ?? (isIP(host) === 0 ? host : '');

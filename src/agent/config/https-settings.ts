@@ -5,6 +5,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { errorText } from '../../base/text/error-text.ts';
+import { expiryWarning } from '../../client/calls/expiry-warnings.ts';
 import { listenAddresses } from './addresses.ts';
 import { type AgentConfig, type AgentTls, ConfigError, type Remark } from './agent-config.ts';
 import type { Machine } from './machine.ts';
@@ -62,6 +63,12 @@ function readHttps(settings: Settings, machine: Machine, notSupported: Remark[],
     createSecureContext(tls);
   } catch (error) {
     throw settings.error(key, `${key} must be the unencrypted PEM key that belongs to ${cert}: ${errorText(error)}`);
+  }
+  for (const [name, text] of [
+    [cert, expiryWarning(tls.cert, 'chain', cert)],
+    [verifying, expiryWarning(tls.ca ?? '', 'authorities', 'ca_file or ca_path')],
+  ] as const) {
+    if (name && text) warnings.push({ ...settings.placeOf(name), text });
   }
   const httpsAddresses = listenAddresses(settings, 'addresses.https', machine, notSupported);
   return httpsAddresses.length > 0 ? { httpsAddresses, httpsPort, tls } : noHttps;

@@ -141,6 +141,7 @@ function ofMember(
   if (isItself && reminder) return ['warning', reminder];
   const result = cluster.leader === null ? 'warning' : 'ok';
   if (isItself) return [result, describe(member)];
+  if (view?.status === null && view.error.problem === 'certificate_dates') return ['problem', view.error.message];
   if (isThroughAgent && view && needsCredentials(view))
     return [result, `${describe(member)}, as ${cluster.node} reports`];
   return [

@@ -1,4 +1,4 @@
-import { isUntrusted, wasReached } from '../../client/calls/call-errors.ts';
+import { failedByDates, isUntrusted, wasReached } from '../../client/calls/call-errors.ts';
 import type { Member } from '../../client/calls/member.ts';
 import { bearerToken } from '../../client/calls/token.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
@@ -134,8 +134,12 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
   // An error that no retry can fix, such as the response of a server that is not a registry, is reported as it is.
   const permanent = errors.find(({ retryable }) => !retryable);
   if (permanent) throw permanent;
+  const reasons = errors.map(({ message }) => `  ${message}`).join('\n');
+  if (failedByDates(errors)) {
+    throw new CommandError(`no member presented a certificate that is valid now\n${reasons}`, exitCodes.unavailable);
+  }
   throw new CommandError(
-    `no member responded\n${errors.map(({ message }) => `  ${message}`).join('\n')}`,
+    `no member responded\n${reasons}`,
     exitCodes.unavailable,
     errors.some(isUntrusted)
       ? setAuthority

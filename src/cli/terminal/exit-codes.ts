@@ -127,6 +127,8 @@ const outcomes = (at: string): Readonly<Record<RegistryError['code'], Outcome>> 
 export function commandErrorOf(error: RegistryError, url: string, isGiven: boolean): CommandError {
   const { code, message, details, problem } = error;
   if (isUntrusted(error)) return new CommandError(`${message} [${code}]`, unavailable, setAuthority);
+  // The message has the advice.
+  if (problem === 'certificate_dates') return new CommandError(`${message} [${code}]`, unavailable);
   // The message names the generated id, because a retry without that id could register a second instance.
   const id = code === 'outcome_unknown' && details?.instance_id ? ` The id is ${details.instance_id}.` : '';
   const [exitCode, usual = null] = outcomes(isGiven ? ` --url ${url}` : '')[code];

@@ -73,6 +73,12 @@ export function wasReached({ problem }: RegistryError): boolean {
   return problem !== 'unreachable';
 }
 
+/** Whether the dates of a certificate have ended each attempt that reached a server. */
+export function failedByDates(errors: readonly RegistryError[]): boolean {
+  const reached = errors.filter(wasReached);
+  return reached.length > 0 && reached.every(({ problem }) => problem === 'certificate_dates');
+}
+
 /** The error of a call that no member could serve. @param reasons the latest error of each member */
 export function verdict(
   last: RegistryError | null,
@@ -92,6 +98,12 @@ export function verdict(
   const retryAfterSeconds = last?.retryAfterSeconds;
   const isCommon = new Set([...reasons.values()].map(({ message }) => message)).size === 1;
   if (last?.code === 'service_unavailable' && retryAfterSeconds !== undefined && isCommon) return last;
+  if (failedByDates([...reasons.values()])) {
+    return new RegistryError('service_unavailable', `No member presented a certificate that is valid now.${why}`, {
+      details: { problem: 'certificate_dates', reached: true },
+      retryAfterSeconds: 1,
+    });
+  }
   const problem: ErrorProblem = [...reasons.values()].some(isUntrusted)
     ? 'untrusted_certificate'
     : 'no_member_responded';

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { checkServerIdentity } from 'node:tls';
+import { checkServerIdentity, createSecureContext } from 'node:tls';
 import {
   Client,
   type ClientOptions,
@@ -9,6 +9,7 @@ import {
   type MethodDefinition,
 } from '@grpc/grpc-js';
 import type protobuf from 'protobufjs';
+import { trusting } from '../../base/trust.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { StreamedEvent } from '../../model/queries/grouped-watch.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
@@ -249,9 +250,11 @@ export class Channel {
 function clientOf(address: string, ca: string | undefined): Client {
   if (ca === undefined) return new Client(address, credentials.createInsecure(), channelOptions);
   const host = address.replace(/^\[|\]?:\d+$/g, '');
-  if (isIP(host) === 0) return new Client(address, credentials.createSsl(Buffer.from(ca)), channelOptions);
+  const ciphers = process.env.GRPC_SSL_CIPHER_SUITES;
+  const context = createSecureContext({ ...trusting(Buffer.from(ca)), ciphers });
+  if (isIP(host) === 0) return new Client(address, credentials.createFromSecureContext(context), channelOptions);
   // The library would send the IP address as the name of the server, which Node.js rejects from version 25 on.
-  const secure = credentials.createSsl(Buffer.from(ca), null, null, {
+  const secure = credentials.createFromSecureContext(context, {
     checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
   });
   return new Client(address, secure, { ...channelOptions, 'grpc.ssl_target_name_override': 'manifest' });

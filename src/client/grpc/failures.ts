@@ -1,4 +1,5 @@
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
+import { datesAdvice } from '../../base/trust.ts';
 import { type ErrorCode, RegistryError } from '../../model/errors.ts';
 import { fromTrailer } from '../../wire/error-detail.ts';
 
@@ -37,6 +38,8 @@ export function failureOf(thrown: unknown, address: string): RegistryError {
   if (sent) return sent;
   const code = codeOf(failed);
   const message = `${address}: ${reasonOf(failed)}`;
+  const advice = code === 'service_unavailable' && datesAdvice(message);
+  if (advice) return new RegistryError(code, message + advice, { details: { problem: 'certificate_dates' } });
   if (code !== 'unauthorized' && code !== 'forbidden') return new RegistryError(code, message);
   return new RegistryError(code, `${message} A proxy refused the request.`, { details: { url: address } });
 }

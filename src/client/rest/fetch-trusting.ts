@@ -1,4 +1,5 @@
 import type { Agent } from 'node:https';
+import { trusting } from '../../base/trust.ts';
 
 /** Members close an idle connection after 65 s, so the client closes it a little earlier. */
 const idleMs = 60_000;
@@ -21,7 +22,7 @@ export function fetchTrusting(ca: string, url: string, { body, signal, ...head }
   const { Readable } = process.getBuiltinModule('node:stream');
   agent ??= new https.Agent({ keepAlive: true, timeout: idleMs });
   return new Promise((resolve, reject) => {
-    const request = https.request(url, { ...head, ca, agent, signal }, (response) => {
+    const request = https.request(url, { ...head, ...trusting(ca), agent, signal }, (response) => {
       const { statusCode: status = 500, headersDistinct } = response;
       const headers = Object.entries(headersDistinct).map(([name, values = []]): [string, string] => [
         name,

@@ -1,3 +1,4 @@
+import { datesAdvice } from '../../base/trust.ts';
 import { type ErrorCode, type ErrorProblem, isErrorCode, RegistryError } from '../../model/errors.ts';
 import type { CallOptions } from '../../model/service.ts';
 import { untrustedCodes } from '../calls/call-errors.ts';
@@ -199,7 +200,8 @@ export function failureOf(url: string, error: unknown, timeoutMs: number | undef
   const { code, name: causeName, message: causeMessage } = (cause ?? {}) as Partial<NodeJS.ErrnoException>;
   const reason = code ?? causeMessage ?? message;
   if (neverSent.has(reason) || failedHandshake.test(code ?? '')) {
-    const problem: ErrorProblem = untrustedCodes.test(reason) ? 'untrusted_certificate' : 'unreachable';
+    const other = datesAdvice(reason) ? 'certificate_dates' : 'unreachable';
+    const problem: ErrorProblem = untrustedCodes.test(reason) ? 'untrusted_certificate' : other;
     return new RegistryError('service_unavailable', `${url} cannot be reached (${reason}).${tlsAdvice(url, reason)}`, {
       details: { url, code, problem },
     });
@@ -217,7 +219,7 @@ function tlsAdvice(url: string, reason: string): string {
   if (/WRONG_VERSION|EPROTO/.test(reason)) return ` It does not use TLS: try ${url.replace(/^https/i, 'http')}.`;
   if (reason.includes('ALTNAME'))
     return ' Its certificate is for other names: add this one to --allowed-hosts of the member.';
-  return untrustedCodes.test(reason) ? caAdvice : '';
+  return untrustedCodes.test(reason) ? caAdvice : datesAdvice(reason);
 }
 
 /** Returns `undefined` if the text is not JSON, and `null` if it is empty. */

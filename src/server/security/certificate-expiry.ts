@@ -1,18 +1,6 @@
-import { X509Certificate } from 'node:crypto';
 import type { Logger } from 'pino';
+import { warnEveryMs } from '../../client/calls/expiry-warnings.ts';
 import { expiringCertificate, type Validity } from '../../model/advice/expiry.ts';
-
-/** The warning is repeated after this time, so that it is also in the recent part of the log. */
-const warnEveryMs = 86_400_000;
-
-/** Returns the validity of each certificate in a PEM text, in the order of the text. */
-export function validitiesIn(pem: string): readonly Validity[] {
-  const blocks = pem.match(/-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[\s\S]*?-----END [A-Z\d ]+-----/g) ?? [];
-  return blocks.map((block) => {
-    const { validFrom, validTo } = new X509Certificate(block);
-    return { fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) };
-  });
-}
 
 /** Returns a function that logs a warning if a certificate of the chain expires soon or has expired. */
 export function expiryLog(logger: Logger): (chain: readonly Validity[]) => void {

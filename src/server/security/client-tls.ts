@@ -3,6 +3,7 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Logger } from 'pino';
 import type { ClientTls } from '../../api/admission/tls-entrance.ts';
 import { errorText } from '../../base/text/error-text.ts';
+import { validitiesIn } from '../../client/calls/expiry-warnings.ts';
 import { hostNamesOf, isEveryInterface } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/member-options.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
@@ -10,7 +11,7 @@ import { tlsOf } from '../../config/security.ts';
 import type { Validity } from '../../model/advice/expiry.ts';
 import { parseAddress } from '../../transport/address.ts';
 import { clientAuthorities, issueClientPortCertificate } from '../../transport/tls/client-certificates.ts';
-import { expiryLog, validitiesIn } from './certificate-expiry.ts';
+import { expiryLog } from './certificate-expiry.ts';
 
 /** A new connection causes the certificate files to be read again, at most this often. */
 const filesEveryMs = 1_000;

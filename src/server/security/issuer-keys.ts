@@ -3,6 +3,8 @@ import { createLocalJWKSet, type JWK, type LocalJWKSet } from 'jose';
 import type { Logger } from 'pino';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
+import { datesAdvice } from '../../base/trust.ts';
+import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
 import { textOf } from '../../client/rest/requests.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { isSafeUrl, isUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
@@ -27,6 +29,7 @@ export class IssuerKeys {
   readonly #issuer: JwtIssuer;
   readonly #copyFile: string | null;
   readonly #logger: Logger;
+  readonly #closing = new AbortController();
   readonly #secretFiles: readonly string[];
   #lacksSecret = false;
   readonly #timer = setInterval(() => void this.refresh(), refreshEveryMs).unref();
@@ -42,6 +45,11 @@ export class IssuerKeys {
     this.#issuer = issuer;
     this.#copyFile = copyFile;
     this.#logger = logger;
+    const caFile = issuer['ca-file'];
+    if (caFile) {
+      const read = () => ({ ca: readSavedFile(caFile) });
+      watchExpiry(read, `the ca-file "${caFile}" of jwt-issuers`, (text) => logger.warn(text), this.#closing.signal);
+    }
     try {
       if (copyFile) this.#use(readSavedFile(copyFile));
     } catch {
@@ -86,6 +94,7 @@ export class IssuerKeys {
 
   close(): void {
     clearInterval(this.#timer);
+    this.#closing.abort();
   }
 
   /** A missing secret would otherwise show only when somebody signs in through this member. */
@@ -162,7 +171,9 @@ export class IssuerKeys {
     const signal = AbortSignal.timeout(fetchMs);
     const headers = { accept: '*/*', ...(authToken !== undefined && { authorization: `Bearer ${authToken}` }) };
     const response = await fetchFromIssuer(url, { method: 'GET', headers, signal }, ca).catch((error: Error) => {
-      throw new Unreachable(`${url}: ${errorText(error.cause ?? error)}`);
+      const cause = errorText(error.cause ?? error);
+      const advice = datesAdvice(cause);
+      throw new Unreachable(`${url}: ${cause}${advice && `.${advice}`}`);
     });
     const text = await textOf(response, signal);
     if (response.ok) return text;

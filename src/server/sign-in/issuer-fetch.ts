@@ -2,6 +2,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { inNetworks, isNetwork } from '../../base/networks.ts';
 import { errorText } from '../../base/text/error-text.ts';
+import { trusting } from '../../base/trust.ts';
 import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
 
 interface IssuerRequest {
@@ -64,7 +65,7 @@ async function fetchThrough(
       const client = new undici.Client(origin, options);
       return client.once('connectionError', (_origin, _targets, error) => void client.destroy(error));
     };
-    const dispatcher = new undici.ProxyAgent({ uri: proxy, factory, ...(ca && { requestTls: { ca } }) });
+    const dispatcher = new undici.ProxyAgent({ uri: proxy, factory, ...(ca && { requestTls: trusting(ca) }) });
     request.signal.addEventListener('abort', () => void dispatcher.destroy());
     const { status, headers, body } = await undici.fetch(url, { ...request, dispatcher, redirect: 'manual' });
     return new Response(body as ReadableStream | null, { status, headers: [...headers] });

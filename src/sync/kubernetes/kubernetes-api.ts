@@ -2,6 +2,7 @@ import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { errorText } from '../../base/text/error-text.ts';
+import { datesAdvice, trusting } from '../../base/trust.ts';
 import { type Facilities, systemFacilities } from '../../client/calls/facilities.ts';
 import { OriginError, type OriginFailure } from '../origin-error.ts';
 import { CredentialPlugin } from './credential-plugin.ts';
@@ -171,7 +172,7 @@ export class KubernetesApi implements Disposable {
       ...(body && { 'content-type': 'application/apply-patch+yaml' }),
     };
     const method = verb === 'list' || verb === 'watch' ? 'GET' : verb.toUpperCase();
-    const tls = { ca, cert, key, ...(serverName && { servername: serverName }) };
+    const tls = { ...trusting(ca), cert, key, ...(serverName && { servername: serverName }) };
     return new Promise((resolve, reject) => {
       const options = { method, headers, signal, agent: this.#agent, timeout: silenceMs, ...tls };
       const sent = this.#protocol.request(url, options, resolve);
@@ -221,7 +222,7 @@ export class KubernetesApi implements Disposable {
     if (/CERT|SIGNATURE/.test(code)) {
       const hint = code.includes('ALTNAME')
         ? `set tls-server-name in ${description} to a name that the certificate has`
-        : `check that ${description} has the CA of this cluster`;
+        : datesAdvice(code).trim() || `check that ${description} has the CA of this cluster`;
       return new KubernetesError(`the certificate of ${server} is not trusted: ${cause}`, null, 'misconfigured', hint);
     }
     const hint = `check that the API server runs, and that ${description} has its address`;

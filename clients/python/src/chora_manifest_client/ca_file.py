@@ -66,7 +66,10 @@ class CaFile:
         if not certificates:
             raise ValueError("it has no certificate in PEM")
         if certificates != self._certificates:
-            self._context = ssl.create_default_context(cadata=certificates)
+            context = ssl.create_default_context(cadata=certificates)
+            # An intermediate CA is trusted without its root. Python 3.9 has no name for this flag of OpenSSL.
+            context.verify_flags |= getattr(ssl, "VERIFY_X509_PARTIAL_CHAIN", 0x80000)
+            self._context = context
             self._certificates = certificates
 
 

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { watchExpiry } from '../../../client/calls/expiry-warnings.ts';
 import { type AccessFlags, findCluster, originOf } from '../../../sync/kubernetes/cluster-access.ts';
 import { KubernetesApi } from '../../../sync/kubernetes/kubernetes-api.ts';
 import { kubernetesOrigin } from '../../../sync/kubernetes/kubernetes-origin.ts';
@@ -50,6 +51,8 @@ async function syncKubernetes(flags: KubernetesFlags, io: CommandIo): Promise<vo
   using api = new KubernetesApi(access);
   await runSync(flags, io, 'kubernetes', ({ client, log, signal }) => {
     log.info({ server: access.server }, `connecting to Kubernetes with ${access.description}`);
+    const certificates = () => ({ ca: access.ca, cert: access.credentials().cert });
+    watchExpiry(certificates, access.description, (text) => log.warn(text), signal);
     // The signal closes the view.
     const view = importInto.length > 0 ? client.follow({}, { signal, exceptSource: source }) : undefined;
     return kubernetesOrigin({

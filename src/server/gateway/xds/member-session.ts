@@ -1,5 +1,6 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2';
 import { errorText } from '../../../base/text/error-text.ts';
+import { trusting } from '../../../base/trust.ts';
 
 /**
  * A member counts as frozen after this many pings without a response. Pings are counted instead of time, so that a
@@ -27,7 +28,7 @@ export class MemberSession {
 
   /** @param ca the certificates to trust, or `undefined` for a connection without TLS */
   constructor(address: string, ca: string | undefined, pingEveryMs: number) {
-    const session = ca === undefined ? connect(`http://${address}`) : connect(`https://${address}`, { ca });
+    const session = ca === undefined ? connect(`http://${address}`) : connect(`https://${address}`, trusting(ca));
     this.#session = session;
     const timer = setInterval(() => this.#ping(), pingEveryMs).unref();
     this.closed = new Promise<string>((resolve) => {
