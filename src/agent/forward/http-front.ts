@@ -12,6 +12,7 @@ import { plainAddress } from '../../base/networks.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { AgentLog } from '../agent-log.ts';
 import type { AgentTls } from '../config/agent-config.ts';
+import { trustIntermediates } from './caller-trust.ts';
 import { checkCaller, headersToPassOn, tokenIn } from './callers.ts';
 import type { HostRequest } from './forwarder.ts';
 import type { AgentLimits } from './limits.ts';
@@ -81,7 +82,9 @@ export class HttpFront {
   #secureServer(times: ServerOptions, tls: AgentTls): SecureServer {
     this.#callersCa = tls.ca;
     const handshake = { requestCert: tls.ca !== undefined, handshakeTimeout: this.#options.limits.receiveMs };
-    return new SecureServer({ ...times, ...tls, ...handshake }).on('connection', (socket: Duplex) => {
+    const server = new SecureServer({ ...times, ...tls, ...handshake });
+    if (tls.ca) trustIntermediates(server);
+    return server.on('connection', (socket: Duplex) => {
       this.#secureSockets.add(socket.once('close', () => this.#secureSockets.delete(socket)));
     });
   }
@@ -91,6 +94,7 @@ export class HttpFront {
     for (const server of this.#servers) {
       if (!(server instanceof SecureServer)) continue;
       server.setSecureContext(tls);
+      if (tls.ca) trustIntermediates(server);
       // Node.js reads this property for each connection, and has no method that sets it.
       Object.assign(server, { requestCert: tls.ca !== undefined });
     }

@@ -15,6 +15,7 @@ import { takeoverText } from '../../agent/takeover/takeover.ts';
 import { checkedToken, followTokenFile } from '../../agent/token-file.ts';
 import { version } from '../../base/runtime/version.ts';
 import { errorText } from '../../base/text/error-text.ts';
+import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
 import { systemFacilities } from '../../client/calls/facilities.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { createLogger } from '../../config/logger.ts';
@@ -73,7 +74,14 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
 
   const log = createLogger(flags.logLevel, { node: config.nodeName });
   const notifyStarted = takeStartNotifier(log);
+  let tls: AgentConfig['tls'] = null;
+  watchExpiry(
+    () => tls,
+    'the files of ports.https',
+    (text) => log.warn(text),
+  );
   const withProblemsLogged = (read: AgentConfig) => {
+    tls = read.tls ?? tls;
     for (const line of problemLines(read, report)) log.warn(line);
     return read;
   };
