@@ -1,10 +1,10 @@
-import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import type { Identity } from '../api/access/identity.ts';
 import type { Invitation, InvitationRequest } from '../api/api-options.ts';
 import { isLoopback } from '../base/loopback.ts';
+import { bestSource, interfaceAddresses } from '../base/own-address.ts';
 import { addressOf, isEveryInterface } from '../config/addresses.ts';
 import { inheritedOptionsOf, type NamedOptions } from '../config/inheritance.ts';
 import { isHostAndPort, nodeName } from '../config/option-schemas.ts';
@@ -239,6 +239,8 @@ export function reachableAddress({ peers, nodeId, peerHost, restAddress }: Membe
 
 /** The first address of this machine that other machines may reach. */
 export function publicAddress(): string | undefined {
-  const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
-  return interfaces.find(({ internal, family }) => !internal && family === 'IPv4')?.address;
+  const outward = interfaceAddresses().filter(
+    (each) => !/^lo\d*(:|$)/.test(each.interface) && !each.address.includes(':'),
+  );
+  return bestSource(outward.map(({ address }) => address));
 }

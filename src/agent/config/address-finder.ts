@@ -1,10 +1,7 @@
-import { createSocket } from 'node:dgram';
-import { lookup } from 'node:dns/promises';
-import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { isLoopback } from '../../base/loopback.ts';
-import { isPrivate } from './address-kinds.ts';
+import { bestSource, sourcesTowards } from '../../base/own-address.ts';
 import { guessedAddress } from './addresses.ts';
 import { type AddressRule, hasAddress, type Machine, thisMachine } from './machine.ts';
 
@@ -19,7 +16,7 @@ export interface System extends Omit<Network, 'sources'> {
   sourcesFor(url: string): Promise<string[]>;
 }
 
-const thisSystem: System = { has: hasAddress, machine: thisMachine, sourcesFor };
+const thisSystem: System = { has: hasAddress, machine: thisMachine, sourcesFor: sourcesTowards };
 
 /** The agent waits at most this long for the name of a member. */
 const lookupMs = 1_000;
@@ -45,9 +42,9 @@ export function addressFinder(rule: AddressRule, network: Network): (saved?: str
   const choose = (machine: Machine, sources: readonly string[]): string | null => {
     if (rule !== 'detected') return rule(machine);
     const guess = guessedAddress(machine);
-    const source = sources.find((address) => !isLoopback(address));
+    const source = bestSource(sources, machine.addresses);
     if (awaited && sources.length > 0 && [guess, source].includes(awaited)) return awaited;
-    if (source) return isStart && !isPrivate(source) && !isLoopback(guess) ? guess : source;
+    if (source) return source;
     // The members run on this machine, or no route leads to them yet.
     return sources.length > 0 ? guess : null;
   };
@@ -130,18 +127,4 @@ export function systemNetwork(
       return sources.length > 0 ? sources : askAll(await discovered());
     },
   };
-}
-
-/** Connecting a UDP socket chooses a route, and sends no packet. */
-async function sourcesFor(url: string): Promise<string[]> {
-  const { hostname, port } = new URL(url);
-  const targets = await lookup(hostname.replace(/^\[|\]$/g, ''), { all: true });
-  const sources: string[] = [];
-  for (const { address, family } of targets.sort((a, b) => a.family - b.family)) {
-    const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
-    socket.connect(Number(port) || 80, address);
-    if (await once(socket, 'connect').catch(() => null)) sources.push(socket.address().address);
-    socket.close();
-  }
-  return sources;
 }

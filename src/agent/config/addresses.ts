@@ -1,4 +1,5 @@
 import { isIP } from 'node:net';
+import { isLocalBridge, stableAddress } from '../../base/own-address.ts';
 import { isLoopbackAddress, isPrivate, usableAddresses } from './address-kinds.ts';
 import { evaluateTemplates, TemplateError } from './address-templates.ts';
 import type { AgentConfig, Place, Remark } from './agent-config.ts';
@@ -45,8 +46,10 @@ function configuredAddress(settings: Settings, machine: Machine): string | undef
 }
 
 export function guessedAddress(machine: Machine): string {
-  const usable = usableAddresses(machine).filter((address) => !isLoopbackAddress(address));
-  return usable.find(isPrivate) ?? usable[0] ?? '127.0.0.1';
+  const usable = usableAddresses(machine, (name) => !isLocalBridge(name)).filter(
+    (address) => !isLoopbackAddress(address),
+  );
+  return stableAddress(usable.find(isPrivate) ?? usable[0] ?? '127.0.0.1');
 }
 
 /** Returns the addresses of one listener. The list is empty if the files name only Unix sockets. */

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { stableAddress } from '../../base/own-address.ts';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import { parseConfig } from '../../config/config-file.ts';
@@ -20,7 +21,9 @@ import { redeem } from '../../transport/tls/invitations.ts';
 import { givenFlags, memberOptionsFrom, ownOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { chooseDnsPort } from './inherited-dns.ts';
+import { judgeHosts } from './listening-hosts.ts';
 import { checkPorts, portsOf } from './ports.ts';
+import { uninterrupted } from './uninterrupted.ts';
 
 /** `join` does not accept these options of `serve`, because the cluster decides them. */
 const ofCluster = [
@@ -109,25 +112,30 @@ export class InvitedMember {
       return null;
     }
     try {
+      await judgeHosts(this.#options, ['unresolved']);
       await prepare({ ...this.#options, host });
-      const notes = await this.#redeem(address, invitation);
-      writeSecretFile(this.#joiningFile, []);
-      // This file is written last, so that an interrupted first start never counts as complete.
-      writeSecretFile(invitationFileIn(this.#options.dataDir), [digestOf(invitation)]);
-      return notes;
+      return await uninterrupted(async (protect) => {
+        const notes = await this.#redeem(address, invitation, protect);
+        writeSecretFile(this.#joiningFile, []);
+        // This file is written last, so that an interrupted first start never counts as complete.
+        writeSecretFile(invitationFileIn(this.#options.dataDir), [digestOf(invitation)]);
+        return notes;
+      });
     } catch (error) {
       throw error instanceof CommandError ? error : new CommandError((error as Error).message);
     }
   }
 
-  async #redeem(address: string, invitation: string): Promise<readonly string[]> {
+  /** @param beforeSpending called just before the invitation is sent, after which only its stored result is of use */
+  async #redeem(address: string, invitation: string, beforeSpending: () => void): Promise<readonly string[]> {
     const [flags, options] = [this.#flags, this.#options];
     const given = gatherOptions({ flags: givenFlags(flags), environment: process.env }, []);
     const isHostGiven = given.has('host') || given.has('peer-host');
     let ownHost = options.peerHost;
     let ownAddress = '';
     const admission = (await redeem(address, invitation, (localAddress): JoinRequest => {
-      if (!isHostGiven || isEveryInterface(ownHost)) ownHost = localAddress;
+      beforeSpending();
+      if (!isHostGiven || isEveryInterface(ownHost)) ownHost = stableAddress(localAddress);
       ownAddress = flags.peerAddress ?? addressOf(ownHost, options.peerPort);
       return { nodeId: given.get('node-id')?.text, address: ownAddress, canMoveDns: true };
     })) as Admission;

@@ -19,6 +19,7 @@ import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
 import { servingOptionsFrom } from './client-token.ts';
+import { judgeHosts } from './listening-hosts.ts';
 import { refuseSecondFounding, setupMarkBeside } from './lost-data.ts';
 import { availableHost, checkPorts, portsOf } from './ports.ts';
 import { explainStartFailure } from './start-failure.ts';
@@ -135,6 +136,7 @@ async function start(
   needsDataDir: boolean,
 ): Promise<RunningMember> {
   const options = { ...given, host: await availableHost(given.host), peerHost: await availableHost(given.peerHost) };
+  for (const warning of await judgeHosts(options, ['unresolved'])) logger.warn(warning);
   // A cluster of one member opens its peer port only if it has a cluster secret, with which other members can join.
   const ports = portsOf(options, options.peers.size > 1 || options.clusterSecrets !== null);
   await checkPorts(ports, options.host);

@@ -5,11 +5,15 @@ import { secretFileIn } from '../../config/secret-files.ts';
 import type { InvitationList } from '../../model/access/invitations.ts';
 import { createSecretFile, writeSecretFile } from '../../server/secret-file.ts';
 import { memberPath } from '../../storage/member-file.ts';
-import { memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { memberOptionsFrom } from '../options/member-flags.ts';
+import type { JoinFlags } from '../serve/invited-member.ts';
 import { lostData, planFileIn } from '../serve/lost-data.ts';
 import { checkPorts, portsOf } from '../serve/ports.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { InstalledMember } from './installed-member.ts';
+import { invitationFileNote } from './invitation-note.ts';
+import { moveMember } from './move-member.ts';
 import { commandLine } from './service.ts';
 
 /** What a repetition needs to know. Its file is written first, and marks the data directory as that of a founder. */
@@ -21,8 +25,12 @@ interface Plan {
 
 const invitationsPath = '/v1/cluster/invitations';
 
-/** Sets up the first member of a secured cluster, and prints a command for each missing member. @throws CommandError */
-export async function foundCluster(flags: ServeFlags, members: number | undefined, io: CommandIo): Promise<void> {
+/**
+ * Sets up the first member of a secured cluster, and prints a command for each missing member. On the machine of an
+ * existing member, it applies a new address.
+ * @throws CommandError
+ */
+export async function foundCluster(flags: JoinFlags, members: number | undefined, io: CommandIo): Promise<void> {
   const member = new InstalledMember();
   const { dataDir, backupDir, config, service } = member;
   const planFile = planFileIn(dataDir);
@@ -32,8 +40,18 @@ export async function foundCluster(flags: ServeFlags, members: number | undefine
   };
   const earlier = existsSync(planFile) ? (JSON.parse(readFileSync(planFile, 'utf8')) as Plan) : null;
   const plan = { members: members ?? earlier?.members ?? 3, invitations: earlier?.invitations ?? [] };
+  if (!earlier && member.canMove && members === undefined) return moveJoinedMember(member, flags, io);
   if (!earlier) member.refuseData();
-  if (earlier && existsSync(config)) {
+  if (member.canMove) {
+    await moveMember(member, flags, io);
+    savePlan(plan);
+  } else if (flags.peerAddress) {
+    throw new CommandError(
+      '--peer-address is only for an invited member',
+      exitCodes.usage,
+      'use --host or --peer-host',
+    );
+  } else if (earlier && existsSync(config)) {
     member.store(flags, existsSync(join(dataDir, memberPath)));
     savePlan(plan);
   } else {
@@ -62,8 +80,17 @@ export async function foundCluster(flags: ServeFlags, members: number | undefine
     io.protectOutput?.();
     for (const { address, token } of invitations) io.write(commandLine(['chora-manifest', 'setup', address, token]));
     io.writeError('\nKeep them secret. Each works once, for an hour. To get new ones, repeat this command.\n');
+    io.writeError(invitationFileNote);
   }
+  io.writeError(member.webUiSteps);
   io.writeError(member.nextStep);
+}
+
+async function moveJoinedMember(member: InstalledMember, flags: JoinFlags, io: CommandIo): Promise<void> {
+  await moveMember(member, flags, io);
+  const status = await member.start('start', flags, io);
+  if (status)
+    io.writeError(`${status.node} serves at ${member.options.restAddress}, in the cluster that it joined earlier.\n`);
 }
 
 /** Each open invitation gives away the cluster secret, so no more of them stay open than members are missing. */

@@ -1,5 +1,5 @@
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { shellWord } from '../../base/text/shell-word.ts';
 import type { RestRequest } from '../../client/rest/requests.ts';
@@ -7,10 +7,11 @@ import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import { parseConfig } from '../../config/config-file.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { readGuardedFile } from '../../config/saved-file.ts';
-import { schemeOf } from '../../config/security.ts';
+import { anonymousOf, schemeOf } from '../../config/security.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { movingAway, optionsFileIn } from '../../server/member-files.ts';
 import { writeSecretFile } from '../../server/secret-file.ts';
+import { memberPath } from '../../storage/member-file.ts';
 import { callAsOperator } from '../cluster/operator-call.ts';
 import { authoritiesWith } from '../options/authorities.ts';
 import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
@@ -50,6 +51,16 @@ export class InstalledMember implements OptionsFile {
     return memberOptionsFrom({ config: this.config });
   }
 
+  get stored(): Record<string, unknown> {
+    const file = this.config;
+    return (existsSync(file) ? parseConfig(readGuardedFile(file), file, () => {}) : {}) as Record<string, unknown>;
+  }
+
+  /** Whether the member has run, with a configuration from `setup`. The link of a recovery leads to no file of root. */
+  get canMove(): boolean {
+    return this.wasSetUp && lstatSync(this.config).isFile() && existsSync(join(this.dataDir, memberPath));
+  }
+
   write(options: Readonly<Record<string, unknown>>): void {
     const { config, service } = this;
     makePublicDirectory(dirname(config));
@@ -84,7 +95,7 @@ export class InstalledMember implements OptionsFile {
   store(flags: ServeFlags, isFinal: boolean): void {
     const file = this.config;
     const exists = existsSync(file);
-    const stored = (exists ? parseConfig(readGuardedFile(file), file, () => {}) : {}) as Record<string, unknown>;
+    const { stored } = this;
     const changes = Object.entries(givenFlags(flags))
       .map(([name, value]) => [name, value && pathFlags.includes(name) ? resolve(value) : value] as const)
       .filter(([name, value]) => String(stored[name]) !== value);
@@ -93,7 +104,7 @@ export class InstalledMember implements OptionsFile {
       throw new CommandError(
         `this member is already set up, with another value of ${changes.map(([name]) => `--${name}`).join(', ')}`,
         exitCodes.usage,
-        `to change an option, edit ${file}, and restart the member`,
+        `to change an option, edit ${file}, and restart the member. For its address, see "Move a member" in docs/members.md`,
       );
     }
     memberOptionsFrom({ ...flags, ...(exists && { config: file }) });
@@ -162,8 +173,25 @@ export class InstalledMember implements OptionsFile {
     return (request.method === 'DELETE' ? undefined : await json(response)) as T;
   }
 
+  /** Root's commands find the configuration by themselves. */
+  get #configFlag(): string {
+    return this.service.isPersonal ? ` --config ${shellWord(this.config)}` : '';
+  }
+
+  get webUiSteps(): string {
+    const [options, config] = [this.options, this.#configFlag];
+    const hasTls = schemeOf(options) === 'https';
+    const needsSignIn = anonymousOf(options) === 'none';
+    if (needsSignIn && !hasTls) return '';
+    const steps = [`The web UI is at ${options.restAddress}/ui/`];
+    if (hasTls && !options.tlsCert)
+      steps.push(`  Import the cluster's CA into your browser: chora-manifest ca${config} > manifest-ca.pem`);
+    if (needsSignIn) steps.push(`  Sign in with a token from: chora-manifest token create web-ui --read${config}`);
+    return `${steps.join('\n')}\n`;
+  }
+
   get nextStep(): string {
-    const config = this.service.isPersonal ? ` --config ${shellWord(this.config)}` : '';
+    const config = this.#configFlag;
     return `To add a host with an agent, run this here: chora-manifest nodes invite NAME --write SERVICE,…${config}\n`;
   }
 }

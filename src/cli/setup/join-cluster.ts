@@ -1,13 +1,12 @@
-import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
-import { isIPv6 } from 'node:net';
-import { parseAddress } from '../../transport/address.ts';
+import { sourcesTowards } from '../../base/own-address.ts';
 import { summaryOf } from '../cluster/join-progress.ts';
 import { InvitedMember, type JoinFlags } from '../serve/invited-member.ts';
+import { judgeHosts } from '../serve/listening-hosts.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import type { GivenInvitation } from './given-invitation.ts';
 import { InstalledMember } from './installed-member.ts';
+import { moveMember } from './move-member.ts';
 
 /** Sets up a further member, or the replacement of a member. @throws CommandError */
 export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: CommandIo): Promise<void> {
@@ -25,10 +24,13 @@ export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: 
     member.keepEarlierConfig();
   }
   if (isNew || invited.isJoining) {
-    const notes = await invited.accept(address, invitation, flags.host ? undefined : await addressTowards(address));
+    const [host] = flags.host ? [] : await sourcesTowards(address);
+    for (const warning of await judgeHosts({ host }, ['temporary'])) io.writeError(`warning: ${warning}\n`);
+    const notes = await invited.accept(address, invitation, host);
     for (const note of notes ?? []) io.writeError(`${note}\n`);
   }
-  member.store(flags, !invited.isJoining);
+  if (!invited.isJoining && member.canMove) await moveMember(member, flags, io);
+  else member.store(flags, !invited.isJoining);
 
   const status = await member.start(storedText() === before ? 'start' : 'restart', flags, io);
   if (!status) return;
@@ -38,19 +40,4 @@ export async function joinCluster(given: GivenInvitation, flags: JoinFlags, io: 
   io.writeError(`${status.node} has joined the cluster. ${summaryOf(voters)}\n`);
   if (replaces) io.writeError(`${replaces} has left the cluster. If it still runs, stop it for good.\n`);
   else if (voters % 2 === 1) io.writeError(member.nextStep);
-}
-
-/** Returns the address from which this machine reaches `address`, if there is a route. It sends no packet there. */
-async function addressTowards(address: string): Promise<string | undefined> {
-  const { host, port } = parseAddress(address);
-  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
-  try {
-    socket.connect(port, host);
-    await once(socket, 'connect');
-    return socket.address().address;
-  } catch {
-    return undefined;
-  } finally {
-    socket.close();
-  }
 }

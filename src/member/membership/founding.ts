@@ -271,12 +271,23 @@ export class Founding {
   get wantsToJoin(): boolean {
     const { self, address, joins } = this.#settings;
     if (this.#members.founders.length === 0) return joins;
-    // The others get a founder's address from their configuration, so a founder announces it only with --join.
-    if (this.isFounderDirectory && !(joins && this.#isFounded && !this.#members.isAlone)) return false;
+    // The others get a founder's address from their configuration, so a founder announces it only with --join,
+    // or if it has moved and cannot use that option.
+    const announces = joins || this.#hasMovedWithoutPeers;
+    if (this.isFounderDirectory && !(announces && this.#isFounded && !this.#members.isAlone)) return false;
     const { membership } = this.#members.own ?? {};
     return !membership?.joined.some(
       (member) => member.id === self.id && member.address === address && !member.isConfigured,
     );
+  }
+
+  /** Whether the cluster has recorded another address for a founder from `setup` or a restore, which has no `--peers`. */
+  get #hasMovedWithoutPeers(): boolean {
+    const { self, address, configured, needsDataDir } = this.#settings;
+    // A member that listens on all interfaces calls itself localhost, which is of no use to the others.
+    if (!needsDataDir || configured.length > 1 || address.startsWith('localhost:')) return false;
+    const recorded = this.#members.own?.membership.joined.find(({ id }) => id === self.id)?.address;
+    return Boolean(recorded) && recorded !== address;
   }
 
   /**

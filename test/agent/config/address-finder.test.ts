@@ -28,6 +28,9 @@ test.each<[string, Step[], string?]>([
       [[bridge, open], open, open],
     ],
   ],
+  ['is the public one that leads to the members', [[[bridge, second, open], open, open]]],
+  ['is no bridge beside a member', [[[bridge, open], local, open]]],
+  ['is no bridge that an earlier release has saved', [[[bridge, open], open, open]], bridge],
   ['is that of the private network of the members', [[[lan, other], other, other]]],
   [
     'is never left for a bridge',

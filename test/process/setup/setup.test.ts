@@ -115,7 +115,7 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
       'service 600',
       'service 700',
     ]);
-    await fails(second, found, 'has data');
+    await fails(second, found, 'are in use');
   });
 
   test('renews the missing invitation, and prints a working command for a user without root and systemd', async () => {
@@ -274,6 +274,19 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
     const { out, err } = await succeeds(founder, `chora-manifest setup --host ${network}20 --tls off`);
     expect.soft(err).toContain(open);
     expect((await succeeds(joiner, `${out.split('\n')[0]} --host ${network}21 --secure`)).err).toContain(open);
+  });
+
+  test('corrects a lone founder, and moves both a founder and a joined member', async () => {
+    const [founder, joiner] = [newMachine(), newMachine()];
+    const at = (host: number) => `chora-manifest setup --host ${network}${host}`;
+    await succeeds(founder, at(30));
+    const { out, err } = await succeeds(founder, at(31));
+    expect(err).toContain(`https://${network}31:8500/ui/`);
+    await succeeds(joiner, `${out.split('\n')[0]} --host ${network}32`);
+    await succeeds(founder, at(33));
+    await succeeds(joiner, at(34));
+    // A write needs both voters.
+    await succeeds(founder, `${/chora-manifest token create .*/.exec(err)}`);
   });
 
   test('founds a cluster without systemd, and prints the invitations once the member runs', async () => {

@@ -34,6 +34,7 @@ import {
   operatorTokensOf,
 } from '../../cluster/operator-call.ts';
 import { addSecretOptions } from '../../options/config-option.ts';
+import { invitationFileNote } from '../../setup/invitation-note.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type OutputFormat, outputOption } from '../../terminal/output.ts';
@@ -182,7 +183,7 @@ ${secretHelp}`,
     });
 }
 
-/** Creates an invitation. Only the `join` command goes to standard output, so that scripts can run it. */
+/** Creates an invitation. A script gets only the `join` command on standard output, so that it can run it. */
 async function invite(replaces: string | undefined, flags: InviteFlags, io: CommandIo): Promise<void> {
   const minutes = Number(flags.validMinutes);
   if (!Number.isInteger(minutes) || minutes < 1 || minutes > 1_440) {
@@ -198,8 +199,14 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   const where = isLocal ? 'in another terminal on the machine of the cluster' : 'on the new machine';
   io.writeError(`To add ${node}${replaces ? ` in place of ${replaces}` : ''}, run this ${where}:\n\n`);
   io.write(`chora-manifest join ${shellWord(address)} ${token}${options}\n`);
-  // The invitation is not printed a second time, because standard error often ends up in a log.
-  if (!isLocal) io.writeError('\nTo run the member as a systemd service, write "setup" in place of "join".\n');
+  if (!isLocal) {
+    const setup = `chora-manifest setup ${shellWord(address)}`;
+    io.writeError('\nTo run the member as a systemd service, run this as root instead:\n\n');
+    // The invitation never goes to standard error, which often ends up in a log.
+    if (io.isTerminal) io.write(`${setup} ${token}\n`);
+    else io.writeError(`${setup} INVITATION\n`);
+    io.writeError(`\n${invitationFileNote}`);
+  }
   io.writeError(
     `\nIt works once, until ${expires_at}, while the member at ${address} keeps running.\nKeep it secret: whoever runs it gets the cluster secret.\n`,
   );

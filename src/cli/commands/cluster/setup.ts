@@ -3,6 +3,7 @@ import { isEveryInterface } from '../../../config/addresses.ts';
 import { isHostAndPort } from '../../../config/option-schemas.ts';
 import { flagOf } from '../../options/member-flags.ts';
 import { type JoinFlags, joinOptions } from '../../serve/invited-member.ts';
+import { judgeHosts } from '../../serve/listening-hosts.ts';
 import { enrolHost } from '../../setup/enrol-host.ts';
 import { isHostInvitation } from '../../setup/enrolment.ts';
 import { foundCluster } from '../../setup/found-cluster.ts';
@@ -11,7 +12,12 @@ import { joinCluster } from '../../setup/join-cluster.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 
-type SetupFlags = JoinFlags & { readonly host?: string; readonly members?: string; readonly invitationFile?: string };
+type SetupFlags = JoinFlags & {
+  readonly host?: string;
+  readonly peerHost?: string;
+  readonly members?: string;
+  readonly invitationFile?: string;
+};
 
 export function addSetupCommand(program: Command, io: CommandIo): void {
   const command = program
@@ -46,6 +52,9 @@ Examples:
   Add this machine as a member:
   $ chora-manifest setup 10.0.0.1:8503 mjt_…
 
+  Move the member of this machine to a new address:
+  $ chora-manifest setup --host 10.0.0.9
+
   Run a host agent here, with the saved output of "chora-manifest nodes invite":
   $ chora-manifest setup --invitation-file invitation.txt
 ${exitCodesHelp}`,
@@ -71,8 +80,8 @@ async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): P
         'to add this machine to a cluster instead, run the command that "member invite" or "nodes invite" prints',
       );
     }
-    if (flags.peerAddress) throw refuse('--peer-address is only for an invited member', 'use --host or --peer-host');
     if (members !== undefined && !/^[1357]$/.test(members)) throw refuse('--members must be 1, 3, 5 or 7');
+    await checkAddresses(flags, io);
     return foundCluster(flags, members === undefined ? undefined : Number(members), io);
   }
   const given = givenInvitation(args, invitationFile);
@@ -84,8 +93,15 @@ async function setUp(args: readonly string[], all: SetupFlags, io: CommandIo): P
       "put the agent's settings, such as node_name or advertise_addr, into a file in /etc/consul.d",
     );
   }
-  if (flags.peerAddress !== undefined && !isHostAndPort(flags.peerAddress)) {
-    throw refuse('--peer-address must be HOST:PORT, such as 10.0.0.2:8503');
-  }
+  await checkAddresses(flags, io);
   return joinCluster(given, flags, io);
+}
+
+/** @throws CommandError */
+async function checkAddresses({ host, peerHost, peerAddress }: SetupFlags, io: CommandIo): Promise<void> {
+  if (peerAddress !== undefined && !isHostAndPort(peerAddress)) {
+    throw new CommandError('--peer-address must be HOST:PORT, such as 10.0.0.2:8503', exitCodes.usage);
+  }
+  const warnings = await judgeHosts({ host, peerHost }, ['unresolved', 'loopback', 'temporary']);
+  for (const warning of warnings) io.writeError(`warning: ${warning}\n`);
 }

@@ -1,0 +1,81 @@
+import { addressesOf } from '../../base/own-address.ts';
+import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { renderPeers } from '../../config/peers.ts';
+import { parseAddress } from '../../transport/address.ts';
+import { givenFlags, memberOptionsFrom } from '../options/member-flags.ts';
+import type { JoinFlags } from '../serve/invited-member.ts';
+import { checkPorts, portsOf } from '../serve/ports.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import type { InstalledMember } from './installed-member.ts';
+
+/**
+ * If the flags give a member another address, stops it and stores that address. At its next start, the member tells
+ * the others.
+ * @throws CommandError if the address is not available, or if the flags change any other option
+ */
+export async function moveMember(member: InstalledMember, flags: JoinFlags, io: CommandIo): Promise<void> {
+  const { config, service, stored, options: before } = member;
+  const { host, peerHost, peerPort, peerAddress, restAddress, grpcAddress, ...others } = flags;
+  member.store(others, true);
+  const asked = { ...followersOf(stored, before.host, String(host ?? before.host)), ...flags };
+  const after = memberOptionsFrom({ ...asked, config });
+  const wanted = { ...givenFlags(asked), ...peerOptions(before, after, peerAddress, 'peers' in stored) };
+  const changes = Object.entries(wanted).filter(
+    ([name, value]) => !(name in givenFlags(others)) && String(stored[name]) !== value,
+  );
+  if (changes.length === 0) return;
+  memberOptionsFrom({ ...asked, config, ...(wanted.peers && { peers: wanted.peers }) });
+  await checkNewPorts(before, after);
+  io.writeError(
+    `Moving ${after.nodeId} to ${after.restAddress}. Give this address to your clients and your monitoring.\n`,
+  );
+  // The member stops first, so that a repetition after a failure never finds it running with the old options.
+  if (service.isManaged) service.systemctl('stop');
+  else io.writeError('If the member still runs at its old address, stop it.\n');
+  member.write({ ...stored, ...Object.fromEntries(changes) });
+}
+
+/** Returns new values for the stored options that repeat the old host. */
+function followersOf(stored: Readonly<Record<string, unknown>>, old: string, host: string): Record<string, string> {
+  if (isEveryInterface(host)) return {};
+  const [from = '', to = ''] = [old, host].map((each) => addressOf(each, 0).slice(0, -1));
+  const followers: Record<string, string> = stored['peer-host'] === old ? { peerHost: host } : {};
+  for (const protocol of ['rest', 'grpc']) {
+    const address = String(stored[`${protocol}-address`]);
+    if (`//${address}`.includes(`//${from}`)) followers[`${protocol}Address`] = address.replace(from, to);
+  }
+  return followers;
+}
+
+/** The member's entry in `peers` follows its listener, unless that entry is a host name or an address of a NAT. */
+function peerOptions(
+  before: MemberOptions,
+  after: MemberOptions,
+  given: string | undefined,
+  hasPeers: boolean,
+): { peers?: string; join?: string } {
+  const { nodeId, peers, joins } = before;
+  const old = peers.get(nodeId) ?? '';
+  const { host, port } = parseAddress(old);
+  const isDirect = host === before.peerHost || isEveryInterface(before.peerHost) || !hasPeers;
+  const follows = isDirect && after.peerHost !== before.peerHost && !isEveryInterface(after.peerHost);
+  const address = given ?? addressOf(follows ? after.peerHost : host, port === before.peerPort ? after.peerPort : port);
+  if (address === after.peers.get(nodeId)) return {};
+  return {
+    peers: renderPeers(new Map([...peers, [nodeId, address]])),
+    ...(peers.size > 1 && !joins && { join: 'true' }),
+  };
+}
+
+/** The member may still run. For a port that it may hold itself, only the address is tested. @throws CommandError */
+async function checkNewPorts(before: MemberOptions, after: MemberOptions): Promise<void> {
+  const ports = portsOf(after).map(async (next) => {
+    const held = portsOf(before).find(({ port }) => port === next.port);
+    if (!held) return next;
+    const hosts = [held.host ?? before.host, next.host ?? after.host];
+    const [old, wanted] = await Promise.all(hosts.map(async (host) => (await addressesOf(host))[0]));
+    return old === wanted || hosts.some(isEveryInterface) ? { ...next, port: 0, hasUdp: false } : next;
+  });
+  await checkPorts(await Promise.all(ports), after.host);
+}
