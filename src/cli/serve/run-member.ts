@@ -136,9 +136,10 @@ async function start(
   needsDataDir: boolean,
 ): Promise<RunningMember> {
   const options = { ...given, host: await availableHost(given.host), peerHost: await availableHost(given.peerHost) };
-  for (const warning of await judgeHosts(options, ['unresolved'])) logger.warn(warning);
   // A cluster of one member opens its peer port only if it has a cluster secret, with which other members can join.
   const ports = portsOf(options, options.peers.size > 1 || options.clusterSecrets !== null);
+  const hosts = { host: options.host, peerHost: ports.find(({ host }) => host)?.host };
+  for (const warning of await judgeHosts(hosts, ['unresolved'])) logger.warn(warning);
   await checkPorts(ports, options.host);
   // The server is loaded after the options and ports are checked, so that mistakes are reported sooner.
   const { serveMember } = await import('../../server/serve-member.ts');

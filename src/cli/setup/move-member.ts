@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { addressesOf } from '../../base/own-address.ts';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/options.ts';
@@ -18,7 +19,7 @@ export async function moveMember(member: InstalledMember, flags: JoinFlags, io: 
   const { config, service, stored, options: before } = member;
   const { host, peerHost, peerPort, peerAddress, restAddress, grpcAddress, ...others } = flags;
   member.store(others, true);
-  const asked = { ...followersOf(stored, before.host, String(host ?? before.host)), ...flags };
+  const asked = { ...followersOf(stored, knownHostOf(before), String(host ?? before.host)), ...flags };
   const after = memberOptionsFrom({ ...asked, config });
   const wanted = { ...givenFlags(asked), ...peerOptions(before, after, peerAddress, 'peers' in stored) };
   const changes = Object.entries(wanted).filter(
@@ -34,6 +35,12 @@ export async function moveMember(member: InstalledMember, flags: JoinFlags, io: 
   if (service.isManaged) service.systemctl('stop');
   else io.writeError('If the member still runs at its old address, stop it.\n');
   member.write({ ...stored, ...Object.fromEntries(changes) });
+}
+
+/** A member that listens on all interfaces is known by the IP address that it advertises, if it advertises one. */
+function knownHostOf({ host, restAddress }: MemberOptions): string {
+  const advertised = new URL(restAddress).hostname.replace(/^\[|\]$/g, '');
+  return isEveryInterface(host) && isIP(advertised) ? advertised : host;
 }
 
 /** Returns new values for the stored options that repeat the old host. */
@@ -58,9 +65,11 @@ function peerOptions(
   const { nodeId, peers, joins } = before;
   const old = peers.get(nodeId) ?? '';
   const { host, port } = parseAddress(old);
-  const isDirect = host === before.peerHost || isEveryInterface(before.peerHost) || !hasPeers;
-  const follows = isDirect && after.peerHost !== before.peerHost && !isEveryInterface(after.peerHost);
-  const address = given ?? addressOf(follows ? after.peerHost : host, port === before.peerPort ? after.peerPort : port);
+  const [from, to = host] = [before, after].map((each) =>
+    isEveryInterface(each.peerHost) ? knownHostOf(each) : each.peerHost,
+  );
+  const follows = (host === from || !hasPeers) && to !== from && !isEveryInterface(to);
+  const address = given ?? addressOf(follows ? to : host, port === before.peerPort ? after.peerPort : port);
   if (address === after.peers.get(nodeId)) return {};
   return {
     peers: renderPeers(new Map([...peers, [nodeId, address]])),

@@ -115,7 +115,7 @@ describe.runIf(canRunAsNobody)('setup (needs root, and a checkout that every use
       'service 600',
       'service 700',
     ]);
-    await fails(second, found, 'are in use');
+    await fails(second, found, 'each member needs its own address');
   });
 
   test('renews the missing invitation, and prints a working command for a user without root and systemd', async () => {
