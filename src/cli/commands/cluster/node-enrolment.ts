@@ -14,6 +14,7 @@ import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cl
 import { caOf } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import { addServiceRightOptions, type RightFlags, rightsIn } from '../../options/right-flags.ts';
+import { invitationFileNote } from '../../setup/invitation-note.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
@@ -131,4 +132,5 @@ async function invite(nodes: string, flags: InviteFlags, io: CommandIo): Promise
   }
   // A shell takes the brackets of an IPv6 address for a pattern.
   io.write(data ?? `chora-manifest setup ${address.startsWith('[') ? `'${address}'` : address} ${invitation}\n`);
+  if (data === null) io.writeError(invitationFileNote);
 }
