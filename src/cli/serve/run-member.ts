@@ -19,6 +19,7 @@ import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
 import { servingOptionsFrom } from './client-token.ts';
+import { judgeHosts } from './listening-hosts.ts';
 import { refuseSecondFounding, setupMarkBeside } from './lost-data.ts';
 import { availableHost, checkPorts, portsOf } from './ports.ts';
 import { explainStartFailure } from './start-failure.ts';
@@ -137,6 +138,8 @@ async function start(
   const options = { ...given, host: await availableHost(given.host), peerHost: await availableHost(given.peerHost) };
   // A cluster of one member opens its peer port only if it has a cluster secret, with which other members can join.
   const ports = portsOf(options, options.peers.size > 1 || options.clusterSecrets !== null);
+  const hosts = { host: options.host, peerHost: ports.find(({ host }) => host)?.host };
+  for (const warning of await judgeHosts(hosts, ['unresolved'])) logger.warn(warning);
   await checkPorts(ports, options.host);
   // The server is loaded after the options and ports are checked, so that mistakes are reported sooner.
   const { serveMember } = await import('../../server/serve-member.ts');
