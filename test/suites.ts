@@ -269,6 +269,11 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: null,
   },
   {
+    file: 'process/systemd/lifetime',
+    coveredBy: ['agent/enrolled-machine', 'cli/setup/enrolment', 'process/installation'],
+    knownBug: null,
+  },
+  {
     file: 'process/install-from-git',
     titles: ['a global install from a git URL'],
     coveredBy: ['process/package-contents'],

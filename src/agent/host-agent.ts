@@ -234,7 +234,10 @@ export class HostAgent {
       await this.#inTurn(() => this.#services.leave());
       return true;
     } catch (error) {
-      this.#options.log.warn({ reason: errorText(error) }, 'cannot leave; remove the node with "consul force-leave"');
+      this.#options.log.warn(
+        { reason: errorText(error) },
+        'cannot leave; run "chora-manifest nodes remove" on a member if this host is gone for good',
+      );
       return false;
     }
   }

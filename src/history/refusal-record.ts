@@ -1,5 +1,6 @@
 import type { Refusals, RefusedHeartbeats } from '../model/causes/refused-heartbeats.ts';
 import type { Instance } from '../model/machine.ts';
+import { ownerOf } from '../model/owners.ts';
 
 /** An address names at most this many instances, so that it cannot displace the refusals of other addresses. */
 const maxOfAddress = 50;
@@ -48,6 +49,8 @@ export class RefusalRecord implements Refusals {
    */
   of(instance: Instance, noticedMs = Number.POSITIVE_INFINITY): RefusedHeartbeats | undefined {
     const { lastHeartbeatMs, registration } = instance;
+    // A member renews its own instance without a request, so no refusal can be about it.
+    if (ownerOf(registration) === 'member') return undefined;
     const key = keyOf(registration);
     // An error that passed early, as during an election, left the instance enough time for another heartbeat.
     const lateMs = lastHeartbeatMs + 500 * registration.ttl.unhealthy_after;

@@ -85,6 +85,11 @@ export interface StoredToken extends Rights {
   readonly usedAtMs: number | null;
   /** How often the rights were changed. It is absent until the first change. */
   readonly updates?: number | undefined;
+  /**
+   * Whether the registry has ever removed the node for which this token was enrolled. That tells a host that has gone
+   * from one that has not started yet. It needs feature level 12.
+   */
+  readonly wasNodeRemoved?: true | undefined;
 }
 
 /** The APIs of a member use this interface to look up and manage the tokens of the cluster. */

@@ -261,7 +261,9 @@ export function failureText({ kind, instance, label = instance, reason, refused_
   const what = {
     crash: `crashed (${reason})`,
     check: reason ? `failed a check (${reason})` : 'failed a check',
-    heartbeats: refused_from ? `has no accepted heartbeat (refused from ${refused_from})` : 'sent no heartbeat',
+    heartbeats: refused_from
+      ? `has no accepted heartbeat (heartbeats from ${refused_from} were refused, and may be its own)`
+      : 'sent no heartbeat',
     source: 'failed in its source',
     restart: 'has not returned from its restart',
     reboot: 'has not returned from the reboot of its host',

@@ -3,6 +3,7 @@ import {
   type EnrolmentRefusal,
   endOfInvitation,
   invitationIdOf,
+  isEnrolledToken,
   type StoredNodeInvitation,
 } from '../model/access/node-invitations.ts';
 import { owningNodeOfSession } from '../model/access/node-limits.ts';
@@ -58,7 +59,7 @@ export class NodeInvitationTable {
     if (end) return end;
     if (!matchesPattern(invitation.nodes.toLowerCase(), node.toLowerCase())) return 'other-name';
     if (ipv4Address.test(node) && invitation.nodes !== node) return 'address';
-    if (this.#tokens.all().some((token) => isTokenOfNode(token, node))) return 'has-token';
+    if (this.#tokens.ofNode(node).some((token) => !token.wasNodeRemoved)) return 'has-token';
     return this.#ownsAnything(node.toLowerCase()) ? 'has-node' : invitation;
   }
 
@@ -76,6 +77,18 @@ export class NodeInvitationTable {
     const invitation = this.find(command.id);
     if (invitation) this.#set({ ...invitation, end: 'revoked' });
     return { type: 'node-invitation', outcome: invitation ? 'done' : 'unknown' };
+  }
+
+  /** The host can return with its token, until another host enrols under its name. */
+  nodeRemoved(node: string): void {
+    for (const token of this.#tokens.ofNode(node).filter(isEnrolledToken)) this.#tokens.noteRemovedNode(token);
+  }
+
+  /** Ends the tokens that were enrolled for a node which the registry has removed. */
+  endTokensOf(node: string, actor: string | undefined, wallMs: number): void {
+    for (const { name, wasNodeRemoved } of this.#tokens.ofNode(node)) {
+      if (wasNodeRemoved) this.#tokens.execute({ type: 'delete-token', name, actor }, wallMs);
+    }
   }
 
   /** Ends the invitations whose creator is no admin any more. They stay ended if that token becomes an admin again. */
@@ -109,6 +122,8 @@ export class NodeInvitationTable {
     const invitation = this.judge(enrolment, wallMs);
     if (typeof invitation === 'string') return { type: 'node-invitation', outcome: invitation };
     const { hash, node } = enrolment;
+    // A hash that is in use makes the enrolment fail, which must not end the token of the former host.
+    if (!this.#tokens.find(hash)) this.endTokensOf(node, actor, wallMs);
     const name = this.#freeTokenName(enrolment.name);
     const rights = { ...rightsOf(invitation), node };
     const result = this.#tokens.execute({ type: 'create-token', name, hash, ...rights, validMs: null, actor }, wallMs);

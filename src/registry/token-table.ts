@@ -21,6 +21,8 @@ export class TokenTable {
   /** The tokens by name, in the order of their creation. */
   readonly #byName = new Map<string, StoredToken>();
   readonly #byHash = new Map<string, StoredToken>();
+  /** The names of the tokens of each node, by the node's name in lower case. */
+  readonly #byNode = new Map<string, Set<string>>();
   #changes: readonly TokenChange[] = [];
 
   restore(tokens: readonly StoredToken[], changes: readonly TokenChange[]): void {
@@ -34,6 +36,15 @@ export class TokenTable {
 
   all(): readonly StoredToken[] {
     return [...this.#byName.values()];
+  }
+
+  /** The result is sorted by name, so that its order is the same after a restore. */
+  ofNode(node: string): readonly StoredToken[] {
+    return [...(this.#byNode.get(node.toLowerCase()) ?? [])].sort().flatMap((name) => this.#byName.get(name) ?? []);
+  }
+
+  noteRemovedNode(token: StoredToken): void {
+    this.#set({ ...token, wasNodeRemoved: true });
   }
 
   /** The latest creations, updates and deletions of tokens, with the oldest first. */
@@ -52,6 +63,7 @@ export class TokenTable {
     const listed = this.#byName.get(name);
     if (command.type === 'delete-token') {
       if (!listed) return { type: 'token', outcome: 'missing' };
+      this.#dropFromNode(listed);
       this.#byName.delete(name);
       this.#byHash.delete(listed.hash);
       return this.#changed('deleted', listed, wallMs, actor);
@@ -62,7 +74,9 @@ export class TokenTable {
       if (hash !== command.hash || updates !== command.updates) return { type: 'token', outcome: 'changed' };
       const kept = { createdAtMs, createdBy, expiresAtMs, usedAtMs };
       const token = { name, hash, ...rightsOf(command), ...kept, updates: updates + 1 };
+      this.#dropFromNode(listed);
       this.#set(token);
+      if (listed.wasNodeRemoved && listed.node === token.node) this.noteRemovedNode(token);
       return this.#changed('updated', token, wallMs, actor);
     }
     const { hash, validMs } = command;
@@ -78,6 +92,13 @@ export class TokenTable {
   #set(token: StoredToken): void {
     this.#byName.set(token.name, token);
     this.#byHash.set(token.hash, token);
+    const node = token.node?.toLowerCase();
+    if (node) this.#byNode.set(node, (this.#byNode.get(node) ?? new Set<string>()).add(token.name));
+  }
+
+  #dropFromNode({ name, node = '' }: StoredToken): void {
+    const names = this.#byNode.get(node.toLowerCase());
+    if (names?.delete(name) && names.size === 0) this.#byNode.delete(node.toLowerCase());
   }
 
   #changed(type: TokenChange['type'], token: StoredToken, atMs: number, actor: string): CommandResult {

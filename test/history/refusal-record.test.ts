@@ -26,6 +26,13 @@ test("a late batch counts only if it came from the instance's host", () => {
   expect(record.of(instance)?.address).toBe('10.0.0.1');
 });
 
+test('a batch that was refused when a member fell silent is not blamed on that member', () => {
+  const record = new RefusalRecord();
+  record.add(refusal('10.0.0.11'), 2_000);
+  expect(record.of(instance)).toBeDefined();
+  expect(record.of({ ...instance, registration: { ...instance.registration, name: 'manifest' } })).toBeUndefined();
+});
+
 test('one address displaces no other, and the number of addresses is limited', () => {
   const record = new RefusalRecord();
   record.add(refusal('10.0.0.9', 'sms', 'a'), 500_000);

@@ -3,6 +3,7 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import { textHeaders } from '../../model/consul/agent-api.ts';
 import { invalid } from '../../model/consul/fields.ts';
 import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
+import { leftOnPurpose } from '../../model/nodes/departure.ts';
 import { type ContainerOptions, Follower } from '../containers/follower.ts';
 import type { MemberLink } from '../member-link.ts';
 import type { Probe } from './check-runner.ts';
@@ -65,7 +66,7 @@ export class HostServices {
       }),
       write('leave', async ({ token }) => {
         await host.requireRight(token, nodeSlot);
-        await host.leave();
+        await host.leave(leftOnPurpose);
         onLeave();
       }),
     ];

@@ -23,12 +23,13 @@ const endedCheck: HostedCheck = {
 
 /** @throws RefusalError or NoMemberError */
 export async function sendRemoval(members: MemberCalls, node: HostNode, slot: Slot, sender: Sender): Promise<void> {
-  const { key, target } = slot;
+  const { key, target, removalReason } = slot;
   if (key !== '') {
     const path = `/v1/agent/service/deregister/${encodeURIComponent(key)}?${agentParameter(node)}`;
     await members.send({ method: 'PUT', path, ...sender });
   } else if (target) {
-    const path = `/v1/services/${target.name}/${target.id}`;
+    const query = removalReason ? `?reason=${encodeURIComponent(removalReason)}` : '';
+    const path = `/v1/services/${target.name}/${target.id}${query}`;
     await members.send({ method: 'DELETE', path, token: sender.token }).catch(unlessMissing);
   }
 }

@@ -5,6 +5,7 @@ import type { AuditNote } from '../../model/access/audit.ts';
 import { invitationTarget } from '../../model/access/invitations.ts';
 import {
   type CreatedNodeInvitation,
+  enrolmentActorOf,
   invitationIdOf,
   type NodeInvitationRecord,
   type NodeInvitationService,
@@ -101,11 +102,7 @@ export async function enrolNode(
   };
   const isRetry = services.tokens?.find(hash) !== undefined;
   try {
-    const { name } = await invitations.enrol(
-      enrolment,
-      secretFingerprintsOf(services),
-      `invitation ${id} (${address})`,
-    );
+    const { name } = await invitations.enrol(enrolment, secretFingerprintsOf(services), enrolmentActorOf(id, address));
     await audit(isRetry);
     return { token_name: name, members: membersOf(services) };
   } catch (error) {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
 import { startsAnywayLine } from '../../agent/config/dry-run.ts';
+import { machineFileIn, machineOf, setupHeading } from '../../agent/enrolled-machine.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import type { IdentityRecord } from '../../model/tokens.ts';
 import { writeSecretFile } from '../../server/secret-file.ts';
@@ -12,9 +13,6 @@ import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { enrol, newHostToken } from './enrolment.ts';
 import type { GivenInvitation } from './given-invitation.ts';
 import { entriesOf, makePublicDirectory, Service, thisProgram } from './service.ts';
-
-/** This first line of `agent.env` is written before anything else, and marks the directory as that of `setup`. */
-const heading = '# Written by "chora-manifest setup". Put your own settings into /etc/default/chora-manifest-agent.';
 
 const textOf = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
 const variablesIn = (file: string) => parseEnv(textOf(file)) as NodeJS.Dict<string>;
@@ -34,7 +32,7 @@ export class InstalledAgent {
 
   /** @throws CommandError if the agent was configured in another way */
   constructor() {
-    if (entriesOf(this.directory).length > 0 && !textOf(this.#envFile).startsWith(heading)) {
+    if (entriesOf(this.directory).length > 0 && !textOf(this.#envFile).startsWith(setupHeading)) {
       const problem = `${this.directory} has files that "setup" did not write`;
       throw new CommandError(problem, exitCodes.failure, 'move them away, and repeat this command');
     }
@@ -111,19 +109,21 @@ export class InstalledAgent {
 
   async enrol(given: GivenInvitation, node: string): Promise<void> {
     makePublicDirectory(this.directory);
-    if (!existsSync(this.#envFile)) writePublicFile(this.#envFile, [heading]);
+    if (!existsSync(this.#envFile)) writePublicFile(this.#envFile, [setupHeading]);
     if (!existsSync(this.#pendingFile)) writeSecretFile(this.#pendingFile, [newHostToken()]);
     const { ca, members } = await enrol({ ...given, node, token: textOf(this.#pendingFile).trim() });
     const caFile = join(this.directory, 'ca.pem');
     if (ca) writePublicFile(caFile, [ca.trim()]);
     writePublicFile(this.#envFile, [
-      heading,
+      setupHeading,
       `MANIFEST_URL="${members.join(',')}"`,
       ...(ca ? [`MANIFEST_CA_FILE="${caFile}"`] : []),
       '# The token works only for this node, so the name must not follow a change of the host name.',
       `MANIFEST_AGENT_NODE=${node}`,
       `SETUP_OPTIONS="--token-file ${this.#tokenFile}"`,
     ]);
+    const machine = machineOf(this.directory);
+    writePublicFile(machineFileIn(this.directory), machine?.isLasting ? [machine.fingerprint] : []);
     this.service.own(this.#pendingFile);
     renameSync(this.#pendingFile, this.#tokenFile);
   }

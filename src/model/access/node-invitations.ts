@@ -90,3 +90,13 @@ export function endOfInvitation(invitation: StoredNodeInvitation, wallMs: number
   if (invitation.used >= invitation.uses) return 'used-up';
   return wallMs >= invitation.expiresAtMs ? 'expired' : null;
 }
+
+/** The actor of an enrolment, which its token records as its creator. */
+export function enrolmentActorOf(id: string, address: string): string {
+  return `invitation ${id} (${address})`;
+}
+
+/** Whether an invitation has created the token. A token that an admin has created ends only when an admin says so. */
+export function isEnrolledToken({ createdBy }: { readonly createdBy: string }): boolean {
+  return /^invitation [0-9a-f]+ \(/.test(createdBy);
+}

@@ -96,7 +96,11 @@ export function outsideNode(limit: NodeLimit | undefined, { subject, node }: Nod
       ? `cannot change ${node === null ? 'anything outside it' : owner}`
       : `the ${subject} belongs to ${owner}`;
   const otherId = subject === 'instance' ? ', or give your own instance another id' : '';
-  const message = `This token is limited to the node ${limit.node}, and ${fact}. Use another token${otherId}.`;
+  const asAdmin =
+    subject === 'node'
+      ? ' On the machine of a member, give "chora-manifest" the option --config /etc/manifest/manifest.json.'
+      : '';
+  const message = `This token is limited to the node ${limit.node}, and ${fact}. Use another token${otherId}.${asAdmin}`;
   return new RegistryError('forbidden', message);
 }
 

@@ -54,6 +54,7 @@ export function nodeProblemText({ kind, check, claimed_from, refusal, services }
 /** Returns a sentence to show after `nodeProblemText`, with its separator. It is empty if that text says enough. */
 export function nodeProblemAdvice({ kind, node, refusal }: NodeProblem): string {
   if (kind === 'heartbeats' && refusal) return `. Check the token of its agent. ${enrolAgain}`;
+  if (kind === 'conflict') return '. If that host is a clone of an enrolled host, also repeat "chora-manifest setup".';
   return kind === 'heartbeats' ? `. If the machine is gone, remove it with "chora-manifest nodes remove ${node}".` : '';
 }
 

@@ -2,7 +2,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { enrol, newHostToken } from '../../../src/cli/setup/enrolment.ts';
+import { leftOnPurpose } from '../../../src/model/nodes/departure.ts';
 import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
+import { TestHost } from '../../agent/services/test-host.ts';
 import { clusterSecret } from '../../harness/cluster.ts';
 import { adminToken, ask, type Secured, startSecured, temporaryDirectory } from '../../server/security/secured.ts';
 import { run } from '../command-line.ts';
@@ -115,6 +117,44 @@ test('a taken name and a name outside the pattern take no use, and "nodes remove
   expect((await member.ask(first, 'GET', '/v1/whoami')).status).toBe(401);
   expect((await nodes('remove', 'web-1')).err).toContain('There is no node');
   await use('web-1');
+});
+
+const isValid = async (token: string) => (await member.ask(token, 'GET', '/v1/whoami')).status === 200;
+const startHost = (nodeName: string, token: string) =>
+  new TestHost(member, { nodeName, tokens: { agent: token, default: token } }).start();
+
+test('a host that has left at its shutdown returns with its token, until another host takes its name', async () => {
+  const { use } = await invite('ip-*', '--uses', '3');
+  const [first, second] = [newHostToken(), newHostToken()];
+  await use('IP-1', first);
+  const host = await startHost('IP-1', first);
+  await host.services.leave();
+  await host.restart();
+  await expect(use('ip-1')).rejects.toThrow('is already registered');
+  await host.services.leave();
+  await member.ask(adminToken, 'PATCH', '/v1/tokens/host-ip-1', { add_write: ['pg'] });
+  await use('ip-1', second);
+  expect([await isValid(first), await isValid(second)]).toEqual([false, true]);
+  await expect(use('ip-1')).rejects.toThrow('already has a token');
+});
+
+test('"consul leave" ends an enrolled token, and no token that an admin has created', async () => {
+  const { use } = await invite('left-*', '--uses', '2');
+  const [enrolled, created] = [newHostToken(), await member.create('left-2', { node: 'left-2' })];
+  await use('left-1', enrolled);
+  expect(await (await startHost('left-1', enrolled)).put('leave')).toBe(200);
+  expect(await (await startHost('left-2', created)).put('leave')).toBe(200);
+  expect([await isValid(enrolled), await isValid(created)]).toEqual([false, true]);
+  await expect(use('left-2')).rejects.toThrow('already has a token');
+});
+
+test("another token cannot end a node's token by giving the reason of a departure", async () => {
+  const token = newHostToken();
+  await (await invite('kept')).use('kept', token);
+  const { name, id } = (await register('kept')).body;
+  const path = `/v1/services/${name}/${id}?reason=${encodeURIComponent(leftOnPurpose)}`;
+  expect((await member.ask(await member.create('writer', { write: ['*'] }), 'DELETE', path)).status).toBeLessThan(300);
+  expect(await isValid(token)).toBe(true);
 });
 
 test('"nodes remove" leaves a live node its token', async () => {

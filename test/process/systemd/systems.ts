@@ -47,7 +47,7 @@ export interface Outcome {
 /** One system. Its disk and its address outlast a reboot. */
 export class System {
   readonly name: string;
-  readonly address: string;
+  address: string;
   readonly #directory: string;
   /** The arguments with which nsenter reaches the mounts and the bridge of all systems. */
   readonly #outside: readonly string[];
@@ -65,17 +65,25 @@ export class System {
     this.#groups = ownControlGroups().map((group) => join(group, `${basename(directory)}-${name}`));
   }
 
-  /** Creates the disk, and connects the system to the bridge. */
-  async create(): Promise<void> {
+  /** Creates the disk, and connects the system to the bridge. @param original a system that is off, whose disk is copied */
+  async create(original?: System): Promise<void> {
     const script = `mkdir "$1/$0"; cd "$1/$0"; umask 022; mkdir upper work root
+      ${original ? `cp -a ../${original.name}/upper/. upper` : ''}
       mount -t overlay overlay -o "lowerdir=$2,upperdir=upper,workdir=work" root
       echo $0 > root/etc/hostname; echo "127.0.0.1 localhost" > root/etc/hosts; : > root/etc/resolv.conf
       tr -d - < /proc/sys/kernel/random/uuid > root/etc/machine-id
       echo force-unsafe-io > root/etc/dpkg/dpkg.cfg.d/unsafe-io
-      ln -s /dev/null root/etc/systemd/system/timers.target
+      ln -sf /dev/null root/etc/systemd/system/timers.target
       ip netns add $0; ip link add name $0 type veth peer name eth0 netns $0; ip link set dev $0 master switch up
       ip -n $0 address add ${this.address}/24 dev eth0; ip -n $0 link set eth0 up; ip -n $0 link set lo up`;
     await run('nsenter', [...this.#outside, 'sh', '-ec', script, this.name, this.#directory, image], { env });
+  }
+
+  /** Gives a system that is off another address in the same network. */
+  async moveTo(address: string): Promise<void> {
+    const script = `ip -n $0 address del ${this.address}/24 dev eth0; ip -n $0 address add ${address}/24 dev eth0`;
+    await run('nsenter', [...this.#outside, 'sh', '-ec', script, this.name], { env });
+    this.address = address;
   }
 
   /** Resolves when systemd has started all enabled units, or has given up on them. */
@@ -150,11 +158,11 @@ export class Systems {
     return new Systems(holder);
   }
 
-  /** Boots a fresh system. @param name its host name, of at most 15 characters */
-  async add(name: string): Promise<System> {
+  /** Boots a fresh system, or a clone of `original`. @param name its host name, of at most 15 characters */
+  async add(name: string, original?: System): Promise<System> {
     const system = new System(name, `10.0.0.${this.#all.length + 1}`, this.#directory, this.#holder);
     this.#all.push(system);
-    await system.create();
+    await system.create(original);
     await system.boot();
     return system;
   }
