@@ -6,6 +6,7 @@ import { readConfiguration } from '../../agent/config/read-configuration.ts';
 import { containerReport } from '../../agent/containers/dry-run.ts';
 import { systemPorts } from '../../agent/containers/listening-test.ts';
 import { SocketEngine } from '../../agent/containers/socket-engine.ts';
+import { EnrolledMachine } from '../../agent/enrolled-machine.ts';
 import { HostAgent, type HostAgentOptions } from '../../agent/host-agent.ts';
 import { isOwnUrl } from '../../agent/listening.ts';
 import { addressAtStart } from '../../agent/own-address.ts';
@@ -19,6 +20,7 @@ import { systemFacilities } from '../../client/calls/facilities.ts';
 import { certificatesIn } from '../../client/environment-settings.ts';
 import { createLogger } from '../../config/logger.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';
+import { writeSecretFile } from '../../server/secret-file.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
@@ -54,6 +56,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const ca = flags.ca ? usable('', () => certificatesIn(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
   const allowedHosts = hostNamesOf(flags);
   const dataDirectory = flags.dataDir || '.manifest/agent';
+  const enrolled = enrolledMachineOf(flags, dataDirectory);
   const containers = containersOf(flags);
   if (flags.dryRun) {
     const address = await addressAtStart({ config, urls, dataDirectory, log: createLogger('silent', {}, io) });
@@ -105,6 +108,8 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     { address: agent.address, http: agent.httpPort, https: config.httpsPort, dns: agent.dnsPort },
     'the agent is ready',
   );
+  enrolled?.learn(writeSecretFile, log);
+  enrolled?.explainName(config, log);
   void notifyStarted?.();
   const stopper = await Promise.race([signals.first, terminalClosed, agent.left.then(() => null)]);
   // The unit restarts the agent with SIGINT, so that an upgrade moves no traffic.
@@ -115,16 +120,28 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   await Promise.race([agent.stop(), signals.again]);
 }
 
+/** @throws CommandError if `setup` has enrolled another machine with these files */
+function enrolledMachineOf({ tokenFile }: AgentFlags, dataDirectory: string): EnrolledMachine | null {
+  const enrolled = EnrolledMachine.of(tokenFile, dataDirectory);
+  const refusal = enrolled?.refusal();
+  if (refusal) throw new CommandError(refusal.message, exitCodes.failure, refusal.hint);
+  return enrolled;
+}
+
 /** A drop-in can name the members in its own `ExecStart`, whose arguments the unit's `ExecReload` does not get. */
 function hasUrlArgument(pid: string): boolean {
   return usable('--check-restart-of: ', () => readFileSync(`/proc/${pid}/cmdline`, 'utf8')).includes('\0--url');
 }
 
 /** @throws ConfigError */
-async function configOf({ configDir = [], configFile = [], node }: AgentFlags): Promise<AgentConfig> {
+async function configOf({
+  configDir = [],
+  configFile = [],
+  node,
+}: AgentFlags): Promise<AgentConfig & { readonly ownName: string }> {
   const config = await readConfiguration({ directories: configDir, files: configFile });
   const nodeName = node || config.nodeName;
-  if (nodeNames.pattern.test(nodeName)) return { ...config, nodeName };
+  if (nodeNames.pattern.test(nodeName)) return { ...config, nodeName, ownName: config.nodeName };
   throw new ConfigError(
     `The node's name "${nodeName.slice(0, 100)}" ${nodeNames.rule}. Choose another name with --node or node_name.`,
   );
