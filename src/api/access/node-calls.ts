@@ -1,5 +1,6 @@
 /** This file applies the rights of a caller to the instances of a node that it drains. */
 
+import { useMemberConfig } from '../../model/access/node-limits.ts';
 import type { NodeMaintenanceResult } from '../../model/drains/node-drains.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Registration } from '../../model/records.ts';
@@ -20,7 +21,8 @@ export function setNodeMaintenance(
   function limitsFor(instance: Registration): readonly string[] | undefined {
     const refusal = caller.refusalToChange(instance);
     if (!refusal) return environmentsOf(caller.identity, instance.name);
-    const message = `The node has an instance of the service "${instance.name}". ${refusal.message}`;
+    const asAdmin = caller.identity.node ? ` ${useMemberConfig}` : '';
+    const message = `The node has an instance of the service "${instance.name}". ${refusal.message}${asAdmin}`;
     throw new RegistryError(refusal.code, message, { field: 'node', details: { service: instance.name } });
   }
   // The environments in the options are those that all grants have in common, which can be too few for one service.

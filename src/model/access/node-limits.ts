@@ -85,6 +85,10 @@ export function refusalOutsideNode(
   return crossing && outsideNode(limit, crossing);
 }
 
+/** A command that reaches a host agent gets the agent's token, even if root runs it beside a member. */
+export const useMemberConfig =
+  'On the machine of a member, give "chora-manifest" the option --config /etc/manifest/manifest.json.';
+
 export function outsideNode(limit: NodeLimit | undefined, { subject, node }: NodeCrossing): RegistryError {
   if (!limit?.isOfToken) {
     const message = `The node ${node} is alive, so the agent of another host does not change it, its services or its sessions. Send the request to the agent of ${node}, or to a member.`;
@@ -96,10 +100,7 @@ export function outsideNode(limit: NodeLimit | undefined, { subject, node }: Nod
       ? `cannot change ${node === null ? 'anything outside it' : owner}`
       : `the ${subject} belongs to ${owner}`;
   const otherId = subject === 'instance' ? ', or give your own instance another id' : '';
-  const asAdmin =
-    subject === 'node'
-      ? ' On the machine of a member, give "chora-manifest" the option --config /etc/manifest/manifest.json.'
-      : '';
+  const asAdmin = subject === 'node' ? ` ${useMemberConfig}` : '';
   const message = `This token is limited to the node ${limit.node}, and ${fact}. Use another token${otherId}.${asAdmin}`;
   return new RegistryError('forbidden', message);
 }
