@@ -66,10 +66,11 @@ export function portsForbidden(ports: readonly ListeningPort[]): CommandError {
 }
 
 export function noSuchAddress(host: string, option = '--host'): CommandError {
+  const move = option === '--host' ? '. To move a member from "setup", run: chora-manifest setup --host NEW' : '';
   return new CommandError(
     `this machine has no address ${host}`,
     exitCodes.failure,
-    `set ${option} to an address of this machine, or to 0.0.0.0 for all of them`,
+    `set ${option} to an address of this machine, or to 0.0.0.0 for all of them${move}`,
   );
 }
 
