@@ -3,6 +3,7 @@ import { asOutput } from '../../model/checks/checks.ts';
 import { Streak } from '../../model/checks/thresholds.ts';
 import { hashOf } from '../../model/consul/mapping.ts';
 import { isEngineCheck, type OwnedCheck, type Status } from './definitions.ts';
+import { rulesOf } from './origins.ts';
 import { ReasonChanges } from './reason-changes.ts';
 
 export interface Result {
@@ -77,7 +78,7 @@ export class CheckRunner {
       if (isSameSubject && JSON.stringify(before.check.options) === JSON.stringify(check.options)) {
         before.check = check;
         // A program has registered the check again, which is a sign of life. A reload of a file is none.
-        if (check.kind === 'ttl' && !check.isFromFile) this.#expireLater(before);
+        if (check.kind === 'ttl' && rulesOf(check).renewsTtl) this.#expireLater(before);
         continue;
       }
       if (before) end(before);

@@ -10,6 +10,7 @@ import { hashOf } from '../../model/consul/mapping.ts';
 import type { Result } from './check-runner.ts';
 import { readCheck, readService } from './definitions.ts';
 import type { Host } from './host.ts';
+import { programOrigin } from './origins.ts';
 import { nodeSlot } from './registrar.ts';
 import { type AgentRequest, type AgentResponse, bodyOf, flagOf, json } from './requests.ts';
 import { drainsOf, toChecks, toHealth, toSelf, toService } from './views.ts';
@@ -56,7 +57,7 @@ export function writeEndpoints(host: Host): Endpoint[] {
   return [
     write('service/register', async (request) => {
       const { token, query } = request;
-      const given = readService(bodyOf(request), { token, isFromFile: false });
+      const given = readService(bodyOf(request), programOrigin(token));
       const keepsChecks = !flagOf(query, 'replace-existing-checks');
       await host.change(token, given.service.id, (before) => before.withService(given, keepsChecks));
     }),
@@ -68,7 +69,7 @@ export function writeEndpoints(host: Host): Endpoint[] {
     write('service/maintenance', maintain, 'service ID'),
     write('maintenance', (request) => maintain(request, nodeSlot)),
     write('check/register', async (request) => {
-      const check = readCheck(bodyOf(request), { token: request.token, isFromFile: false });
+      const check = readCheck(bodyOf(request), programOrigin(request.token));
       await host.change(request.token, check.serviceId, (before) => before.withCheck(check));
     }),
     write('check/deregister', removeCheck, 'check ID'),

@@ -3,6 +3,7 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import { Prober } from '../../probes/prober.ts';
 import type { Probe, Result } from './check-runner.ts';
 import type { OwnedCheck } from './definitions.ts';
+import { rulesOf } from './origins.ts';
 
 const anyIpv4 = /(?<=^|^https?:\/\/)0\.0\.0\.0(?=[:/]|$)/;
 const anyIpv6 = /(?<=^|^https?:\/\/)\[[0:]+\]/;
@@ -18,7 +19,7 @@ export function systemProbe(facilities: Facilities): Probe {
       prober.probe(
         { ...check.options, target },
         { address: '127.0.0.1', isLocal: true },
-        { showsResponse: check.isFromFile },
+        { showsResponse: rulesOf(check).hasTrustedChecks },
       );
     // Programs that listen on all addresses often name that address in their check, which then means this machine.
     const { target } = check.options;

@@ -2,9 +2,11 @@
 
 import { nodeCriticalSeconds, nodeHeartbeatSeconds } from '../../model/nodes/node-times.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
+import { plainReasons } from '../containers/states.ts';
 import { noCurrentResult, type SavedResult, subjectOf } from './check-runner.ts';
 import { isEngineCheck, type OwnedCheck } from './definitions.ts';
 import type { Inventory } from './inventory.ts';
+import { comesFrom } from './origins.ts';
 import type { SavedInstance } from './slot.ts';
 import type { Opened, Saved } from './store.ts';
 
@@ -23,22 +25,21 @@ export function canBeClone({ saved, isCopy }: Opened, { name, address }: HostNod
   return saved.node.address === address ? isCopy === true && saved.node.name !== name : isCopy !== false;
 }
 
-/**
- * Returns the instances with which the registrar starts.
- * @param reason why the inventory lacks a saved container
- */
+/** Returns the instances with which the registrar starts. */
 export function firstInstances(
   saved: Saved | undefined,
   inventory: Inventory,
   keepsLeases: boolean,
-  reason: string,
+  followsContainers = false,
 ): readonly SavedInstance[] {
   const instances = new Map(
     saved?.instances.map((each) => [each.key, keepsLeases ? each : { ...each, target: undefined }]),
   );
   for (const { id: key, token } of inventory.record.services) instances.set(key, { ...instances.get(key), key, token });
-  for (const { id: key, container, body: service } of saved?.inventory.services ?? []) {
-    if (container && !inventory.service(key))
+  const reason = followsContainers ? plainReasons.gone : plainReasons.disabled;
+  for (const former of saved?.inventory.services ?? []) {
+    const { id: key, body: service } = former;
+    if (comesFrom('container', former) && !inventory.service(key))
       instances.set(key, { ...instances.get(key), key, endings: [{ service, reason }] });
   }
   return [...instances.values()];

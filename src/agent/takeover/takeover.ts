@@ -13,6 +13,7 @@ import { type SavedResult, subjectOf } from '../services/check-runner.ts';
 import { nodeMaintenanceId, readCheck, readService, serviceMaintenancePrefix } from '../services/definitions.ts';
 import { maxReasonCharacters } from '../services/endpoints.ts';
 import { Inventory } from '../services/inventory.ts';
+import { comesFrom } from '../services/origins.ts';
 import { DiskStore, type Opened } from '../services/store.ts';
 import { readConsulData, type SavedCheck } from './consul-data.ts';
 
@@ -96,7 +97,7 @@ async function takeoverOf(dataDirectory: string, config: AgentConfig): Promise<T
       inventory = withSavedCheck(inventory, check);
     } catch (error) {
       // Without its check, the service would get traffic while it fails. A request with such a check is refused whole too.
-      const skipsService = inventory.service(serviceId)?.isFromFile === false;
+      const skipsService = comesFrom('program', inventory.service(serviceId));
       if (skipsService) inventory = inventory.withoutService(serviceId);
       skip(skipsService ? `The service ${serviceId} with the check in ${file}` : file, errorText(error));
     }
@@ -126,9 +127,9 @@ function withSavedCheck(inventory: Inventory, { id, serviceId, notes, body }: Sa
 function takenLines({ record: { services, checks, maintenance } }: Inventory): readonly string[] {
   const ownerText = (id: string) => id || 'the node';
   return [
-    ...services.filter(({ isFromFile }) => !isFromFile).map(({ id, name }) => `service ${name} with the id ${id}`),
+    ...services.filter((each) => !comesFrom('file', each)).map(({ id, name }) => `service ${name} with the id ${id}`),
     ...checks
-      .filter(({ isFromFile }) => !isFromFile)
+      .filter((each) => !comesFrom('file', each))
       .map(({ id, kind, serviceId }) => `check ${id} (${kind}) of ${ownerText(serviceId)}`),
     ...[...services, { id: '', maintenance }]
       .filter((each) => each.maintenance !== null)
