@@ -8,6 +8,7 @@ import type { Probe, Result } from '../services/check-runner.ts';
 import { isEngineCheck, type OwnedService, readCheck, readService } from '../services/definitions.ts';
 import type { Host } from '../services/host.ts';
 import type { Inventory } from '../services/inventory.ts';
+import { comesFrom, containerOrigin } from '../services/origins.ts';
 import type { Log } from '../services/problems.ts';
 import type { PublishedPort } from './addresses.ts';
 import { ComposeNames, type SavedNames } from './compose.ts';
@@ -275,10 +276,10 @@ function hasTcpPort({ Config, NetworkSettings }: InspectedContainer, { body }: P
 function withPlanned(inventory: Inventory, container: string, { id, body, usesTcp, needs }: Planned): Inventory {
   const holder = inventory.service(id);
   if (holder && !holder.container) {
-    const origin = holder.isFromFile ? 'A file' : 'A program';
+    const origin = comesFrom('file', holder) ? 'A file' : 'A program';
     throw new Error(`${origin} has registered a service with the ID ${JSON.stringify(id)}. Rename one of them.`);
   }
-  const origin = { isFromFile: false, container };
+  const origin = containerOrigin(container);
   const { service, checks } = readService(body, origin);
   const ofEngine = { ID: engineCheckIdOf(id), Name: 'Container', ServiceID: id, TTL: `${compareSeconds}s` };
   return inventory.withService(

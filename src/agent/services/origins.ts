@@ -69,6 +69,10 @@ export function programOrigin(token: string | undefined): Origin {
   return { token, isFromFile: false };
 }
 
+export function containerOrigin(container: string): Origin {
+  return { isFromFile: false, container };
+}
+
 function kindOf({ isFromFile, container }: Origin): OriginKind {
   if (isFromFile) return 'file';
   return container === undefined ? 'program' : 'container';
