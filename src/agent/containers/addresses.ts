@@ -3,7 +3,7 @@
 import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import type { Endpoint } from '../../model/endpoints.ts';
-import type { ContainerNetwork, InspectedContainer } from './engine.ts';
+import type { ContainerNetwork, Engine, InspectedContainer } from './engine.ts';
 import { labelOf } from './labels.ts';
 import { type Label, wrongLabel } from './wishes.ts';
 
@@ -14,6 +14,8 @@ export interface Place {
   readonly endpoint: Endpoint | null;
   /** The rule that has decided, in words. */
   readonly rule: string;
+  /** The port is published for other machines, but only for an IP version that the address does not have. */
+  readonly lacksIpVersion?: boolean;
 }
 
 export interface PublishedPort {
@@ -28,9 +30,30 @@ export const composeProjectLabel = 'com.docker.compose.project';
 
 const anyAddresses = ['', '0.0.0.0', '::'];
 
+/** Inspects a container. Docker shows the ports and addresses of a shared network only in the container that owns it. */
+export async function inspectWithNetwork(
+  engine: Engine,
+  id: string,
+  signal: AbortSignal,
+): Promise<InspectedContainer | null> {
+  const container = await engine.inspect(id, signal);
+  const ownerId = container?.State.Running && networkOwnerOf(container);
+  if (!container || !ownerId || Object.keys(container.NetworkSettings?.Ports ?? {}).length > 0) return container;
+  const owner = await engine.inspect(ownerId, signal);
+  if (!owner) return container;
+  if (hasHostNetwork(owner)) return { ...container, HostConfig: { ...container.HostConfig, NetworkMode: 'host' } };
+  return { ...container, NetworkSettings: owner.NetworkSettings ?? null };
+}
+
+function networkOwnerOf({ HostConfig }: Networked): string | undefined {
+  return /^container:(.+)$/.exec(HostConfig?.NetworkMode ?? '')?.[1];
+}
+
 /** Returns the ports inside the container among which a service without a labelled port chooses. */
 export function offeredPorts(container: Networked): number[] {
-  const keys = Object.keys({ ...container.Config?.ExposedPorts, ...container.NetworkSettings?.Ports });
+  // The ports of a shared network include those of the container's neighbours.
+  const ofNetwork = networkOwnerOf(container) ? null : container.NetworkSettings?.Ports;
+  const keys = Object.keys({ ...container.Config?.ExposedPorts, ...ofNetwork });
   const all = [...new Set(keys.map((key) => Number.parseInt(key, 10)))]
     .filter((port) => port > 0)
     .sort((a, b) => a - b);
@@ -50,7 +73,23 @@ export function placeOf(container: Networked, port: number, nodeAddress: string)
   const host = label && hostIn(label);
   if (own.endpoint && isLoopback(own.endpoint.host) && !(host && isLoopback(host)))
     return { endpoint: null, rule: `port ${port} is published only on loopback` };
+  const outside = bindingsOf(container, port).filter((bound) => !isLoopback(bound.host));
+  const isOnlyIpv6 =
+    own.endpoint?.host === '' && outside.length > 0 && outside.every((bound) => isIP(bound.host) === 6);
+  if (isOnlyIpv6 && isIP(host || nodeAddress) === 4)
+    return { endpoint: null, rule: `port ${port} is published only for IPv6`, lacksIpVersion: true };
   return host ? { endpoint: { host, port: own.endpoint?.port ?? port }, rule: 'from manifest.address' } : own;
+}
+
+/** Returns a sentence on how a port without an address gets one. */
+export function addressAdviceOf(container: Networked, port: number, { lacksIpVersion }: Place): string {
+  if (lacksIpVersion) return 'Publish it for IPv4 too, or set manifest.address to an IPv6 address.';
+  const inside = offeredPorts(container).find(
+    (each) => each !== port && bindingsOf(container, each).some((bound) => bound.port === port),
+  );
+  return inside
+    ? `The label must name the port inside the container, which is ${inside}.`
+    : 'Publish it for other machines in a network that is not internal, or set manifest.network.';
 }
 
 /**
@@ -99,7 +138,7 @@ function ownPlaceOf(container: Networked, port: number, nodeAddress: string): Pl
   return { endpoint: { host, port: bound.port }, rule: `port ${port} is published there` };
 }
 
-function hasHostNetwork({ HostConfig }: Networked): boolean {
+export function hasHostNetwork({ HostConfig }: Networked): boolean {
   return HostConfig?.NetworkMode === 'host';
 }
 

@@ -1,8 +1,9 @@
 import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
-import { hasNoAddress, noAddressKey } from '../../model/consul/meta.ts';
+import { hasNoAddress, noAddressKey, noAddressReasonKey } from '../../model/consul/meta.ts';
 import { endpointText } from '../../model/endpoints.ts';
 import { readService } from '../services/definitions.ts';
+import { inspectWithNetwork } from './addresses.ts';
 import { ComposeNames } from './compose.ts';
 import type { Engine, InspectedContainer } from './engine.ts';
 import { containerName, type PlanContext, type PlannedService, planOf } from './plan.ts';
@@ -39,13 +40,17 @@ async function inspectAll(engine: Engine): Promise<{ containers: InspectedContai
   const note = (prefix: string) => (error: unknown) => void problems.push(prefix + errorText(error));
   for (const { Id, Names } of (await engine.list(signal).catch(note(''))) ?? []) {
     const name = containerName({ Name: Names?.[0] ?? Id });
-    const container = await engine.inspect(Id, signal).catch(note(`Container ${name} cannot register. `));
+    const container = await inspectWithNetwork(engine, Id, signal).catch(note(`Container ${name} cannot register. `));
     if (container) containers.push(container);
   }
   return { containers: containers.sort((a, b) => (a.Name < b.Name ? -1 : 1)), problems };
 }
 
-function serviceLines(subject: string, { body, addressRule }: PlannedService, { nodeAddress }: PlanContext): string[] {
+function serviceLines(
+  subject: string,
+  { body, addressRule, addressProblem }: PlannedService,
+  { nodeAddress }: PlanContext,
+): string[] {
   const { service, checks } = readService(body, { isFromFile: false });
   const { name, port, tags, meta, others } = service;
   const host = service.address || nodeAddress;
@@ -54,8 +59,11 @@ function serviceLines(subject: string, { body, addressRule }: PlannedService, { 
   const details = {
     ports: ports.map(({ Name, Port }) => `${Name}=${Port}`),
     tags,
-    metadata: Object.entries(meta).flatMap(([key, value]) => (key === noAddressKey ? [] : `${key}=${value}`)),
+    metadata: Object.entries(meta).flatMap(([key, value]) =>
+      [noAddressKey, noAddressReasonKey].includes(key) ? [] : `${key}=${value}`,
+    ),
     checks: checks.map(({ options }) => options.target),
+    problem: addressProblem ? [addressProblem] : [],
   };
   return [
     `${subject} registers ${name} ${place} (${addressRule}).`,

@@ -1,11 +1,20 @@
 /** Decides which services a container has. Whether the container runs, and how healthy it is, plays no part here. */
 
 import { errorText } from '../../base/text/error-text.ts';
-import { noAddressKey } from '../../model/consul/meta.ts';
+import { noAddressKey, noAddressReasonKey } from '../../model/consul/meta.ts';
 import { type Endpoint, endpointText } from '../../model/endpoints.ts';
 import type { Body } from '../config/agent-config.ts';
 import { readService } from '../services/definitions.ts';
-import { offeredPorts, type PublishedPort, placeOf, probeTargetOf, publishedTcpPortOf } from './addresses.ts';
+import {
+  addressAdviceOf,
+  hasHostNetwork,
+  offeredPorts,
+  type Place,
+  type PublishedPort,
+  placeOf,
+  probeTargetOf,
+  publishedTcpPortOf,
+} from './addresses.ts';
 import { composeDependencies, isOneOff, type NamesOf } from './compose.ts';
 import type { InspectedContainer, Labels } from './engine.ts';
 import { labelledPorts, labelOf, labelPrefix, refuseUnknownLabels, withSharedLabels } from './labels.ts';
@@ -29,6 +38,8 @@ export interface PlannedService {
   readonly body: Body;
   /** Why the service has its address, or has none, in words. */
   readonly addressRule: string;
+  /** The cause and the fix, if the service is meant to be called but has no address. */
+  readonly addressProblem: string | undefined;
   /** The published TCP port of a service for which no label asks for a check. */
   readonly uncheckedPort: PublishedPort | null;
 }
@@ -86,7 +97,8 @@ function wishesOf(container: InspectedContainer, { readsVariables = false }: Pla
 function ownWish(service: Label, container: InspectedContainer): Wish {
   const labelled = labelledPorts(container);
   const offered = labelled.length > 0 ? [] : offeredPorts(container);
-  if (offered.length > 1) {
+  const needsChoice = !hasHostNetwork(container) || labelOf(container, 'check.http');
+  if (offered.length > 1 && needsChoice) {
     const problem = `is missing, and the container has ${offered.length} ports. Set it to one of them`;
     throw wrongLabel('manifest.port', `${problem}, such as ${offered[0]} or ${offered[1]}.`);
   }
@@ -94,12 +106,32 @@ function ownWish(service: Label, container: InspectedContainer): Wish {
   return { name: nameIn(service), idSuffix: '', ports, tags: [], meta: {}, checks: [] };
 }
 
+/** Decides the address of a service. A worker has none either, but that is no problem. */
+function addressOf(
+  wish: Wish,
+  container: InspectedContainer,
+  context: PlanContext,
+): Place & { readonly problem?: string } {
+  if (context.hasEnded) return { endpoint: null, rule: 'it has ended' };
+  const port = wish.ports[0]?.port ?? 0;
+  const place = placeOf(container, port, context.nodeAddress);
+  const ofRegistrator = labelOf(container, 'service')
+    ? []
+    : registratorLabels(container, context.readsVariables ?? false);
+  const isLabelled =
+    labelledPorts(container).length > 0 || ofRegistrator.some(({ key }) => key === `SERVICE_${port}_NAME`);
+  // The image's EXPOSE is only a guess here, and any program of the host may have that port.
+  if (hasHostNetwork(container) && port > 0 && !isLabelled && wish.checks.length === 0)
+    return { endpoint: null, rule: "a port in the host's network needs manifest.port or a probe" };
+  if (place.endpoint || !(isLabelled || place.lacksIpVersion)) return place;
+  const subject = `callers cannot find the container ${containerName(container)}`;
+  return { ...place, problem: `${subject}, because ${place.rule}. ${addressAdviceOf(container, port, place)}` };
+}
+
 function serviceOf(wish: Wish, container: InspectedContainer, context: PlanContext): PlannedService {
   const { nodeAddress, hasEnded, namesOf = () => undefined } = context;
   const [id, name, main] = [containerName(container) + wish.idSuffix, wish.name, wish.ports[0]];
-  const { endpoint, rule } = hasEnded
-    ? { endpoint: null, rule: 'it has ended' }
-    : placeOf(container, main?.port ?? 0, nodeAddress);
+  const { endpoint, rule, problem } = addressOf(wish, container, context);
   // An instance has one address, so it cannot offer a port that is published elsewhere.
   const places = endpoint
     ? wish.ports.map((each) => ({ ...each, at: placeOf(container, each.port, nodeAddress).endpoint }))
@@ -129,14 +161,14 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
       ...(main?.type === 'REST' && { secure: 'false' }),
       ...(dependencies.length > 0 && { dependencies: dependencies.join() }),
       ...wish.meta,
-      ...(!endpoint && { [noAddressKey]: 'true' }),
+      ...(!endpoint && { [noAddressKey]: 'true', [noAddressReasonKey]: rule }),
     },
     ...(checks.length > 0 && { Checks: checks }),
   };
   readService(body, { isFromFile: false });
   const uncheckedPort =
     main && endpoint && checks.length === 0 ? publishedTcpPortOf(container, main.port, nodeAddress) : null;
-  return { id, name, body, addressRule: rule + omitted.join(''), uncheckedPort };
+  return { id, name, body, addressRule: rule + omitted.join(''), addressProblem: problem, uncheckedPort };
 }
 
 function checkOf({ label, scheme, interval = defaultInterval, timeout }: WishedCheck, target: Endpoint | null): Body {

@@ -16,6 +16,9 @@ export function environmentIn(meta: Readonly<Record<string, string>> = {}): Envi
 /** The key of `Meta` that is `true` in a service that nobody can call. DNS would otherwise return its node's address. */
 export const noAddressKey = 'manifest_no_address';
 
+/** The key of `Meta` under which an agent says, as a clause, why a service has no address. */
+export const noAddressReasonKey = 'manifest_no_address_reason';
+
 export function hasNoAddress(meta: Readonly<Record<string, string>>): boolean {
   return meta[noAddressKey] === 'true';
 }

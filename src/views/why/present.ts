@@ -25,6 +25,7 @@ import { isGap, ownClauseOf } from './causes.ts';
 import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { changesVersion, isCrash, type Loss } from './losses.ts';
+import { describingNoAddress } from './no-address.ts';
 import type { Outage } from './outages.ts';
 import { counted, labelOf, listOf, subjectOf, timeOf } from './sentences.ts';
 import type { Timeline } from './timeline.ts';
@@ -88,6 +89,7 @@ export function* describingPresent(
         `${other.environment ? `In ${other.environment}` : 'Without an environment'}, it is ${verdictText(other)}.`,
       );
   }
+  sentences.push(...(yield* describingNoAddress(catalog, service, timeline)));
   const events = registry.clusterEvents();
   const silence = latestSilenceIn(events);
   if (silence && !silence.end) sentences.push(silence.begin.text);

@@ -46,12 +46,15 @@ test("a container in the host's network has the node's address", () => {
 test.each<Published>([{}, { '80/tcp': null, '90/tcp': null }, { '80/tcp': ['127.0.0.1 8080'] }])(
   'the ports %j give no address',
   (ports) => {
-    expect(registered(running('a', web, ports))[0]?.metadata).toEqual({ manifest_no_address: 'true' });
+    expect(registered(running('a', web, ports))[0]?.metadata).toEqual({
+      manifest_no_address: 'true',
+      manifest_no_address_reason: expect.stringContaining('published'),
+    });
   },
 );
 
 test.each([
-  [nodeAddress, { manifest_no_address: 'true' }],
+  [nodeAddress, { manifest_no_address: 'true', manifest_no_address_reason: expect.stringContaining('published') }],
   ['127.0.0.1', {}],
 ])('a port on loopback with the labelled address %s gives the metadata %j', (address, metadata) => {
   const container = running('a', { ...web, 'manifest.address': address }, { '80/tcp': ['127.0.0.1 8080'] });
@@ -143,3 +146,23 @@ test('dependencies are the registered names of lasting services in the same proj
   expect(dependenciesWith({ 'manifest.dependencies': 'mail' })).toEqual(['mail']);
   expect(dependenciesWith({ 'manifest.dependencies': '' })).toBeUndefined();
 });
+
+test.each<[string, Labels, Published, string[], number | undefined, boolean]>([
+  ['bridge', {}, { '80/tcp': [':: 8080'] }, [], undefined, true],
+  ['bridge', { 'manifest.address': 'fd00::4' }, { '80/tcp': [':: 8080'] }, [], 8080, false],
+  ['bridge', {}, {}, ['80/tcp'], undefined, false],
+  ['host', {}, {}, ['80/tcp'], undefined, false],
+  ['host', {}, {}, ['80/tcp', '90/tcp'], undefined, false],
+  ['host', { 'manifest.check.http': '/' }, {}, ['80/tcp'], 80, false],
+  ['container:pod', {}, one, ['5432/tcp'], undefined, false],
+  ['container:pod', {}, two, ['90/tcp'], 9090, false],
+])(
+  'the network %s with %j, %j and EXPOSE %j gives the port %s',
+  (NetworkMode, labels, ports, exposed, port, alarms) => {
+    const ExposedPorts = Object.fromEntries(exposed.map((key) => [key, {}]));
+    const container = { ...running('a', { ...web, ...labels }, ports, { ExposedPorts }), HostConfig: { NetworkMode } };
+    const plan = planOf(container, { nodeAddress });
+    const services = plan.kind === 'services' ? plan.services : [];
+    expect(services.map(({ body, addressProblem }) => [body.Port, !!addressProblem])).toEqual([[port, alarms]]);
+  },
+);
