@@ -44,6 +44,8 @@ export class ContainerServices {
   readonly #readsVariables: boolean;
   readonly #names: ComposeNames;
   readonly #problems = new Map<string, RefusedService>();
+  /** The containers whose latest inspection has failed. */
+  readonly #unreadable = new Set<string>();
   /** The plan that the inventory has for each container, as JSON. */
   readonly #plans = new Map<string, string>();
   /** The watched ports, by the id of their service. */
@@ -87,11 +89,14 @@ export class ContainerServices {
   /** Registers or updates a container that runs. */
   put(container: InspectedContainer): void {
     const { Id: id, State: state } = container;
+    this.#unreadable.delete(id);
     let planned: readonly Planned[] = [];
     try {
       planned = this.#planned(container);
       this.#define(id, planned);
-      this.#endProblem(id);
+      const lost = planned.find(({ addressProblem }) => addressProblem);
+      if (lost?.addressProblem) this.#beginProblem(id, lost.name, lost.addressProblem);
+      else this.#endProblem(id);
     } catch (error) {
       const name = containerName(container);
       const service = container.Config?.Labels?.['manifest.service'] || name;
@@ -109,6 +114,7 @@ export class ContainerServices {
   end(id: string, reason: string): void {
     this.#define(id, [], reason);
     this.#plans.delete(id);
+    this.#unreadable.delete(id);
     this.#endProblem(id);
   }
 
@@ -168,6 +174,7 @@ export class ContainerServices {
 
   noteUnreadable({ Id: id, Names: names }: ListedContainer, cause: string): void {
     const name = names?.[0]?.replace(/^\//, '') ?? id;
+    this.#unreadable.add(id);
     this.#beginProblem(id, name, `the container ${name} cannot be inspected: ${cause}`);
     for (const service of this.#servicesOf(id)) this.#doubt(service);
   }
@@ -213,7 +220,7 @@ export class ContainerServices {
     const watch = new PortWatch(port, run, this.#presumesTraffic && !known.output ? containerRunning : known);
     this.#watches.set(service.id, watch);
     void watch.follow(this.#watchParts, (result) => {
-      const isDoubted = this.#problems.has(engineKey) || this.#problems.has(id);
+      const isDoubted = this.#problems.has(engineKey) || this.#unreadable.has(id);
       this.#report(service, isDoubted && result.status === 'passing' ? engineSilent : result);
     });
   }

@@ -5,6 +5,7 @@ import { type Facilities, sleep } from '../../client/calls/facilities.ts';
 import type { Probe } from '../services/check-runner.ts';
 import type { HostParts } from '../services/host.ts';
 import { untilAborted } from '../services/member-calls.ts';
+import { inspectWithNetwork } from './addresses.ts';
 import { type ContainerHost, ContainerServices, compareSeconds } from './container-services.ts';
 import type { Engine, EngineEvent, ListedContainer } from './engine.ts';
 import { FollowedContainer } from './followed-container.ts';
@@ -222,7 +223,7 @@ export class Follower {
   }
 
   #inspect(id: string): ReturnType<Engine['inspect']> {
-    return this.#ask((signal) => this.#engine.inspect(id, signal));
+    return this.#ask((signal) => inspectWithNetwork(this.#engine, id, signal));
   }
 
   async #ask<T>(send: (signal: AbortSignal) => Promise<T>, request = new AbortController()): Promise<T> {

@@ -47,6 +47,29 @@ async function running(labels: Labels = {}) {
   };
 }
 
+describe('the address of a container', () => {
+  test('is a problem only while a label asks for a port that gives none', async () => {
+    const { engine, name, read, problem } = await running({ 'manifest.port': '20001' });
+    expect(await problem()).toMatch(/port 20001 is not published.*which is 80/);
+    const Config = { Labels: { 'manifest.service': name } };
+    engine.containers.set(name, { Id: name, Name: `/${name}`, State: { Status: 'running', Running: true }, Config });
+    engine.emit(name, 'start');
+    expect(await problem()).toBeUndefined();
+    expect((await read(`why/${name}`)).summary).toContain('has no address, because no port is published');
+  });
+
+  test('comes from the container whose network it shares', async () => {
+    const { engine, name, read } = await running();
+    engine.containers.set('guest', {
+      ...{ Id: 'guest', Name: '/guest', State: { Status: 'running', Running: true } },
+      Config: { Labels: { 'manifest.service': 'guest', 'manifest.port': '80' } },
+      HostConfig: { NetworkMode: `container:${name}` },
+    });
+    engine.emit('guest', 'start');
+    expect(await read('health/service/guest')).toMatchObject([{ Service: { Port: 20_001 } }]);
+  });
+});
+
 describe('the reason for the end of a container', () => {
   test.each([
     { how: 'a crash', code: 7, reason: 'exit code 7' },
