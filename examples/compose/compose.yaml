@@ -1,8 +1,10 @@
-# One member, the host agent, and three services that each register with one label. It needs Docker on Linux.
+# One member, the host agent, and three services that each register with one label. It needs Linux.
 # See docs/container-labels.md.
 #
 #   docker build -t chora-manifest .
 #   cd examples/compose && docker compose up -d
+#
+# With Podman, set ENGINE_SOCKET=/run/podman/podman.sock, BRIDGE=10.88.0.1 and COMPOSE_PROFILES=podman.
 
 name: demo
 
@@ -25,6 +27,7 @@ x-program: &program
     - -c
     - trap 'exit 0' TERM; trap 'exit 7' USR1; hostname > /tmp/index.html; httpd -f -p 8080 -h /tmp & wait
   ports: ["8080"]
+  dns: ["${BRIDGE:-172.17.0.1}"]
 
 services:
   member:
@@ -37,11 +40,24 @@ services:
 
   agent:
     <<: *manifest
-    command: agent --url http://127.0.0.1:7500 --data-dir /var/lib/agent --containers /run/engine.sock
+    command: >-
+      agent --url http://127.0.0.1:7500 --data-dir /var/lib/agent --containers /run/engine.sock
+      --serve-containers ${BRIDGE:-172.17.0.1}
+    # Containers need DNS on port 53.
+    cap_add: [NET_BIND_SERVICE]
     # The engine's socket belongs to root.
     user: root
     volumes: ["agent:/var/lib/agent", "${ENGINE_SOCKET:-/var/run/docker.sock}:/run/engine.sock"]
     depends_on: [member]
+
+  # Podman has its default bridge only while a container uses it.
+  bridge:
+    image: busybox:1.37.0
+    command: sleep inf
+    stop_signal: SIGKILL
+    network_mode: bridge
+    restart: always
+    profiles: [podman]
 
   shop:
     <<: *program
@@ -52,6 +68,8 @@ services:
   billing:
     <<: *program
     hostname: billing
+    # An address record has no port, so the callers of this service need a fixed one.
+    ports: ["32800:8080"]
     depends_on: [db]
     labels: { manifest.service: billing }
 

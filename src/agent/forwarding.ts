@@ -8,6 +8,7 @@ import { Forwarder } from './forward/forwarder.ts';
 import { FoundMembersFile, foundMembersPath } from './forward/found-members.ts';
 import { MemberPool } from './forward/member-pool.ts';
 import { ownLink } from './forward/own-link.ts';
+import type { Recursor } from './forward/recursors.ts';
 import type { MemberLink } from './member-link.ts';
 import { AnswerMemory } from './memory/answer-memory.ts';
 import { MemoryKeeper } from './memory/memory-keeper.ts';
@@ -35,6 +36,10 @@ export interface Forwarding {
   readonly link: MemberLink;
   readonly http: Forwarder;
   readonly dns: DnsResolver;
+  /** This forwarder has no token to lend. */
+  readonly containerHttp: Pick<Forwarder, 'forwardLookup'>;
+  /** Returns a resolver that asks these recursors if the settings name none. */
+  dnsWith(recursors: () => readonly Recursor[]): DnsResolver;
   /** Reads the discovered members and the remembered answers. */
   start(): Promise<void>;
   /** Ends all requests to members, and saves the remembered answers. */
@@ -53,6 +58,14 @@ export function createForwarding(options: ForwardingOptions): Forwarding {
     link: ownLink(failover, agentToken),
     http: new Forwarder({ ...shared, nodeName }),
     dns: new DnsResolver({ ...shared, settings: dnsSettings, limits: options.limits }),
+    containerHttp: new Forwarder({ ...shared, nodeName, defaultToken: () => undefined }),
+    dnsWith(recursors) {
+      const settings = () => {
+        const own = dnsSettings();
+        return own.recursors.length > 0 ? own : { ...own, recursors: recursors() };
+      };
+      return new DnsResolver({ ...shared, settings, limits: options.limits });
+    },
     async start() {
       const found = await file.read();
       if (found) pool.restore(found);

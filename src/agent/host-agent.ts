@@ -8,6 +8,7 @@ import { textHeaders } from '../model/consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';
+import { ContainerListeners } from './container-listeners.ts';
 import { warnOfOtherDatacenter } from './datacenter-warning.ts';
 import { DnsFront } from './forward/dns-front.ts';
 import type { HostRequest } from './forward/forwarder.ts';
@@ -37,6 +38,8 @@ export interface HostAgentOptions {
   /** The host names, in lower case, that callers may use besides `localhost` and IP addresses. */
   readonly allowedHosts?: readonly string[];
   readonly containers?: HostServicesOptions['containers'];
+  /** The address at which containers look up services. */
+  readonly containerAddress?: string | undefined;
   readonly log: AgentLog;
   readonly facilities?: Facilities;
 }
@@ -77,6 +80,7 @@ export class HostAgent {
   readonly #services: HostServices;
   readonly #http: HttpFront;
   readonly #dns: DnsFront;
+  readonly #forContainers: ContainerListeners | null;
   #config: AgentConfig;
   #watches: RunningWatches | null = null;
   #comparing: AbortController | null = null;
@@ -91,7 +95,7 @@ export class HostAgent {
     this.#config = config;
     const defaultToken = () => token?.() || this.#config.tokens.default;
     const openFiles = openFilesLimit();
-    const limits = limitsWithin(openFiles, listenersOf(config));
+    const limits = limitsWithin(openFiles, listenersOf(config, Boolean(options.containerAddress)));
     if (limits !== agentLimits) {
       log.warn(
         { openFiles, connections: limits.connections, blockingQueries: limits.blockingQueries },
@@ -132,6 +136,10 @@ export class HostAgent {
     });
     this.#http = new HttpFront({ serve: (request) => this.#serve(request), allowedHosts, limits, log });
     this.#dns = new DnsFront(this.#forwarding.dns, limits);
+    const [address, forwarding] = [options.containerAddress, this.#forwarding];
+    this.#forContainers = address
+      ? new ContainerListeners({ address, forwarding, allowedHosts, limits, facilities, log })
+      : null;
   }
 
   get address(): string {
@@ -170,6 +178,7 @@ export class HostAgent {
     await this.#services.start();
     this.#runWatches();
     this.#compareDatacenter();
+    this.#forContainers?.start(this.httpPort);
   }
 
   async #serve(request: HostRequest): Promise<Reply> {
@@ -260,7 +269,7 @@ export class HostAgent {
       this.#isStopped = true;
       this.#comparing?.abort();
       await this.#watches?.stop();
-      await Promise.all([this.#http.close(), this.#dns.close()]);
+      await Promise.all([this.#http.close(), this.#dns.close(), this.#forContainers?.close()]);
       await this.#services.stop();
       await this.#forwarding.stop();
     });

@@ -17,12 +17,18 @@ const impliesIpv6 = (hosts: readonly string[]): boolean =>
   hosts.includes('0.0.0.0') && !hosts.some((host) => isIPv6(host));
 
 /** Returns how many listeners the agent opens at most. HTTPS counts as HTTP. */
-export function listenersOf(config: AgentConfig): { readonly http: number; readonly dns: number } {
+export function listenersOf(
+  config: AgentConfig,
+  servesContainers = false,
+): { readonly http: number; readonly dns: number } {
   const count = (hosts: readonly string[], port: number | null) =>
     port === null ? 0 : hosts.length + Number(impliesIpv6(hosts));
   return {
-    http: count(config.httpAddresses, config.httpPort) + count(config.httpsAddresses, config.httpsPort),
-    dns: count(config.dnsAddresses, config.dnsPort),
+    http:
+      count(config.httpAddresses, config.httpPort) +
+      count(config.httpsAddresses, config.httpsPort) +
+      Number(servesContainers),
+    dns: count(config.dnsAddresses, config.dnsPort) + Number(servesContainers),
   };
 }
 

@@ -15,9 +15,11 @@ export class DnsFront {
   readonly #servers: Server[] = [];
   readonly #udp = new Set<UdpSocket>();
   readonly #connections = new Set<Socket>();
+  readonly #admits: (address: string) => boolean;
   #queries = 0;
 
-  constructor(resolver: DnsResolver, limits: AgentLimits) {
+  constructor(resolver: DnsResolver, limits: AgentLimits, admits: (address: string) => boolean = () => true) {
+    this.#admits = admits;
     this.#resolver = resolver;
     this.#limits = limits;
   }
@@ -32,6 +34,7 @@ export class DnsFront {
     const udp = createSocket({ type: isIPv6(host) ? 'udp6' : 'udp4', ipv6Only });
     this.#udp.add(udp);
     udp.on('message', async (packet, from) => {
+      if (!this.#admits(from.address)) return;
       const response = await this.#resolve(packet, false);
       if (response && from.port > 0 && this.#udp.has(udp)) udp.send(response, from.port, from.address);
     });
@@ -45,6 +48,7 @@ export class DnsFront {
 
   /** Serves one query at a time, so that a client that does not read its responses cannot fill the memory. */
   async #serveTcp(socket: Socket): Promise<void> {
+    if (!this.#admits(socket.remoteAddress ?? '')) return void socket.destroy();
     this.#connections.add(socket);
     socket.on('error', () => {}).setTimeout(idleMs, () => socket.destroy());
     try {

@@ -76,6 +76,20 @@ export class Forwarder {
     }
   }
 
+  /** Forwards only a read, and uses no remembered answer. @throws RegistryError `forbidden` or `service_unavailable` */
+  async forwardLookup(request: HostRequest): Promise<Reply> {
+    const { isRead, path } = request.kind;
+    // Consul's clients read the name of the datacenter from `agent/self`, which a member serves too.
+    if (!isRead || (path.startsWith('/v1/agent/') && path !== '/v1/agent/self')) {
+      const message =
+        'A container can only read the registry through the host agent. Register it with the label manifest.service, and send other requests to the members.';
+      throw new RegistryError('forbidden', message);
+    }
+    return this.#options.failover.send(this.#planOf(request)).catch((error: unknown) => {
+      throw error instanceof Outage ? new RegistryError('service_unavailable', error.message) : error;
+    });
+  }
+
   #planOf({ method, target, kind, headers, body, token, isFromOwnPage, signal }: HostRequest): Plan {
     const { facilities, defaultToken, nodeName } = this.#options;
     const { path, isRead, isForKeys, waitMs, lane } = kind;

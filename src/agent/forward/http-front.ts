@@ -23,6 +23,8 @@ export interface HttpFrontOptions {
   serve(request: HostRequest): Promise<Reply>;
   /** The host names, in lower case, that callers may use besides `localhost` and IP addresses. */
   readonly allowedHosts: readonly string[];
+  /** Whether a caller with this address is served. By default, every caller is. */
+  readonly admits?: (address: string) => boolean;
   readonly limits: AgentLimits;
   readonly log: AgentLog;
 }
@@ -68,11 +70,14 @@ export class HttpFront {
 
   /** @returns the port */
   async listen(host: string, port: number, ipv6Only = false, tls?: AgentTls | null): Promise<number> {
-    const { allowedHosts, limits, log } = this.#options;
+    const { allowedHosts, limits, log, admits } = this.#options;
     const hosts = new HostCheck(allowedHosts);
     const times = { requestTimeout: limits.receiveMs, headersTimeout: limits.receiveMs, keepAliveTimeout: keepAliveMs };
     const server: Server = tls ? this.#secureServer(times, tls) : createServer(times);
     server.on('request', (request, response) => void this.#serve(hosts, request, response));
+    server.on('connection', (socket) => {
+      if (admits && !admits(socket.remoteAddress ?? '')) socket.destroy();
+    });
     server.maxConnections = limits.connections;
     hosts.watch(server);
     this.#servers.push(server);

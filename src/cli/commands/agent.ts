@@ -33,6 +33,10 @@ export function addAgentCommand(program: Command, io: CommandIo): void {
       .env('MANIFEST_AGENT_CONTAINERS')
       .argParser<string>(once),
     new Option('--container-variables', "also read registrator's variables, such as SERVICE_NAME"),
+    new Option(
+      '--serve-containers <ADDRESS>',
+      "let containers look up services at their bridge's address, such as 172.17.0.1",
+    ),
     new Option('--log-level <LEVEL>', 'least severe level to log').choices(logLevels).default('info'),
     new Option('--dry-run', 'show what the files and containers define and what would not work, and start nothing'),
     // The systemd unit runs this before a reload. Unlike a dry run, it accepts settings that the agent only warns about.

@@ -3,6 +3,7 @@ import { isatty } from 'node:tty';
 import { type AgentConfig, ConfigError } from '../../agent/config/agent-config.ts';
 import { dryRunText, problemLines, startsAnywayLine, worksCompletely } from '../../agent/config/dry-run.ts';
 import { readConfiguration } from '../../agent/config/read-configuration.ts';
+import { checkContainerAddress } from '../../agent/container-listeners.ts';
 import { containerReport } from '../../agent/containers/dry-run.ts';
 import { systemPorts } from '../../agent/containers/listening-test.ts';
 import { SocketEngine } from '../../agent/containers/socket-engine.ts';
@@ -40,6 +41,7 @@ export interface AgentFlags {
   readonly allowedHosts: string;
   readonly containers?: string;
   readonly containerVariables?: boolean;
+  readonly serveContainers?: string;
   readonly logLevel: string;
   readonly dryRun?: boolean;
   /** The process id of the running agent, if this process only checks whether that agent could start again. */
@@ -61,6 +63,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const urls = urlsOf(flags, config);
   const ca = flags.ca ? usable('', () => certificatesIn(flags.ca ?? '', '--ca (or MANIFEST_CA_FILE)')) : undefined;
   const allowedHosts = hostNamesOf(flags);
+  const containerAddress = containerAddressOf(flags, config);
   const dataDirectory = flags.dataDir || '.manifest/agent';
   const enrolled = enrolledMachineOf(flags, dataDirectory);
   const containers = containersOf(flags);
@@ -107,6 +110,7 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
     dataDirectory,
     allowedHosts,
     containers,
+    containerAddress,
     log,
   });
   const signals = watchStopSignals(io.signals, undefined, false);
@@ -205,6 +209,11 @@ function containersOf({
   }
   if (readsVariables) throw new CommandError('--container-variables needs --containers SOCKET', exitCodes.usage);
   return undefined;
+}
+
+function containerAddressOf({ serveContainers }: AgentFlags, config: AgentConfig): string | undefined {
+  if (serveContainers) usable('--serve-containers: ', () => checkContainerAddress(serveContainers, config));
+  return serveContainers;
 }
 
 function hostNamesOf({ allowedHosts }: AgentFlags): readonly string[] {

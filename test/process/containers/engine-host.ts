@@ -67,25 +67,25 @@ export class EngineHost {
   }
 
   /** The engine runs until the test ends, and has BusyBox as `image`. */
-  static async open(name: EngineName): Promise<EngineHost> {
+  static async open(name: EngineName, ...dockerOptions: readonly string[]): Promise<EngineHost> {
     const cgroup = mkdtempSync(join(cgroups, 'manifest-test-'));
     // These hooks run in reverse order, so the host's processes have left the cgroup by then.
     onTestFinished(() => void execFileSync('find', [cgroup, '-type', 'd', '-delete']));
     const host = await (await Network.open()).addHost('host-1');
     await host.run('sh', '-ec', isolation, 'sh', cgroup, host.address);
     const engine = new EngineHost(name, host);
-    await engine.start();
+    await engine.start(...dockerOptions);
     const files = `mkdir -p image/bin image/tmp && cp "$0" image/bin && chroot image /bin/busybox --install -s /bin`;
     await host.run('sh', '-c', `${files} && tar -C image -cf image.tar .`, toolPath('busybox'));
     await engine.docker('import', 'image.tar', image);
     return engine;
   }
 
-  async start(): Promise<void> {
+  async start(...dockerOptions: readonly string[]): Promise<void> {
     const [url, storage] = [`unix://${this.socket}`, join(this.host.directory, 'storage')];
     const command =
       this.name === 'docker'
-        ? [toolPath('dockerd'), '--host', url, '--data-root', storage]
+        ? [toolPath('dockerd'), '--host', url, '--data-root', storage, ...dockerOptions]
         : [toolPath('podman'), '--root', storage, 'system', 'service', '--time=0', url];
     const env = { CONTAINERS_CONF: this.host.write('containers.conf', podmanSettings) };
     this.#engine = this.host.start(['sh', '-c', inCgroup, 'sh', ...command], { env });

@@ -16,8 +16,8 @@ export async function startMember({ host }: EngineHost): Promise<void> {
 }
 
 /** The agent has no settings, so it must choose the host's address among those of the engine's bridges. */
-export function startAgent({ host, socket }: EngineHost): Daemon {
-  return host.start(manifest('agent', '--url', memberUrl, '--data-dir', 'agent', '--containers', socket));
+export function startAgent({ host, socket }: EngineHost, ...options: readonly string[]): Daemon {
+  return host.start(manifest('agent', '--url', memberUrl, '--data-dir', 'agent', '--containers', socket, ...options));
 }
 
 /** Returns what the agent's DNS has for the services, in the form of `EngineHost.answering`. */
