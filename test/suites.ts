@@ -231,6 +231,7 @@ export const onRequest: readonly OnRequest[] = [
   },
   ...withPrograms,
   ...kubernetes,
+  { file: 'process/containers/lookups', coveredBy: ['agent/forward/containers'], knownBug: null },
   ...['engines', 'example'].map((name) => ({
     file: `process/containers/${name}`,
     coveredBy: ['agent/containers/replay'],

@@ -152,6 +152,7 @@ export async function startForwarder(members: readonly { readonly url: string }[
     dnsPort,
     dataDirectory,
     link: forwarding.link,
+    containerHttp: forwarding.containerHttp,
     send: (path: string, sending?: Sending) => send(port, path, sending),
     stop,
   };

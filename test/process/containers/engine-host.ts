@@ -57,10 +57,12 @@ runtime = "runc"
 export class EngineHost {
   readonly name: EngineName;
   readonly host: Host;
+  readonly network: Network;
   readonly socket: string;
   #engine: Daemon | undefined;
 
-  private constructor(name: EngineName, host: Host) {
+  private constructor(name: EngineName, host: Host, network: Network) {
+    this.network = network;
     this.name = name;
     this.host = host;
     this.socket = join(host.directory, 'engine.sock');
@@ -71,9 +73,10 @@ export class EngineHost {
     const cgroup = mkdtempSync(join(cgroups, 'manifest-test-'));
     // These hooks run in reverse order, so the host's processes have left the cgroup by then.
     onTestFinished(() => void execFileSync('find', [cgroup, '-type', 'd', '-delete']));
-    const host = await (await Network.open()).addHost('host-1');
+    const network = await Network.open();
+    const host = await network.addHost('host-1');
     await host.run('sh', '-ec', isolation, 'sh', cgroup, host.address);
-    const engine = new EngineHost(name, host);
+    const engine = new EngineHost(name, host, network);
     await engine.start(...dockerOptions);
     const files = `mkdir -p image/bin image/tmp && cp "$0" image/bin && chroot image /bin/busybox --install -s /bin`;
     await host.run('sh', '-c', `${files} && tar -C image -cf image.tar .`, toolPath('busybox'));
