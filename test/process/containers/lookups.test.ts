@@ -9,7 +9,7 @@ const nameServer = `
   const socket = dgram.createSocket('udp4').on('message', (query, from) => {
     const question = query.subarray(0, query.indexOf(0, 12) + 5);
     question.write('81800001000100000000', 2, 'hex');
-    socket.send([question, Buffer.from('c00c00010001000000000004c0000207', 'hex')], from.port, from.address);
+    socket.send([question, Buffer.from('c00c000100010000000000040a000001', 'hex')], from.port, from.address);
   }).bind(53, process.argv[1])`;
 
 const call = 'wget -qO- http://billing.service.manifest:9000';
@@ -42,8 +42,9 @@ for (const [name, bridge] of [
     const engine = await EngineHost.open(name);
     const { inShop, shopNetwork } = await startProject(engine, bridge);
     const url = `http://${bridge}:8500`;
-    expect(await inShop('nslookup -type=a www.example.test')).toContain('192.0.2.7');
-    expect(await inShop('wget -qO- http://billing:8080')).toBe('billing\n');
+    expect(await inShop('nslookup -type=a www.example.test')).toContain('10.0.0.1');
+    // As the manual warns, `dns` replaces the name server of Podman 4.3, which has the short names.
+    if (name === 'docker') expect(await inShop('wget -qO- http://billing:8080')).toBe('billing\n');
     expect(await engine.run(`MANIFEST_URL=${url}`, ...shopNetwork, ...manifest('list'))).toContain('10.0.0.1:9000');
     expect(await engine.run(...shopNetwork, 'curl', '-sXPUT', `${url}/v1/agent/leave`)).toContain('can only read');
 
