@@ -60,6 +60,7 @@ for (const [name, bridge] of [
   });
 }
 
+// Only a Docker that resets health to "starting" tests the agent's rule for that. With 20.10, this passes without it.
 test.skipIf(!canRun('docker'))('a restart with live-restore costs no lookup', { timeout: timeoutMs }, async () => {
   const engine = await EngineHost.open('docker', '--live-restore');
   const { inShop, shopNetwork } = await startProject(engine, '172.17.0.1');
