@@ -17,7 +17,9 @@ import {
 
 const checkKeys = ['CHECK_HTTP', 'CHECK_HTTPS', 'CHECK_TCP', 'CHECK_INTERVAL', 'CHECK_TIMEOUT'];
 const knownKeys = ['NAME', 'TAGS', 'IGNORE', ...checkKeys];
-const knownVariable = new RegExp(`^SERVICE_(\\d+_)?(${knownKeys.join('|')})=`);
+const refusedKeys = ['CHECK_SCRIPT', 'CHECK_CMD', 'CHECK_TTL', 'CHECK_GRPC'];
+const keysWithoutEffect = ['ID', 'CHECK_DEREGISTER_AFTER', 'CHECK_INITIAL_STATUS'];
+const knownVariable = new RegExp(`^SERVICE_(\\d+_)?(${[...knownKeys, ...refusedKeys].join('|')})=`);
 
 /** The settings of one port, by their key in upper case. */
 type Settings = ReadonlyMap<string, Label>;
@@ -54,12 +56,16 @@ export function registratorServices(container: Networked, readsVariables: boolea
     return value ? portIn({ key, value }) : [];
   });
   const ports = [...new Set([...offered, ...named])].sort((a, b) => a - b);
+  // Registrator counts each protocol of a published port, also on loopback.
+  const published = Object.values(container.NetworkSettings?.Ports ?? {}).filter((bindings) => bindings?.length);
+  const followsPublished = published.length > 0 && !labelled[0] && !container.Config?.Labels?.['manifest.network'];
+  const hasSeveral = (followsPublished ? published : ports).length > 1;
   return (ports.length > 0 ? ports : [undefined]).flatMap((port) => {
     const settings = new Map([...settingsOf(labels, undefined), ...settingsOf(labels, port)]);
     const name = settings.get('NAME');
     if (!name || settings.has('IGNORE')) return [];
     return {
-      name: ports.length > 1 && name.key === 'SERVICE_NAME' ? `${nameIn(name)}-${port}` : nameIn(name),
+      name: hasSeveral && port && name.key === 'SERVICE_NAME' ? `${nameIn(name)}-${port}` : nameIn(name),
       idSuffix: ports.length > 1 ? `:${port}` : '',
       ports: port === undefined || port === labelled[0]?.port ? labelled : [{ type: 'TCP', port }],
       settings,
@@ -76,7 +82,7 @@ function settingsOf(labels: readonly Label[], port: number | undefined): [string
 
 export function registratorWish({ settings, ...service }: RegistratorService): Wish {
   // `SERVICE_ID` has no effect, because the replicas of a service would share that id.
-  const others = [...settings].filter(([key]) => !knownKeys.includes(key) && key !== 'ID');
+  const others = [...settings].filter(([key]) => !knownKeys.includes(key) && !keysWithoutEffect.includes(key));
   const [, unsupported] = others.find(([key]) => key.startsWith('CHECK_')) ?? [];
   if (unsupported) {
     const instead = "Use SERVICE_CHECK_HTTP, SERVICE_CHECK_TCP or the container's own health check.";
