@@ -132,7 +132,9 @@ test('real members answer as their description says: well, badly, and without a 
     const isListing = request.method === 'GET' && request.path.endsWith('/invitations');
     // Prometheus's discovery falls back to a stale read, so that the monitoring works during an outage.
     const isDiscovery = request.path.startsWith('/v1/sd/prometheus');
-    const expected = isOwn || isListing || isDiscovery ? 200 : expect.toSatisfy((code) => code >= 503);
+    // A report of failed calls needs no leader.
+    const isReport = request.path === '/v1/call-reports';
+    const expected = isOwn || isListing || isDiscovery ? 200 : isReport ? 204 : expect.toSatisfy((code) => code >= 503);
     const isForOther = /\/(drained|invitations)\//.test(request.path);
     expect([request.path, status]).toEqual([request.path, isForOther ? 404 : expected]);
   }

@@ -33,9 +33,9 @@ test('the young generation grows to the size that the user has chosen', () => {
   expect(semiSpaceMiB('limitYoungGeneration()', '--max-semi-space-size=32')).toBe(32);
 });
 
-test('a process with a large state has the young generation that Node.js gives it', () => {
+test('a process with a large state keeps a small young generation', () => {
   const load = 'globalThis.state = Array.from({ length: 3 }, () => new Array(12e6))';
-  expect(semiSpaceMiB(`limitYoungGeneration(); ${load}`)).toBe(semiSpaceMiB(load));
+  expect(semiSpaceMiB(`limitYoungGeneration(); ${load}`)).toBe(16);
 });
 
 test('a process under lasting load has the young generation that Node.js gives it', () => {
