@@ -98,7 +98,8 @@ export function verdict(
   const retryAfterSeconds = last?.retryAfterSeconds;
   const isCommon = new Set([...reasons.values()].map(({ message }) => message)).size === 1;
   if (last?.code === 'service_unavailable' && retryAfterSeconds !== undefined && isCommon) return last;
-  if (failedByDates([...reasons.values()])) {
+  // Browsers hide the cause of a failed handshake, so the build of the web UI omits this case.
+  if (globalThis.process && failedByDates([...reasons.values()])) {
     return new RegistryError('service_unavailable', `No member presented a certificate that is valid now.${why}`, {
       details: { problem: 'certificate_dates', reached: true },
       retryAfterSeconds: 1,

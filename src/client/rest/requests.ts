@@ -200,9 +200,11 @@ export function failureOf(url: string, error: unknown, timeoutMs: number | undef
   const { code, name: causeName, message: causeMessage } = (cause ?? {}) as Partial<NodeJS.ErrnoException>;
   const reason = code ?? causeMessage ?? message;
   if (neverSent.has(reason) || failedHandshake.test(code ?? '')) {
-    const other = datesAdvice(reason) ? 'certificate_dates' : 'unreachable';
+    // Browsers hide the cause of a failed handshake, so the build of the web UI omits the advice.
+    const advice = globalThis.process ? tlsAdvice(url, reason) : '';
+    const other = globalThis.process && datesAdvice(reason) ? 'certificate_dates' : 'unreachable';
     const problem: ErrorProblem = untrustedCodes.test(reason) ? 'untrusted_certificate' : other;
-    return new RegistryError('service_unavailable', `${url} cannot be reached (${reason}).${tlsAdvice(url, reason)}`, {
+    return new RegistryError('service_unavailable', `${url} cannot be reached (${reason}).${advice}`, {
       details: { url, code, problem },
     });
   }
