@@ -24,9 +24,13 @@ export interface PublishedPort {
   readonly published: Endpoint;
   /** The port at the container's own address, to which the agent may have no route. */
   readonly direct: Endpoint | null;
+  /** Only the image's `EXPOSE` names the port, so it gets no traffic until a test has reached it. */
+  readonly isGuess?: boolean;
 }
 
 export const composeProjectLabel = 'com.docker.compose.project';
+
+const protocols = ['tcp', 'udp', 'sctp'];
 
 const anyAddresses = ['', '0.0.0.0', '::'];
 
@@ -104,8 +108,7 @@ export function probeTargetOf(container: Networked, port: number, nodeAddress: s
 
 /** Returns `null` unless callers use a published port, and can use it only with TCP. */
 export function publishedTcpPortOf(container: Networked, inside: number, nodeAddress: string): PublishedPort | null {
-  const isPublishedFor = (protocol: string) => container.NetworkSettings?.Ports?.[`${inside}/${protocol}`]?.length;
-  if (labelOf(container, 'network') || !isPublishedFor('tcp') || ['udp', 'sctp'].some(isPublishedFor)) return null;
+  if (labelOf(container, 'network') || publishedProtocolsOf(container, inside).join() !== 'tcp') return null;
   const { endpoint } = ownPlaceOf(container, inside, nodeAddress);
   // An agent that runs in a container may have another loopback than the engine.
   if (!endpoint || isLoopback(endpoint.host)) return null;
@@ -113,6 +116,31 @@ export function publishedTcpPortOf(container: Networked, inside: number, nodeAdd
   // An agent in a bridge network has a node address at which no port is published, and this label corrects that.
   if ((labelOf(container, 'address')?.value ?? published.host) !== published.host) return null;
   return { inside, published, direct: directEndpointOf(container, inside) };
+}
+
+/** Returns how to test a port that only `EXPOSE` names, or `null` if no test is possible. No proxy stands before it. */
+export function guessedPortOf(container: Networked, inside: number, nodeAddress: string): PublishedPort | null {
+  const direct = protocolsOf(container, inside).includes('tcp') && probeTargetOf(container, inside, nodeAddress);
+  return direct ? { inside, published: direct, direct, isGuess: true } : null;
+}
+
+export function publishedProtocolsOf({ NetworkSettings }: Networked, port: number): string[] {
+  return protocols.filter((protocol) => NetworkSettings?.Ports?.[`${port}/${protocol}`]?.length);
+}
+
+/** Returns the protocols for which a port is published, or else those for which it is exposed. TCP comes first. */
+export function protocolsOf(container: Networked, port: number): string[] {
+  const published = publishedProtocolsOf(container, port);
+  const exposed = { ...container.Config?.ExposedPorts, ...container.NetworkSettings?.Ports };
+  return published.length > 0 ? published : protocols.filter((protocol) => `${port}/${protocol}` in exposed);
+}
+
+/** Returns the container as if it published this port for only one protocol. */
+export function withOneProtocol(container: InspectedContainer, port: number, protocol: string): InspectedContainer {
+  const kept = Object.entries(container.NetworkSettings?.Ports ?? {}).filter(
+    ([key]) => key === `${port}/${protocol}` || !key.startsWith(`${port}/`),
+  );
+  return { ...container, NetworkSettings: { ...container.NetworkSettings, Ports: Object.fromEntries(kept) } };
 }
 
 function directEndpointOf(container: Networked, port: number): Endpoint | null {
@@ -143,7 +171,7 @@ export function hasHostNetwork({ HostConfig }: Networked): boolean {
 }
 
 function bindingsOf({ NetworkSettings }: Networked, port: number): Endpoint[] {
-  return ['tcp', 'udp', 'sctp']
+  return protocols
     .flatMap((protocol) => NetworkSettings?.Ports?.[`${port}/${protocol}`] ?? [])
     .map(({ HostIp, HostPort }) => ({ host: HostIp ?? '', port: Number(HostPort) }))
     .filter((bound) => bound.port > 0);

@@ -24,10 +24,15 @@ export async function containerReport(engine: Engine, context: PlanContext): Pro
     const subject = `Container ${containerName(container)}`;
     if (!container.State.Running && !container.State.Paused) return `${subject} is skipped, because it does not run.`;
     const plan = planOf(container, { ...context, namesOf: names.namesOf });
-    if (plan.kind === 'skipped') return `${subject} is skipped, because ${plan.reason}.`;
-    if (plan.kind === 'services') return plan.services.flatMap((each) => serviceLines(subject, each, context));
-    problems.push(`${subject} cannot register. ${plan.problem}`);
-    return [];
+    if (plan.kind === 'wrong') {
+      problems.push(`${subject} cannot register. ${plan.problem}`);
+      return [];
+    }
+    const notes = plan.withoutEffect?.length
+      ? [`${subject} has settings without effect: ${plan.withoutEffect.join(', ')}.`]
+      : [];
+    if (plan.kind === 'skipped') return [`${subject} is skipped, because ${plan.reason}.`, ...notes];
+    return [...plan.services.flatMap((each) => serviceLines(subject, each, context)), ...notes];
   });
   const text = [...lines, ...problems].map((line) => `${printable(line)}\n`).join('');
   return { text: text || 'The engine has no containers.\n', works: problems.length === 0 };

@@ -7,18 +7,27 @@ import type { Body } from '../config/agent-config.ts';
 import { readService } from '../services/definitions.ts';
 import {
   addressAdviceOf,
-  hasHostNetwork,
+  guessedPortOf,
   offeredPorts,
   type Place,
   type PublishedPort,
   placeOf,
   probeTargetOf,
+  publishedProtocolsOf,
   publishedTcpPortOf,
+  withOneProtocol,
 } from './addresses.ts';
 import { composeDependencies, isOneOff, type NamesOf } from './compose.ts';
 import type { InspectedContainer, Labels } from './engine.ts';
 import { labelledPorts, labelOf, labelPrefix, refuseUnknownLabels, withSharedLabels } from './labels.ts';
-import { isRegistratorName, registratorLabels, registratorServices, registratorWish } from './registrator.ts';
+import {
+  isRegistratorName,
+  registratorLabels,
+  registratorPrefix,
+  registratorServices,
+  registratorWish,
+  settingsWithoutEffect,
+} from './registrator.ts';
 import { flagIn, type Label, nameIn, type Wish, type WishedCheck, wrongLabel } from './wishes.ts';
 
 export interface PlanContext {
@@ -40,13 +49,16 @@ export interface PlannedService {
   readonly addressRule: string;
   /** The cause and the fix, if the service is meant to be called but has no address. */
   readonly addressProblem: string | undefined;
-  /** The published TCP port of a service for which no label asks for a check. */
+  /** The published or guessed TCP port of a service for which no label asks for a check. */
   readonly uncheckedPort: PublishedPort | null;
 }
 
+/** Names each of registrator's labels and variables that has no effect. */
+type WithoutEffect = readonly string[];
+
 export type ContainerPlan =
-  | { readonly kind: 'services'; readonly services: readonly PlannedService[] }
-  | { readonly kind: 'skipped'; readonly reason: string }
+  | { readonly kind: 'services'; readonly services: readonly PlannedService[]; readonly withoutEffect: WithoutEffect }
+  | { readonly kind: 'skipped'; readonly reason: string; readonly withoutEffect?: WithoutEffect }
   | { readonly kind: 'wrong'; readonly problem: string };
 
 const defaultInterval = '10s';
@@ -61,44 +73,53 @@ export function containerName({ Name }: Pick<InspectedContainer, 'Name'>): strin
 /** Whether a container with these labels is worth an inspection. */
 export function mayRegister(labels: Labels | null | undefined, readsVariables = false): boolean {
   return (
-    readsVariables || Object.keys(labels ?? {}).some((key) => key.startsWith(labelPrefix) || isRegistratorName(key))
+    readsVariables ||
+    Object.keys(labels ?? {}).some((key) => key.startsWith(labelPrefix) || key.startsWith(registratorPrefix))
   );
 }
 
 /** It never throws, so that one odd container cannot stop the others. */
 export function planOf(container: InspectedContainer, context: PlanContext): ContainerPlan {
   try {
-    const wishes = wishesOf(container, context);
-    if (typeof wishes === 'string') return { kind: 'skipped', reason: wishes };
-    const services = wishes.map((wish) => serviceOf(withSharedLabels(wish, container), container, context));
-    return { kind: 'services', services };
+    return planOrThrow(container, context);
   } catch (error) {
     return { kind: 'wrong', problem: errorText(error) };
   }
 }
 
-/** Returns a reason if the container has no service. */
-function wishesOf(container: InspectedContainer, { readsVariables = false }: PlanContext): readonly Wish[] | string {
+function planOrThrow(container: InspectedContainer, context: PlanContext): ContainerPlan {
+  const { readsVariables = false } = context;
   const ignore = labelOf(container, 'ignore');
-  if (ignore && flagIn(ignore)) return `it has the label ${ignore.key}`;
-  if (!ignore && isOneOff(container)) return '"compose run" has created it';
+  if (ignore && flagIn(ignore)) return { kind: 'skipped', reason: `it has the label ${ignore.key}` };
+  if (!ignore && isOneOff(container)) return { kind: 'skipped', reason: '"compose run" has created it' };
   refuseUnknownLabels(container);
+  const labels = registratorLabels(container, readsVariables);
   const service = labelOf(container, 'service');
-  if (service) return [ownWish(service, container)];
-  const name = registratorLabels(container, readsVariables).find(({ key }) => isRegistratorName(key));
-  if (!name) return 'it has no label manifest.service';
-  const services = registratorServices(container, readsVariables);
-  if (services.length > maxServices) {
-    throw wrongLabel(name.key, `makes more than ${maxServices} services. Name single ports, as in SERVICE_80_NAME.`);
+  const name = labels.find(({ key }) => isRegistratorName(key));
+  if (service) {
+    const services = [serviceOf(withSharedLabels(ownWish(service, container), container), container, context)];
+    return { kind: 'services', services, withoutEffect: settingsWithoutEffect(labels, []) };
   }
-  return services.length > 0 ? services.map(registratorWish) : 'SERVICE_IGNORE applies to each of its services';
+  if (!name && !labels.some(({ key }) => key === 'SERVICE_IGNORE'))
+    return {
+      kind: 'skipped',
+      reason: 'it has no label manifest.service',
+      withoutEffect: settingsWithoutEffect(labels, []),
+    };
+  const named = registratorServices(container, readsVariables);
+  if (!name || named.length === 0) return { kind: 'skipped', reason: 'SERVICE_IGNORE applies to each of its services' };
+  if (named.filter(({ protocol }) => protocol !== 'udp').length > maxServices) {
+    throw wrongLabel(name, `makes more than ${maxServices} services. Name single ports, as in SERVICE_80_NAME.`);
+  }
+  const wishes = named.map((each) => registratorWish(each, container));
+  const services = wishes.map((wish) => serviceOf(wish, container, context));
+  return { kind: 'services', services, withoutEffect: settingsWithoutEffect(labels, wishes) };
 }
 
 function ownWish(service: Label, container: InspectedContainer): Wish {
   const labelled = labelledPorts(container);
   const offered = labelled.length > 0 ? [] : offeredPorts(container);
-  const needsChoice = !hasHostNetwork(container) || labelOf(container, 'check.http');
-  if (offered.length > 1 && needsChoice) {
+  if (offered.length > 1) {
     const problem = `is missing, and the container has ${offered.length} ports. Set it to one of them`;
     throw wrongLabel('manifest.port', `${problem}, such as ${offered[0]} or ${offered[1]}.`);
   }
@@ -111,7 +132,7 @@ function addressOf(
   wish: Wish,
   container: InspectedContainer,
   context: PlanContext,
-): Place & { readonly problem?: string } {
+): Place & { readonly problem?: string; readonly guess?: PublishedPort } {
   if (context.hasEnded) return { endpoint: null, rule: 'it has ended' };
   const port = wish.ports[0]?.port ?? 0;
   const place = placeOf(container, port, context.nodeAddress);
@@ -120,21 +141,27 @@ function addressOf(
     : registratorLabels(container, context.readsVariables ?? false);
   const isLabelled =
     labelledPorts(container).length > 0 || ofRegistrator.some(({ key }) => key === `SERVICE_${port}_NAME`);
-  // The image's EXPOSE is only a guess here, and any program of the host may have that port.
-  if (hasHostNetwork(container) && port > 0 && !isLabelled && wish.checks.length === 0)
-    return { endpoint: null, rule: "a port in the host's network needs manifest.port or a probe" };
-  if (place.endpoint || !(isLabelled || place.lacksIpVersion)) return place;
   const subject = `callers cannot find the container ${containerName(container)}`;
+  const isGuess = port > 0 && !isLabelled && publishedProtocolsOf(container, port).length === 0;
+  if (place.endpoint && isGuess && wish.checks.length === 0) {
+    const guess = guessedPortOf(container, port, context.nodeAddress);
+    if (guess) return { ...place, guess, rule: `${place.rule}, if a test reaches port ${port} from EXPOSE` };
+    const rule = `the agent cannot test port ${port}, which only EXPOSE names`;
+    const label = ofRegistrator.length > 0 ? `SERVICE_${port}_NAME` : 'manifest.port';
+    return { endpoint: null, rule, problem: `${subject}, because ${rule}. Set ${label}.` };
+  }
+  if (place.endpoint || !(isLabelled || place.lacksIpVersion)) return place;
   return { ...place, problem: `${subject}, because ${place.rule}. ${addressAdviceOf(container, port, place)}` };
 }
 
 function serviceOf(wish: Wish, container: InspectedContainer, context: PlanContext): PlannedService {
   const { nodeAddress, hasEnded, namesOf = () => undefined } = context;
   const [id, name, main] = [containerName(container) + wish.idSuffix, wish.name, wish.ports[0]];
-  const { endpoint, rule, problem } = addressOf(wish, container, context);
+  const offered = main && wish.protocol ? withOneProtocol(container, main.port, wish.protocol) : container;
+  const { endpoint, rule, problem, guess } = addressOf(wish, offered, context);
   // An instance has one address, so it cannot offer a port that is published elsewhere.
   const places = endpoint
-    ? wish.ports.map((each) => ({ ...each, at: placeOf(container, each.port, nodeAddress).endpoint }))
+    ? wish.ports.map((each) => ({ ...each, at: placeOf(offered, each.port, nodeAddress).endpoint }))
     : [];
   const isThere = (at: Endpoint | null) => at && (at.host || nodeAddress) === (endpoint?.host || nodeAddress);
   const ports = places.flatMap(({ type, at }) =>
@@ -168,14 +195,29 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
   readService(body, { isFromFile: false });
   const uncheckedPort =
     main && endpoint && checks.length === 0 ? publishedTcpPortOf(container, main.port, nodeAddress) : null;
-  return { id, name, body, addressRule: rule + omitted.join(''), addressProblem: problem, uncheckedPort };
+  return {
+    id,
+    name,
+    body,
+    addressRule: rule + omitted.join(''),
+    addressProblem: problem,
+    uncheckedPort: guess ?? uncheckedPort,
+  };
 }
 
-function checkOf({ label, scheme, interval = defaultInterval, timeout }: WishedCheck, target: Endpoint | null): Body {
-  if (!target) throw wrongLabel(label.key, 'needs a port that the agent can reach. Publish one, or set manifest.port.');
+function checkOf(
+  { label, scheme, interval = defaultInterval, timeout, skipsVerification }: WishedCheck,
+  target: Endpoint | null,
+): Body {
+  if (!target) throw wrongLabel(label, 'needs a port that the agent can reach. Publish one, or set manifest.port.');
   const times = { Interval: interval, ...(timeout && { Timeout: timeout }) };
   if (scheme === 'tcp') return { TCP: endpointText(target), ...times };
-  if (!/^\/[!-~]*$/.test(label.value)) throw wrongLabel(label.key, 'must be a path such as /health.');
+  if (!/^\/[!-~]*$/.test(label.value)) throw wrongLabel(label, 'must be a path such as /health.');
   // A redirect would lead the probe away from the container.
-  return { HTTP: `${scheme}://${endpointText(target)}${label.value}`, DisableRedirects: true, ...times };
+  return {
+    HTTP: `${scheme}://${endpointText(target)}${label.value}`,
+    DisableRedirects: true,
+    ...(skipsVerification && { TLSSkipVerify: true }),
+    ...times,
+  };
 }

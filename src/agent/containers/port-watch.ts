@@ -21,7 +21,7 @@ export interface WatchParts {
   readonly ports: PortAccess;
 }
 
-/** Tests the published port during one run of a container that has no check, and has the result of that container. */
+/** Tests an unchecked or guessed port during one run of a container, and has the result of that container. */
 export class PortWatch {
   readonly port: PublishedPort;
   /** Identifies the container and its start. */
@@ -35,7 +35,10 @@ export class PortWatch {
   constructor(port: PublishedPort, run: string, before: Result) {
     this.port = port;
     this.run = run;
-    this.#closed = { status: 'critical', output: `The container accepts no connections on port ${port.inside}` };
+    const output = port.isGuess
+      ? `The agent cannot connect to port ${port.inside} from EXPOSE. If the program runs, set manifest.port`
+      : `The container accepts no connections on port ${port.inside}`;
+    this.#closed = { status: 'critical', output };
     if (before.status !== 'critical') this.#result = containerRunning;
     else this.#result = before.output === this.#closed.output ? this.#closed : containerStarting;
   }
@@ -76,6 +79,8 @@ export class PortWatch {
     const direct = isReachable && this.#result === containerRunning && this.#hasDirectRoute && this.port.direct;
     if (direct && (await ports.test(direct, false)) === 'open') return true;
     const listens = await isListening(this.port, ports, isReachable);
+    // A test without a verdict leaves a guess in traffic only if an earlier test has confirmed the guess.
+    if (this.port.isGuess) return listens ?? (isReachable && this.#result === containerRunning);
     if (direct && listens) this.#hasDirectRoute = false;
     return listens;
   }

@@ -1,13 +1,13 @@
 /** Reads the labels and variables of registrator: `SERVICE_KEY` for all ports, and `SERVICE_80_KEY` for one port. */
 
-import { type Networked, offeredPorts } from './addresses.ts';
+import { hasHostNetwork, type Networked, offeredPorts, protocolsOf, publishedProtocolsOf } from './addresses.ts';
 import type { InspectedContainer } from './engine.ts';
-import { labelledPorts, labelsOf, metaEntry } from './labels.ts';
+import { labelledPorts, labelOf, labelsOf, metaEntry, withSharedLabels } from './labels.ts';
 import {
   durationIn,
-  flagIn,
   itemsIn,
   type Label,
+  mentionOf,
   nameIn,
   portIn,
   type Wish,
@@ -15,22 +15,32 @@ import {
   wrongLabel,
 } from './wishes.ts';
 
-const checkKeys = ['CHECK_HTTP', 'CHECK_HTTPS', 'CHECK_TCP', 'CHECK_INTERVAL', 'CHECK_TIMEOUT'];
-const knownKeys = ['NAME', 'TAGS', 'IGNORE', ...checkKeys];
-const refusedKeys = ['CHECK_SCRIPT', 'CHECK_CMD', 'CHECK_TTL', 'CHECK_GRPC'];
-const keysWithoutEffect = ['ID', 'CHECK_DEREGISTER_AFTER', 'CHECK_INITIAL_STATUS'];
-const knownVariable = new RegExp(`^SERVICE_(\\d+_)?(${[...knownKeys, ...refusedKeys].join('|')})=`);
+/** As in registrator, a service gets only the first of these checks that it asks for. */
+const schemes = ['http', 'https', 'tcp'] as const;
+const unsupportedChecks = ['CHECK_SCRIPT', 'CHECK_CMD', 'CHECK_TTL', 'CHECK_GRPC'];
+const knownVariable = /^SERVICE_(\d+_)?(NAME|TAGS|IGNORE|CHECK_(HTTPS?|TCP|INTERVAL|TIMEOUT|TLS_SKIP_VERIFY))$/;
+const unreadValue = '(unread)';
+
+/** `SERVICE_ID` has no effect, because the replicas of a service would share that id. */
+const keyWithoutMetadata = /^(NAME|TAGS|ID|CHECK_.*)$/s;
 
 /** The settings of one port, by their key in upper case. */
 type Settings = ReadonlyMap<string, Label>;
 
-export interface RegistratorService extends Pick<Wish, 'name' | 'idSuffix' | 'ports'> {
+export interface RegistratorService extends Pick<Wish, 'name' | 'idSuffix' | 'ports' | 'protocol'> {
+  readonly usesUdp: boolean;
   readonly settings: Settings;
 }
 
-/** Other variables are never read, because `SERVICE_PASSWORD` would become public metadata. */
-export function isKnownVariable(entry: string): boolean {
-  return knownVariable.test(entry);
+export const registratorPrefix = 'SERVICE_';
+
+/** Returns registrator's variables. An unknown one keeps only its name, because it may be `SERVICE_PASSWORD`. */
+export function keptVariables(entries: readonly string[]): string[] {
+  return entries.flatMap((entry) => {
+    const key = /^(SERVICE_[\w.-]+)=\s*\S/.exec(entry)?.[1];
+    if (!key) return [];
+    return knownVariable.test(key) ? entry : `${key}=${unreadValue}`;
+  });
 }
 
 export function isRegistratorName(key: string): boolean {
@@ -39,11 +49,11 @@ export function isRegistratorName(key: string): boolean {
 
 /** Returns the variables and then the labels, so that a label overrides a variable. */
 export function registratorLabels(container: Pick<InspectedContainer, 'Config'>, readsVariables: boolean): Label[] {
-  const variables = (readsVariables ? (container.Config?.Env ?? []) : []).filter(isKnownVariable).map((entry) => {
+  const variables = keptVariables(readsVariables ? (container.Config?.Env ?? []) : []).map((entry) => {
     const at = entry.indexOf('=');
-    return { key: entry.slice(0, at), value: entry.slice(at + 1).trim() };
+    return { key: entry.slice(0, at), value: entry.slice(at + 1).trim(), isVariable: true };
   });
-  return [...variables.filter(({ value }) => value !== ''), ...labelsOf(container, 'SERVICE_')];
+  return [...variables, ...labelsOf(container, registratorPrefix)];
 }
 
 /** Returns a service for each port that has a name. As in registrator, a name for several ports ends with the port. */
@@ -51,56 +61,103 @@ export function registratorServices(container: Networked, readsVariables: boolea
   const labels = registratorLabels(container, readsVariables);
   const labelled = labelledPorts(container);
   const offered = labelled[0] ? [labelled[0].port] : offeredPorts(container);
-  const named = labels.flatMap(({ key }) => {
-    const value = /^SERVICE_(\d+)_NAME$/.exec(key)?.[1];
-    return value ? portIn({ key, value }) : [];
+  const named = labels.flatMap((label) => {
+    const value = /^SERVICE_(\d+)_NAME$/.exec(label.key)?.[1];
+    return value ? portIn({ ...label, value }) : [];
   });
   const ports = [...new Set([...offered, ...named])].sort((a, b) => a - b);
-  // Registrator counts each protocol of a published port, also on loopback.
-  const published = Object.values(container.NetworkSettings?.Ports ?? {}).filter((bindings) => bindings?.length);
+  // Registrator counts each protocol of a published port, also on loopback. In the host's network, it counts EXPOSE.
+  const published = hasHostNetwork(container)
+    ? Object.keys(container.Config?.ExposedPorts ?? {})
+    : Object.values(container.NetworkSettings?.Ports ?? {}).filter((bindings) => bindings?.length);
   const followsPublished = published.length > 0 && !labelled[0] && !container.Config?.Labels?.['manifest.network'];
   const hasSeveral = (followsPublished ? published : ports).length > 1;
   return (ports.length > 0 ? ports : [undefined]).flatMap((port) => {
     const settings = new Map([...settingsOf(labels, undefined), ...settingsOf(labels, port)]);
     const name = settings.get('NAME');
     if (!name || settings.has('IGNORE')) return [];
-    return {
+    return forEachProtocol(container, {
       name: hasSeveral && port && name.key === 'SERVICE_NAME' ? `${nameIn(name)}-${port}` : nameIn(name),
       idSuffix: ports.length > 1 ? `:${port}` : '',
       ports: port === undefined || port === labelled[0]?.port ? labelled : [{ type: 'TCP', port }],
       settings,
-    };
+    });
   });
+}
+
+function forEachProtocol(container: Networked, service: Omit<RegistratorService, 'usesUdp'>): RegistratorService[] {
+  const port = service.ports[0]?.port ?? 0;
+  const published = publishedProtocolsOf(container, port);
+  if (!published.includes('tcp') || !published.includes('udp'))
+    return [{ ...service, usesUdp: protocolsOf(container, port)[0] === 'udp' }];
+  return [
+    { ...service, protocol: 'tcp', usesUdp: false },
+    { ...service, protocol: 'udp', usesUdp: true, idSuffix: `${service.idSuffix}:udp`, ports: [{ type: 'TCP', port }] },
+  ];
 }
 
 function settingsOf(labels: readonly Label[], port: number | undefined): [string, Label][] {
   return labels.flatMap((label): [string, Label][] => {
     const [, own, key = ''] = /^SERVICE_(?:(\d+)_)?(.*)$/s.exec(label.key) ?? [];
+    if (label.isVariable && !knownVariable.test(label.key) && !unsupportedChecks.includes(key)) return [];
     return own === port?.toString() ? [[key.toUpperCase(), label]] : [];
   });
 }
 
-export function registratorWish({ settings, ...service }: RegistratorService): Wish {
-  // `SERVICE_ID` has no effect, because the replicas of a service would share that id.
-  const others = [...settings].filter(([key]) => !knownKeys.includes(key) && !keysWithoutEffect.includes(key));
-  const [, unsupported] = others.find(([key]) => key.startsWith('CHECK_')) ?? [];
-  if (unsupported) {
-    const instead = "Use SERVICE_CHECK_HTTP, SERVICE_CHECK_TCP or the container's own health check.";
-    throw wrongLabel(unsupported.key, `is not supported. ${instead}`);
-  }
-  return {
-    ...service,
-    tags: itemsIn(settings.get('TAGS')?.value),
-    meta: Object.fromEntries(others.map(([key, label]) => metaEntry(key.toLowerCase(), label))),
-    checks: checksOf(settings),
-  };
+export interface RegistratorWish extends Wish {
+  /** The labels and variables that have an effect on this service. */
+  readonly used: readonly Label[];
 }
 
-function checksOf(settings: Settings): WishedCheck[] {
+export function registratorWish(
+  { settings, usesUdp, ...service }: RegistratorService,
+  container: InspectedContainer,
+): RegistratorWish {
+  const metadata = [...settings].filter(([key]) => !keyWithoutMetadata.test(key));
+  const { checks, keys } = labelOf(container, 'check.http') ? { checks: [], keys: [] } : checksOf(settings);
+  const tags = itemsIn(settings.get('TAGS')?.value);
+  const wish = withSharedLabels(
+    {
+      ...service,
+      tags: usesUdp && !tags.includes('udp') ? [...tags, 'udp'] : tags,
+      meta: Object.fromEntries(metadata.map(([key, label]) => metaEntry(key.toLowerCase(), label))),
+      checks,
+    },
+    container,
+  );
+  const stored = metadata.flatMap(([key, { value }]) => (wish.meta[key.toLowerCase()] === value ? key : []));
+  return { ...wish, used: ['NAME', 'TAGS', ...keys, ...stored].flatMap((key) => settings.get(key) ?? []) };
+}
+
+/** Names the labels and variables that none of the container's services from registrator's settings uses. */
+export function settingsWithoutEffect(labels: readonly Label[], wishes: readonly RegistratorWish[]): string[] {
+  const ignoring = labels.filter(({ key }) => wishes.length > 0 && /^SERVICE_\d+_IGNORE$/.test(key));
+  const used = new Set([...ignoring, ...wishes.flatMap((wish) => wish.used)].map(mentionOf));
+  return labels
+    .map(mentionOf)
+    .filter((mention) => !used.has(mention))
+    .sort();
+}
+
+function isOn(label: Label | undefined): label is Label {
+  return label !== undefined && !/^(false|no|0)$/i.test(label.value);
+}
+
+/** Also returns the keys of the settings that the checks use. */
+function checksOf(settings: Settings): { checks: WishedCheck[]; keys: string[] } {
   const interval = durationIn(settings.get('CHECK_INTERVAL'));
   const timeout = durationIn(settings.get('CHECK_TIMEOUT'));
-  return (['http', 'https', 'tcp'] as const).flatMap((scheme) => {
-    const label = settings.get(`CHECK_${scheme.toUpperCase()}`);
-    return label && (scheme !== 'tcp' || flagIn(label)) ? { label, scheme, interval, timeout } : [];
-  });
+  for (const scheme of schemes) {
+    const key = `CHECK_${scheme.toUpperCase()}`;
+    const label = settings.get(key);
+    if (!isOn(label)) continue;
+    const skipsVerification =
+      scheme === 'https' && /^(true|yes|1)$/i.test(settings.get('CHECK_TLS_SKIP_VERIFY')?.value ?? '');
+    const keys = [key, 'CHECK_INTERVAL', 'CHECK_TIMEOUT', ...(skipsVerification ? ['CHECK_TLS_SKIP_VERIFY'] : [])];
+    return { checks: [{ label, scheme, interval, timeout, skipsVerification }], keys };
+  }
+  const unsupported = unsupportedChecks.map((key) => settings.get(key)).find(Boolean);
+  if (!unsupported) return { checks: [], keys: [] };
+  const instead = "Replace it with SERVICE_CHECK_HTTP, SERVICE_CHECK_TCP or the container's own health check.";
+  throw wrongLabel(unsupported, `is not supported. ${instead}`);
 }

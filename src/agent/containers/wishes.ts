@@ -5,6 +5,8 @@ import { secondsOf } from '../../model/consul/go-duration.ts';
 export interface Label {
   readonly key: string;
   readonly value: string;
+  /** Registrator's settings can also be environment variables. */
+  readonly isVariable?: boolean;
 }
 
 export interface WishedPort {
@@ -19,6 +21,7 @@ export interface WishedCheck {
   readonly scheme: 'http' | 'https' | 'tcp';
   readonly interval?: string | undefined;
   readonly timeout?: string | undefined;
+  readonly skipsVerification?: boolean;
 }
 
 export interface Wish {
@@ -30,29 +33,41 @@ export interface Wish {
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly checks: readonly WishedCheck[];
+  /** It is set if the main port has one service for each protocol. */
+  readonly protocol?: 'tcp' | 'udp';
 }
 
 const maxShownCharacters = 100;
 
+const kindOf = ({ isVariable }: Omit<Label, 'value'>): string => (isVariable ? 'variable' : 'label');
+
+/** Names a label or a variable without its value. */
+export function mentionOf(label: Label): string {
+  return `the ${kindOf(label)} ${label.key.slice(0, maxShownCharacters)}`;
+}
+
 /** The message leaves out the label's value, because everybody who reads `status` sees it. */
-export function wrongLabel(key: string, problem: string): Error {
-  return new Error(`The label ${JSON.stringify(key.slice(0, maxShownCharacters))} ${problem}`);
+export function wrongLabel(labelOrKey: Label | string, problem: string): Error {
+  const label = typeof labelOrKey === 'string' ? { key: labelOrKey } : labelOrKey;
+  return new Error(`The ${kindOf(label)} ${JSON.stringify(label.key.slice(0, maxShownCharacters))} ${problem}`);
 }
 
-export function portIn({ key, value }: Label): number {
+export function portIn(label: Label): number {
+  const { value } = label;
   if (/^[1-9]\d{0,4}$/.test(value) && Number(value) <= 65_535) return Number(value);
-  throw wrongLabel(key, 'must name a port inside the container, from 1 to 65535.');
+  throw wrongLabel(label, 'must name a port inside the container, from 1 to 65535.');
 }
 
-export function flagIn({ key, value }: Label): boolean {
+export function flagIn(label: Label): boolean {
+  const { value } = label;
   if (/^(true|yes|1)$/i.test(value)) return true;
   if (/^(false|no|0)$/i.test(value)) return false;
-  throw wrongLabel(key, 'must be true or false.');
+  throw wrongLabel(label, 'must be true or false.');
 }
 
 export function durationIn(label: Label | undefined): string | undefined {
   if (!label || secondsOf(label.value)) return label?.value;
-  throw wrongLabel(label.key, 'must be a duration such as 10s.');
+  throw wrongLabel(label, 'must be a duration such as 10s.');
 }
 
 /** Splits a text at its commas. As in registrator, `\,` is a comma inside an item. */
@@ -60,7 +75,8 @@ export function itemsIn(text = ''): string[] {
   return text.split(/(?<!\\),/).flatMap((item) => item.replaceAll('\\,', ',').trim() || []);
 }
 
-export function nameIn({ key, value }: Label): string {
+export function nameIn(label: Label): string {
+  const { value } = label;
   if (/^[a-z\d][\w.-]*$/i.test(value)) return value;
-  throw wrongLabel(key, 'must be one name of letters, digits, "-", "_" and ".", such as web.');
+  throw wrongLabel(label, 'must be one name of letters, digits, "-", "_" and ".", such as web.');
 }

@@ -27,6 +27,7 @@ test('a dry run says what each container would register, and why one would not',
   expect(code).toBe(1);
   expect(out.slice(out.indexOf('Container '), -1).split('\n')).toEqual([
     'Container db-1 registers pg without an address in DNS (port 5432 is not published).',
+    'Container db-1 has settings without effect: the variable SERVICE_PASSWORD.',
     'Container plain is skipped, because it has no label manifest.service.',
     'Container web-1 registers web at 10.0.0.4:8080 (port 80 is published there).',
     '  metadata: dependencies=pg',

@@ -151,8 +151,8 @@ test.each<[string, Labels, Published, string[], number | undefined, boolean]>([
   ['bridge', {}, { '80/tcp': [':: 8080'] }, [], undefined, true],
   ['bridge', { 'manifest.address': 'fd00::4' }, { '80/tcp': [':: 8080'] }, [], 8080, false],
   ['bridge', {}, {}, ['80/tcp'], undefined, false],
-  ['host', {}, {}, ['80/tcp'], undefined, false],
-  ['host', {}, {}, ['80/tcp', '90/tcp'], undefined, false],
+  ['host', {}, {}, ['80/tcp'], 80, false],
+  ['host', {}, {}, ['80/udp'], undefined, true],
   ['host', { 'manifest.check.http': '/' }, {}, ['80/tcp'], 80, false],
   ['container:pod', {}, one, ['5432/tcp'], undefined, false],
   ['container:pod', {}, two, ['90/tcp'], 9090, false],
@@ -166,3 +166,8 @@ test.each<[string, Labels, Published, string[], number | undefined, boolean]>([
     expect(services.map(({ body, addressProblem }) => [body.Port, !!addressProblem])).toEqual([[port, alarms]]);
   },
 );
+
+test("several exposed ports in the host's network need a choice", () => {
+  const container = running('a', web, {}, { ExposedPorts: { '80/tcp': {}, '90/tcp': {} } });
+  expect(planOf({ ...container, HostConfig: { NetworkMode: 'host' } }, { nodeAddress }).kind).toBe('wrong');
+});

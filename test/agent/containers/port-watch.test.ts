@@ -35,7 +35,7 @@ function hostWith(published: PortState, direct: PortState = 'unknown', isLocal =
     run(change: Partial<InspectedContainer> = {}): void {
       engine.start(name);
       const NetworkSettings = { Ports: { '80/tcp': bound }, Networks: { back: { IPAddress: ownAddress } } };
-      const Config = { Labels: { 'manifest.service': name, ...change.Config?.Labels } };
+      const Config = { ...change.Config, Labels: { 'manifest.service': name, ...change.Config?.Labels } };
       engine.containers.set(name, {
         ...(engine.containers.get(name) as InspectedContainer),
         NetworkSettings,
@@ -164,4 +164,51 @@ test.each(['container', 'agent'])('a port costs one connection in 10 s, until th
   else engine.die(name, 0);
   await host.pass(20);
   expect(network.connections).toBe(3);
+});
+
+const exposing = (Labels = {}): Partial<InspectedContainer> => ({
+  Config: { Labels, ExposedPorts: { '80/tcp': {} } },
+  NetworkSettings: { Networks: { back: { IPAddress: ownAddress } } },
+});
+const onHost = { ...exposing(), HostConfig: { NetworkMode: 'host' } };
+
+test.each<[string, PortState, Partial<InspectedContainer>]>([
+  ["the host's network", 'refused', onHost],
+  [
+    'a health check',
+    'refused',
+    { ...onHost, State: { Status: 'running', Running: true, Health: { Status: 'healthy' } } },
+  ],
+  ['a labelled network', 'unknown', exposing({ 'manifest.network': 'back' })],
+  ['a labelled address', 'refused', exposing({ 'manifest.address': '192.0.2.9' })],
+])('with %s, a port from EXPOSE gets no traffic while it is %s', async (_, state, change) => {
+  const { host, name, network, run, read, hasTrafficAfter } = hostWith(state, state);
+  run(change);
+  await host.start();
+  expect([await hasTrafficAfter(0), await hasTrafficAfter(11)]).toEqual([false, false]);
+  expect((await read(`why/${name}`)).summary).toContain('manifest.port');
+  Object.assign(network, { published: 'open', direct: 'open' });
+  expect(await hasTrafficAfter(4)).toBe(true);
+});
+
+test('an upgrade writes nothing about a working port from EXPOSE', async () => {
+  const { host, engine, run, changes, hasTrafficAfter } = hostWith('open');
+  const upgraded = host.containers;
+  host.containers = { engine };
+  run(onHost);
+  await host.start();
+  const before = await changes();
+  host.containers = upgraded;
+  await host.restart();
+  expect([await hasTrafficAfter(11), await changes()]).toEqual([true, before]);
+});
+
+test('the log names settings without effect once, also if the container restarts', async () => {
+  const { host, run } = hostWith('open');
+  await host.start();
+  for (const seconds of [11, 1]) {
+    run({ Config: { Labels: { SERVICE_TAGS: 'a' } } });
+    await host.pass(seconds);
+  }
+  expect(host.warnings.filter((text) => text.includes('without effect'))).toHaveLength(1);
 });

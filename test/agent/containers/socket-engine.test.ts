@@ -29,7 +29,7 @@ test('a proxy on a port need not allow the ping', async () => {
 
 test.each([
   [false, []],
-  [true, ['SERVICE_80_NAME=web']],
+  [true, ['SERVICE_80_NAME=web', 'SERVICE_PASSWORD=(unread)', 'SERVICE_NAME_KEY=(unread)']],
 ])('with readsVariables %s, the client keeps the variables %j, and no secret', async (readsVariables, kept) => {
   const secrets = ['SERVICE_PASSWORD=hunter2', 'SERVICE_NAME_KEY=hunter2', 'A=\nSERVICE_NAME=hunter2'];
   const config = { Env: ['SERVICE_80_NAME=web', ...secrets], CreateCommand: secrets, Cmd: secrets };
