@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { RecentMap } from '../../base/recent-map.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
 import { endpointText } from '../../model/endpoints.ts';
@@ -22,6 +23,8 @@ export const compareSeconds = 10;
 
 /** The problems are part of the node's metadata, which has a size limit. The log has all of them. */
 const maxShownProblems = 5;
+
+const maxRememberedWarnings = 10_000;
 
 /** The key of the engine's own problem. The other keys are the ids of containers. */
 const engineKey = '';
@@ -49,6 +52,8 @@ export class ContainerServices {
   readonly #unreadable = new Set<string>();
   /** The plan that the inventory has for each container, as JSON. */
   readonly #plans = new Map<string, string>();
+  /** The settings without effect that the log has named, by the name of their container. */
+  readonly #warned = new RecentMap<string, string>(maxRememberedWarnings);
   /** The watched ports, by the id of their service. */
   readonly #watches = new Map<string, PortWatch>();
   readonly #watchParts: WatchParts | undefined;
@@ -105,10 +110,13 @@ export class ContainerServices {
       this.#beginProblem(id, service, `the container ${name} is not registered: ${errorText(error)}`);
     }
     for (const service of this.#servicesOf(id)) {
-      const port = merelyRuns(state) && planned.find((each) => each.id === service.id)?.uncheckedPort;
+      const unchecked = planned.find((each) => each.id === service.id)?.uncheckedPort;
+      // A passing health check does not show that a guessed port is the right one.
+      const needsTest = unchecked?.isGuess ? resultOf(state).status === 'passing' : merelyRuns(state);
+      const port = needsTest && unchecked;
       if (port) this.#watch(service, port, container);
       else this.#unwatch(service.id);
-      this.#report(service, this.#watches.get(service.id)?.result ?? resultOf(state));
+      this.#report(service, combinedResult(state, this.#watches.get(service.id)?.result));
     }
   }
 
@@ -188,6 +196,7 @@ export class ContainerServices {
       hasEnded,
     });
     if (plan.kind === 'wrong') throw new Error(plan.problem);
+    if (!hasEnded) this.#warnOnce(containerName(container), plan.withoutEffect?.join(', '));
     return plan.kind === 'services'
       ? plan.services.map((each) => ({
           ...each,
@@ -195,6 +204,12 @@ export class ContainerServices {
           needs: this.#names.neededBy(container),
         }))
       : [];
+  }
+
+  #warnOnce(container: string, settings: string | undefined): void {
+    if (!settings || this.#warned.get(container) === settings) return;
+    this.#warned.set(container, settings);
+    this.#log.warn({ container, settings }, 'a container has settings without effect');
   }
 
   /** Gives a container exactly these services. If it throws, nothing has changed. */
@@ -218,11 +233,15 @@ export class ContainerServices {
     earlier?.end();
     const check = this.#host.inventory.checksFor(service.id).find(isEngineCheck);
     const known = check && (earlier?.run ?? run) === run ? this.#host.resultOf(check) : containerStarting;
-    const watch = new PortWatch(port, run, this.#presumesTraffic && !known.output ? containerRunning : known);
+    const watch = new PortWatch(
+      port,
+      run,
+      this.#presumesTraffic && !port.isGuess && !known.output ? containerRunning : known,
+    );
     this.#watches.set(service.id, watch);
     void watch.follow(this.#watchParts, (result) => {
       const isDoubted = this.#problems.has(engineKey) || this.#unreadable.has(id);
-      this.#report(service, isDoubted && result.status === 'passing' ? engineSilent : result);
+      this.#report(service, isDoubted && result.status === 'passing' ? engineSilent : combinedResult(state, result));
     });
   }
 
@@ -268,6 +287,10 @@ export class ContainerServices {
     const ofEngine = this.#problems.get(engineKey);
     this.#host.showProblems(ofEngine ? [ofEngine] : [...this.#problems.values()].slice(0, maxShownProblems));
   }
+}
+
+function combinedResult(state: InspectedContainer['State'], ofPort: Result | undefined): Result {
+  return ofPort?.status === 'critical' ? ofPort : resultOf(state);
 }
 
 function hasTcpPort({ Config, NetworkSettings }: InspectedContainer, { body }: PlannedService): boolean {

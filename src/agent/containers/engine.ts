@@ -53,7 +53,7 @@ export interface InspectedContainer {
   readonly Config?: {
     readonly Image?: string;
     readonly Labels?: Labels | null;
-    /** Each entry has the form `KEY=VALUE`. `SocketEngine` drops all but registrator's known variables. */
+    /** Each entry has the form `KEY=VALUE`. `SocketEngine` keeps only the result of `keptVariables`. */
     readonly Env?: readonly string[] | null;
     readonly ExposedPorts?: Readonly<Record<string, unknown>> | null;
     readonly StopSignal?: string | number;

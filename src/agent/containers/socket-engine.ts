@@ -3,10 +3,10 @@ import { resolve } from 'node:path';
 import { errorText } from '../../base/text/error-text.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import type { Engine, EngineEvent, InspectedContainer, ListedContainer } from './engine.ts';
-import { isKnownVariable } from './registrator.ts';
+import { keptVariables } from './registrator.ts';
 
 export interface SocketEngineOptions {
-  /** Whether inspections keep registrator's known variables. They never keep another variable. */
+  /** Whether inspections keep registrator's variables. They never keep the value of an unknown variable. */
   readonly readsVariables?: boolean | undefined;
   /** The time for a whole response, or for the beginning of the events. */
   readonly timeoutMs?: number;
@@ -167,7 +167,7 @@ function hasId(value: unknown): boolean {
 function neededPartsOf(container: InspectedContainer, readsVariables: boolean): InspectedContainer {
   const { Id, Name, State, RestartCount, Config, HostConfig, NetworkSettings } = container;
   const { Image, Labels, Env, ExposedPorts, StopSignal, StopTimeout } = Config ?? {};
-  const known = readsVariables ? (Env ?? []).filter(isKnownVariable) : [];
+  const known = readsVariables ? keptVariables(Env ?? []) : [];
   return {
     Id,
     Name,
