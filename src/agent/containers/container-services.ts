@@ -11,11 +11,11 @@ import type { Inventory } from '../services/inventory.ts';
 import { comesFrom, containerOrigin } from '../services/origins.ts';
 import type { Log } from '../services/problems.ts';
 import type { PublishedPort } from './addresses.ts';
-import { ComposeNames, type SavedNames } from './compose.ts';
+import { ComposeNames, type SavedNames, withInheritedDependencies } from './compose.ts';
 import type { InspectedContainer, ListedContainer } from './engine.ts';
 import { containerName, type PlannedService, planOf } from './plan.ts';
 import { PortWatch, type WatchParts } from './port-watch.ts';
-import { containerRunning, merelyRuns, plainReasons, resultOf } from './states.ts';
+import { containerRunning, healthOf, merelyRuns, plainReasons, resultOf, withKnownHealth } from './states.ts';
 
 /** The containers are listed this often, so an end whose event is lost goes unnoticed for at most this time. */
 export const compareSeconds = 10;
@@ -71,7 +71,8 @@ export class ContainerServices {
 
   start(): void {
     this.#presumesTraffic = this.containerIds.length === 0;
-    for (const { needs = {} } of this.#host.inventory.record.services) this.#names.recall(needs);
+    const { composeServices = [], services } = this.#host.inventory.record;
+    for (const { needs = {} } of [...composeServices, ...services]) this.#names.recall(needs);
   }
 
   /** All running containers are known now, so any other container is new. */
@@ -83,12 +84,13 @@ export class ContainerServices {
     for (const id of this.#watches.keys()) this.#unwatch(id);
   }
 
-  learn(container: Pick<InspectedContainer, 'Config'>): void {
+  learn(container: Pick<InspectedContainer, 'Name' | 'Config'>): void {
     this.#names.learn(container);
   }
 
   /** Registers or updates a container that runs. */
-  put(container: InspectedContainer): void {
+  put(inspected: InspectedContainer): void {
+    const container = this.#completed(inspected);
     const { Id: id, State: state } = container;
     this.#unreadable.delete(id);
     let planned: readonly Planned[] = [];
@@ -110,6 +112,7 @@ export class ContainerServices {
       else this.#unwatch(service.id);
       this.#report(service, this.#watches.get(service.id)?.result ?? resultOf(state));
     }
+    this.#remember(container);
   }
 
   end(id: string, reason: string): void {
@@ -126,7 +129,7 @@ export class ContainerServices {
   async recordCrash(container: InspectedContainer, reason: string): Promise<void> {
     const { Id: id } = container;
     try {
-      const all = this.#planned(container, { hasEnded: true });
+      const all = this.#planned(this.#completed(container), { hasEnded: true });
       const planned = all.filter((each) => !this.#host.inventory.service(each.id));
       const next = planned.reduce((inventory, each) => withPlanned(inventory, id, each), this.#host.inventory);
       await this.#host.adopt(
@@ -178,6 +181,26 @@ export class ContainerServices {
     this.#unreadable.add(id);
     this.#beginProblem(id, name, `the container ${name} cannot be inspected: ${cause}`);
     for (const service of this.#servicesOf(id)) this.#doubt(service);
+  }
+
+  /** Adds what the engine has forgotten about a container. */
+  #completed(container: InspectedContainer): InspectedContainer {
+    return {
+      ...withInheritedDependencies(container, this.#host.inventory.record.composeServices),
+      State: withKnownHealth(container.State, this.#servicesOf(container.Id)[0]?.health),
+    };
+  }
+
+  /** Saves what the engine may forget about a registered container. The members get no update from this. */
+  #remember(container: InspectedContainer): void {
+    const [service] = this.#servicesOf(container.Id);
+    if (!service) return;
+    const [health, ofCompose] = [healthOf(container.State), this.#names.serviceOf(container)];
+    let next = this.#host.inventory;
+    if (!isDeepStrictEqual(service.health, health)) next = next.withHealth(container.Id, health);
+    if (ofCompose && !next.record.composeServices?.some((each) => isDeepStrictEqual(each, ofCompose)))
+      next = next.withComposeService(ofCompose);
+    if (next !== this.#host.inventory) void this.#host.adopt(next, []);
   }
 
   #planned(container: InspectedContainer, { hasEnded = false } = {}): readonly Planned[] {

@@ -79,6 +79,8 @@ export interface EngineEvent {
 
 /** A container engine. It has only reads, because its socket gives root's rights. */
 export interface Engine {
+  /** Whether a response has identified the engine as Podman. */
+  readonly isPodman?: boolean;
   /** Lists all containers, including those that do not run. */
   list(signal: AbortSignal): Promise<readonly ListedContainer[]>;
   /** Returns `null` if the container is gone. */

@@ -59,7 +59,8 @@ export class Follower {
   readonly #requests = new Set<AbortController>();
   /** How each container was listed before its latest inspection. */
   readonly #inspectedAs = new Map<string, string>();
-  #isPodman = false;
+  /** The events identify Podman even behind a proxy that drops its headers. */
+  #hasPodmanEvents = false;
   #failure: string | undefined;
   /** It is aborted when the expected list arrives. */
   #expectation: AbortController | undefined;
@@ -142,7 +143,7 @@ export class Follower {
       if (signal.aborted || this.#stopped.aborted) return;
       const { ID: id, Attributes: labels } = event.Actor ?? {};
       if (!id || (event.Type ?? 'container') !== 'container') continue;
-      this.#isPodman = isOfPodman(event);
+      this.#hasPodmanEvents ||= isOfPodman(event);
       // An engine need not send the labels with its events.
       const matters = this.#followed.has(id) || event.Action === 'start' || mayRegister(labels, this.#readsVariables);
       this.#inspectedAs.delete(id);
@@ -156,8 +157,10 @@ export class Follower {
     // The names of all containers must be known before any dependency is translated.
     await inParallel(
       listed.filter(({ Id }) => !this.#followed.has(Id)),
-      async ({ Id, Labels = null }) => {
-        const source = this.#readsVariables ? await this.#inspect(Id).catch(() => null) : { Config: { Labels } };
+      async ({ Id, Names, Labels = null }) => {
+        const source = this.#readsVariables
+          ? await this.#inspect(Id).catch(() => null)
+          : { Name: Names?.[0] ?? '', Config: { Labels } };
         if (source) this.#services.learn(source);
         this.#container(Id);
       },
@@ -206,7 +209,7 @@ export class Follower {
         services: this.#services,
         stopped: this.#stopped,
         inspect: (each) => this.#inspect(each),
-        hidesStops: () => this.#isPodman,
+        hidesStops: () => this.#engine.isPodman || this.#hasPodmanEvents,
         onFailure: () => this.#pause.abort(),
       });
     this.#followed.set(id, container);

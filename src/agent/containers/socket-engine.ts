@@ -24,6 +24,7 @@ const hints: Readonly<Record<string, string>> = {
 
 /** Reads Docker or Podman through its Unix socket, or through a filtering proxy. It can send only GET requests. */
 export class SocketEngine implements Engine {
+  isPodman = false;
   readonly #address: string;
   readonly #target: { readonly socketPath: string } | { readonly host: string; readonly port: number };
   readonly #options: SocketEngineOptions;
@@ -106,7 +107,9 @@ export class SocketEngine implements Engine {
     }, timeoutMs);
     try {
       this.#prefix ??= prefixIn((await send('/_ping')).destroy());
-      return await use(await send(this.#prefix + path));
+      const response = await send(this.#prefix + path);
+      this.isPodman ||= 'libpod-api-version' in response.headers;
+      return await use(response);
     } catch (error) {
       request?.destroy();
       throw this.#failure(late ?? error);
@@ -130,7 +133,8 @@ function prefixIn({ headers }: IncomingMessage): string {
 
 function requireSuccess({ statusCode = 0 }: IncomingMessage): void {
   if (statusCode === 200) return;
-  const fix = statusCode < 500 ? 'A proxy must allow GET for /containers and /events.' : "See the engine's log.";
+  const fix =
+    statusCode < 500 ? 'A proxy must allow GET for /_ping, /containers and /events.' : "See the engine's log.";
   throw new Error(`It responded with status ${statusCode}. ${fix}`);
 }
 

@@ -4,6 +4,7 @@ import { constants } from 'node:os';
 import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { containerHealthy, containerStarting } from '../../model/nodes/engine-check.ts';
 import type { Result } from '../services/check-runner.ts';
+import type { KnownHealth } from '../services/definitions.ts';
 import type { ContainerState, EngineEvent, InspectedContainer } from './engine.ts';
 
 const signals: Readonly<Record<string, number>> = { ...constants.signals };
@@ -35,6 +36,21 @@ export function isAlive({ Running, Paused, Restarting }: ContainerState): boolea
   return Boolean(Running || Paused) && !Restarting;
 }
 
+/** Since version 5.6, Podman gives a stopping container the status `running`. */
+function isStopping({ Status, Running }: ContainerState = {}): boolean {
+  return Status === 'stopping' || (Status === 'running' && Running === false);
+}
+
+/** A restart of Docker resets the health of a running container to `starting`, so the status of the same run stays. */
+export function withKnownHealth(state: ContainerState, known: KnownHealth | undefined): ContainerState {
+  if (state.Health?.Status !== 'starting' || !known || known.startedAt !== state.StartedAt) return state;
+  return { ...state, Health: { ...state.Health, Status: known.status } };
+}
+
+export function healthOf({ StartedAt: startedAt, Health }: ContainerState): KnownHealth | undefined {
+  return startedAt && Health?.Status ? { startedAt, status: Health.Status } : undefined;
+}
+
 export const containerRunning: Result = { status: 'passing', output: 'The container is running' };
 
 /** Whether the engine knows only that the process runs, because the container has no health check. */
@@ -64,7 +80,7 @@ export function stopSignalOf({ Config }: InspectedContainer): string {
   return signalName(Config?.StopSignal || 'SIGTERM');
 }
 
-/** Only the events of Podman have this attribute, and Podman does not announce every stop. */
+/** Only Podman sends this attribute. Since Podman 5, most of its events lack it too. */
 export function isOfPodman({ Actor }: EngineEvent): boolean {
   return Actor?.Attributes?.containerExitCode !== undefined;
 }
@@ -84,7 +100,7 @@ export function reasonOfEnd(witnessed: Witnessed, state: ContainerState | undefi
   const { exitCode, hidesStops, wasAskedToStop, wasSignalled, lackedMemory } = witnessed;
   const code = exitCode ?? state?.ExitCode;
   const stopped = writeReason({ kind: 'stopped', signal: stopSignal });
-  if (state?.Status === 'stopping' || code === signalBase + (signals[stopSignal] ?? Number.NaN)) return stopped;
+  if (isStopping(state) || code === signalBase + (signals[stopSignal] ?? Number.NaN)) return stopped;
   // The flag stays set after the kill of a child that the container has survived.
   if (lackedMemory ? code !== 0 : state?.OOMKilled && code === killedCode)
     return writeReason({ kind: 'out-of-memory' });

@@ -268,6 +268,88 @@ test('an inspection from before its end does not revive a container', async () =
   expect(await check()).toBeUndefined();
 });
 
+describe('an event that changes no container', () => {
+  test.each([
+    ['healthy', 'passing'],
+    ['unhealthy', 'critical'],
+  ])('keeps it %s when the engine resets its health, until it starts again', async (health, Status) => {
+    const { host, engine, name, check } = await running();
+    engine.start(name, {}, { Health: { Status: health } });
+    await host.settle();
+    engine.beforeResponse = () => Promise.reject(new Error('refused'));
+    await host.pass(15);
+    engine.change(name, { Health: { Status: 'starting' } });
+    await host.restart();
+    engine.beforeResponse = async () => {};
+    await host.pass(2);
+    expect(await check()).toMatchObject({ Status, Output: `The container is ${health}` });
+    engine.start(name, {}, { Health: { Status: 'starting' } });
+    expect(await check()).toMatchObject({ Status: 'critical', Output: 'The container is starting' });
+  });
+
+  test('keeps the dependencies after --no-deps and a reboot, until a label replaces them', async () => {
+    const { host, engine, name, read } = await running(composed('db'));
+    const deploy = async (id: string, labels: Labels) => {
+      engine.start(id, labels);
+      const [{ Service }] = await read(`health/service/${id}`);
+      engine.die(id, 0);
+      engine.containers.clear();
+      await host.pass(10);
+      return Service.Meta.dependencies;
+    };
+    await deploy('first', composed('shop', 'db:service_started'));
+    expect(await deploy('second', composed('shop'))).toBe(name);
+    host.isRebooted = true;
+    await host.restart();
+    expect(await deploy('third', composed('shop'))).toBe(name);
+    expect(await deploy('foreign', composed('shop', '', 'other'))).toBeUndefined();
+    expect(await deploy('alone', { ...composed('shop'), 'manifest.dependencies': '' })).toBeUndefined();
+    await deploy('changed', composed('shop', 'unlabelled:service_started'));
+    expect(await deploy('last', composed('shop'))).toBeUndefined();
+  });
+
+  test('keeps the name of a dependency whose hook runs', async () => {
+    const { host, engine, name, read } = await running(composed('db'));
+    engine.die(name, 0);
+    await host.settle();
+    const Labels = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'db' };
+    engine.containers.set('hook', { Id: 'hook', Name: '/hook', State: { Running: true }, Config: { Labels } });
+    engine.emit('hook', 'start');
+    await host.settle();
+    engine.start('caller', composed('caller', 'db:service_started'));
+    expect((await read('health/service/caller'))[0].Service.Meta.dependencies).toBe(name);
+  });
+
+  test('registers no command of "podman-compose run"', async () => {
+    const { host, engine, name } = await running();
+    engine.die(name, 0);
+    for (const id of ['shop_web_tmp412', 'shop_web_1'])
+      engine.start(id, { ...composed('web'), 'io.podman.compose.project': 'shop' });
+    await host.settle();
+    expect(await host.listed()).toEqual(['shop_web_1']);
+  });
+});
+
+describe('a stop with Podman 5 is no crash', () => {
+  test('if a cleanup follows it', async () => {
+    const { engine, name, reasons } = await running();
+    engine.beforeResponse = () => setImmediate();
+    engine.die(name, 137, {}, { containerExitCode: '137' });
+    engine.emit(name, 'cleanup');
+    await expect.poll(reasons).toEqual([killedOrStopped]);
+  });
+
+  test.each([
+    [{ Status: 'running', Running: false }, 'stopped by SIGTERM'],
+    [{ Status: 'exited', Running: false, ExitCode: 137 }, killedOrStopped],
+  ])('if only an inspection shows %j', async (state, reason) => {
+    const { host, engine, name, reasons } = await running();
+    Object.assign(engine, { isPodman: true }).change(name, state);
+    await host.pass(10);
+    expect(await reasons()).toEqual([reason]);
+  });
+});
+
 describe('a restart of the agent', () => {
   test('changes nothing for a container that runs', async () => {
     const { host, engine, changes } = await running();

@@ -21,6 +21,16 @@ test('the client sends only GET, in the version that the engine has at each subs
   ]);
 });
 
+test('the client recognises Podman 5 by its header', async () => {
+  const { address, routes } = await serveEngine();
+  const engine = new SocketEngine(address);
+  await engine.list(signal);
+  expect(engine.isPodman).toBe(false);
+  routes.set('/containers/json', (response) => response.setHeader('Libpod-Api-Version', '5.8.2').end('[]'));
+  await engine.list(signal);
+  expect(engine.isPodman).toBe(true);
+});
+
 test('a proxy on a port need not allow the ping', async () => {
   const { address, routes } = await serveEngine([running('web', {})], true);
   routes.set('/_ping', (response) => response.writeHead(403).end());
@@ -40,7 +50,7 @@ test.each([
 });
 
 test.each<[string, (response: ServerResponse) => void, string]>([
-  ['a refusal', (response) => response.writeHead(403).end('[]'), 'A proxy must allow GET'],
+  ['a refusal', (response) => response.writeHead(403).end('[]'), 'A proxy must allow GET for /_ping'],
   ['a redirect', (response) => response.writeHead(302, { location: '/_ping' }).end(), 'status 302'],
   ['broken JSON', (response) => response.end('hunter2'), 'not that of Docker or Podman'],
   ['other JSON', (response) => response.end('[null]'), 'not that of Docker or Podman'],
