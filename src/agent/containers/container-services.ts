@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
+import { writeReason } from '../../model/causes/recorded-reasons.ts';
 import { endpointText } from '../../model/endpoints.ts';
 import { containerStarting, engineCheckIdOf, engineSilent } from '../../model/nodes/engine-check.ts';
 import { maxCauseCharacters, type RefusedService } from '../../model/nodes/refused-services.ts';
@@ -70,7 +71,7 @@ export class ContainerServices {
   }
 
   start(): void {
-    this.#presumesTraffic = this.containerIds.length === 0;
+    this.#presumesTraffic = this.containerIds.length === 0 && !this.#host.inventory.record.hasSeenShutdown;
     const { composeServices = [], services } = this.#host.inventory.record;
     for (const { needs = {} } of [...composeServices, ...services]) this.#names.recall(needs);
   }
@@ -82,6 +83,12 @@ export class ContainerServices {
 
   stop(): void {
     for (const id of this.#watches.keys()) this.#unwatch(id);
+  }
+
+  endAll(): Promise<void> {
+    const { inventory } = this.#host;
+    const ids = inventory.record.services.filter((each) => comesFrom('container', each)).map(({ id }) => id);
+    return this.#host.adopt(inventory.atShutdown(), ids, writeReason({ kind: 'stopped', signal: 'SIGTERM' }));
   }
 
   learn(container: Pick<InspectedContainer, 'Name' | 'Config'>): void {

@@ -53,7 +53,8 @@ export class Follower {
   readonly #readsVariables: boolean;
   readonly #facilities: Facilities;
   readonly #probe: Probe;
-  readonly #stopped: AbortSignal;
+  readonly #stopping = new AbortController();
+  readonly #stopped: AbortSignal = this.#stopping.signal;
   readonly #services: ContainerServices;
   readonly #followed = new Map<string, FollowedContainer>();
   readonly #requests = new Set<AbortController>();
@@ -75,7 +76,7 @@ export class Follower {
     this.#host = host;
     this.#readsVariables = options.readsVariables ?? false;
     this.#facilities = facilities;
-    this.#stopped = host.stopped;
+    host.stopped.addEventListener('abort', () => this.#stopping.abort());
     this.#services = new ContainerServices(
       host,
       log,
@@ -110,6 +111,12 @@ export class Follower {
       }
       await sleep(this.#facilities, retryMs, this.#stopped);
     }
+  }
+
+  /** Stops following and deregisters all containers, because they end with the machine, possibly after the agent. */
+  noteShutdown(): Promise<void> {
+    this.#stopping.abort();
+    return this.#services.endAll();
   }
 
   async #expectList(): Promise<void> {

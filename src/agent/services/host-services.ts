@@ -104,6 +104,10 @@ export class HostServices {
     return this.#host.reload(config);
   }
 
+  async noteShutdown(): Promise<void> {
+    await this.#follower?.noteShutdown();
+  }
+
   /** Stops the checks and the heartbeats, and deregisters nothing. */
   stop(): Promise<void> {
     return this.#host.stop();

@@ -336,7 +336,8 @@ describe('a stop with Podman 5 is no crash', () => {
     engine.beforeResponse = () => setImmediate();
     engine.die(name, 137, {}, { containerExitCode: '137' });
     engine.emit(name, 'cleanup');
-    await expect.poll(reasons).toEqual([killedOrStopped]);
+    await expect.poll(reasons).toHaveLength(1);
+    expect(await reasons()).toEqual([killedOrStopped]);
   });
 
   test.each([
@@ -348,6 +349,18 @@ describe('a stop with Podman 5 is no crash', () => {
     await host.pass(10);
     expect(await reasons()).toEqual([reason]);
   });
+});
+
+test('a shutdown of the machine deregisters a container until the next boot', async () => {
+  const { host, engine, name, reasons, check } = await running();
+  await host.services.noteShutdown();
+  await host.pass(11);
+  expect([await reasons(), await check()]).toEqual([['stopped by SIGTERM'], undefined]);
+  host.isRebooted = true;
+  await host.restart();
+  engine.start(name);
+  await host.pass(1);
+  expect(await check()).toMatchObject({ Status: 'passing' });
 });
 
 describe('a restart of the agent', () => {
