@@ -262,6 +262,11 @@ export class HostAgent {
     }
   }
 
+  /** Deregisters the containers, because the machine shuts down. */
+  noteShutdown(): Promise<void> {
+    return this.#inTurn(() => this.#services.noteShutdown());
+  }
+
   /** Stops the agent, and deregisters nothing. */
   stop(): Promise<void> {
     return this.#inTurn(async () => {

@@ -28,7 +28,7 @@ import { writeSecretFile } from '../../server/secret-file.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { watchStopSignals } from '../terminal/stop-signals.ts';
-import { takeStartNotifier } from './systemd.ts';
+import { isShuttingDown, takeStartNotifier } from './systemd.ts';
 
 export interface AgentFlags {
   readonly url?: string;
@@ -135,7 +135,10 @@ export async function runAgent(flags: AgentFlags, io: CommandIo): Promise<void> 
   const hasLeft =
     stopper === 'SIGTERM' && (await Promise.race([agent.leaveOnTerminate(), signals.again.then(() => false)]));
   if (stopper === null || hasLeft) log.info('stopping; the node has left');
-  else log.info({ reason: stopper }, 'stopping; the services stay registered');
+  else if (flags.containers && notifyStarted && (await isShuttingDown())) {
+    log.info('stopping; the machine shuts down, so its containers are deregistered');
+    await Promise.race([agent.noteShutdown(), signals.again]);
+  } else log.info({ reason: stopper }, 'stopping; the services stay registered');
   await Promise.race([agent.stop(), signals.again]);
 }
 

@@ -1,4 +1,4 @@
-/** This file tells systemd when a unit of `Type=notify` has started. */
+/** This file tells systemd when a unit of `Type=notify` has started, and asks it whether the machine shuts down. */
 
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,6 +11,16 @@ const run = promisify(execFile);
 /** Earlier versions of systemd drop a message whose sender has ended before they read it, so they get several. */
 const firstReliableVersion = 246;
 const repetitions = 10;
+
+/** Returns `false` if systemd does not respond. */
+export function isShuttingDown(): Promise<boolean> {
+  return new Promise((resolve) => {
+    // The command fails in every state but `running`, so only its output counts.
+    execFile('systemctl', ['is-system-running'], { timeout: 2_000 }, (_, state) =>
+      resolve(state.trim() === 'stopping'),
+    );
+  });
+}
 
 /**
  * Returns the function that reports the start, or `null` if systemd does not wait for this process. It removes systemd's
