@@ -53,13 +53,15 @@ export class Follower {
   readonly #readsVariables: boolean;
   readonly #facilities: Facilities;
   readonly #probe: Probe;
-  readonly #stopped: AbortSignal;
+  readonly #stopping = new AbortController();
+  readonly #stopped: AbortSignal = this.#stopping.signal;
   readonly #services: ContainerServices;
   readonly #followed = new Map<string, FollowedContainer>();
   readonly #requests = new Set<AbortController>();
   /** How each container was listed before its latest inspection. */
   readonly #inspectedAs = new Map<string, string>();
-  #isPodman = false;
+  /** The events identify Podman even behind a proxy that drops its headers. */
+  #hasPodmanEvents = false;
   #failure: string | undefined;
   /** It is aborted when the expected list arrives. */
   #expectation: AbortController | undefined;
@@ -74,7 +76,7 @@ export class Follower {
     this.#host = host;
     this.#readsVariables = options.readsVariables ?? false;
     this.#facilities = facilities;
-    this.#stopped = host.stopped;
+    host.stopped.addEventListener('abort', () => this.#stopping.abort());
     this.#services = new ContainerServices(
       host,
       log,
@@ -111,6 +113,12 @@ export class Follower {
     }
   }
 
+  /** Stops following and deregisters all containers, because they end with the machine, possibly after the agent. */
+  noteShutdown(): Promise<void> {
+    this.#stopping.abort();
+    return this.#services.endAll();
+  }
+
   async #expectList(): Promise<void> {
     this.#expectation = new AbortController();
     const { signal } = this.#expectation;
@@ -142,7 +150,7 @@ export class Follower {
       if (signal.aborted || this.#stopped.aborted) return;
       const { ID: id, Attributes: labels } = event.Actor ?? {};
       if (!id || (event.Type ?? 'container') !== 'container') continue;
-      this.#isPodman = isOfPodman(event);
+      this.#hasPodmanEvents ||= isOfPodman(event);
       // An engine need not send the labels with its events.
       const matters = this.#followed.has(id) || event.Action === 'start' || mayRegister(labels, this.#readsVariables);
       this.#inspectedAs.delete(id);
@@ -156,8 +164,10 @@ export class Follower {
     // The names of all containers must be known before any dependency is translated.
     await inParallel(
       listed.filter(({ Id }) => !this.#followed.has(Id)),
-      async ({ Id, Labels = null }) => {
-        const source = this.#readsVariables ? await this.#inspect(Id).catch(() => null) : { Config: { Labels } };
+      async ({ Id, Names, Labels = null }) => {
+        const source = this.#readsVariables
+          ? await this.#inspect(Id).catch(() => null)
+          : { Name: Names?.[0] ?? '', Config: { Labels } };
         if (source) this.#services.learn(source);
         this.#container(Id);
       },
@@ -206,7 +216,7 @@ export class Follower {
         services: this.#services,
         stopped: this.#stopped,
         inspect: (each) => this.#inspect(each),
-        hidesStops: () => this.#isPodman,
+        hidesStops: () => this.#engine.isPodman || this.#hasPodmanEvents,
         onFailure: () => this.#pause.abort(),
       });
     this.#followed.set(id, container);
