@@ -4,7 +4,7 @@ import { openFilesLimit } from '../api/admission/connection-limit.ts';
 import { errorText } from '../base/text/error-text.ts';
 import { type Facilities, systemFacilities } from '../client/calls/facilities.ts';
 import type { CaSource } from '../client/calls/member.ts';
-import { textHeaders } from '../model/consul/agent-api.ts';
+import { textHeaders } from '../consul/agent-api.ts';
 import { claimParameter } from '../model/nodes/hosted.ts';
 import type { AgentLog } from './agent-log.ts';
 import type { AgentConfig } from './config/agent-config.ts';

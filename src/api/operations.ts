@@ -1,12 +1,12 @@
 import type { Eventually } from '../base/eventually.ts';
+import type { CatalogRegistration, CatalogRemoval } from '../consul/catalog-requests.ts';
+import type { CheckDefinition, ServiceDefinition } from '../consul/definitions.ts';
 import { type AuditService, lockRevocation } from '../model/access/audit.ts';
 import { invitationTarget } from '../model/access/invitations.ts';
 import type { CreatedNodeInvitation } from '../model/access/node-invitations.ts';
 import type { WhyQuery } from '../model/causes/explanation.ts';
 import type { CheckResult } from '../model/checks/checks.ts';
 import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
-import type { CatalogRegistration, CatalogRemoval } from '../model/consul/catalog-requests.ts';
-import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { ServiceLookup } from '../model/gateway.ts';
 import type { HistoryQuery } from '../model/history.ts';
@@ -38,11 +38,7 @@ import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { Invitation, OperatorService } from './api-options.ts';
 import { lookUpEach } from './batch-lookup.ts';
-import { ConsulAgent } from './consul-agent.ts';
-import { ConsulCatalog } from './consul-catalog.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
-import { memoryOfSteps, readKeys, transact } from './key-calls.ts';
-import { awaitClaim, lockNamedIn, locksOf } from './lock-calls.ts';
 import {
   caOfInvitation,
   enrolNode,
@@ -52,9 +48,13 @@ import {
   removeNode,
 } from './nodes/enrolment-calls.ts';
 import { onlyMembers, type Permissions, type Services } from './operation-context.ts';
+import { ConsulAgent } from './operations/consul-agent.ts';
+import { ConsulCatalog } from './operations/consul-catalog.ts';
+import { memoryOfSteps, readKeys, transact } from './operations/key-calls.ts';
+import { awaitClaim, lockNamedIn, locksOf } from './operations/lock-calls.ts';
+import { createSession, destroySession, readSessions, renewSession } from './operations/session-calls.ts';
 import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
-import { createSession, destroySession, readSessions, renewSession } from './session-calls.ts';
 
 /** The estimated memory of the MCP server object that the SDK creates for each request. */
 const bytesPerMcpServer = 64 * 1024;

@@ -1,4 +1,4 @@
-import { secondsOf } from '../model/consul/go-duration.ts';
+import { secondsOf } from '../consul/go-duration.ts';
 
 const secondsPerDay = 86_400;
 

@@ -1,6 +1,6 @@
+import { BlockDecoder, BlockEncoder } from '../formats/instance-blocks.ts';
+import { instanceIn, lineOf } from '../formats/instance-lines.ts';
 import type { RegistryEvent } from '../model/machine.ts';
-import { BlockDecoder, BlockEncoder } from '../model/stored/instance-blocks.ts';
-import { instanceIn, lineOf } from '../model/stored/instance-lines.ts';
 import { outlineOf } from '../registry/catalog/packed-events.ts';
 import { textsOf } from '../registry/catalog/packed-registration.ts';
 import { blocksLevel, compactHistoryLevel } from '../registry/levels.ts';

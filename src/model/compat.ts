@@ -39,7 +39,7 @@ export interface ConsulService {
         readonly claim?: string | undefined;
       }
     | undefined;
-  /** Only an external node and its services have this field, with the meta of the node (`nodes/external-nodes.ts`). */
+  /** Only an external node and its services have this field, with the meta of the node (`consul/external-nodes.ts`). */
   readonly external?:
     | {
         readonly meta: Readonly<Record<string, string>>;

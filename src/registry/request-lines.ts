@@ -1,5 +1,5 @@
+import { checkCounts, parsed } from '../formats/stored-values.ts';
 import type { CommandRefusal, CommandResult } from '../model/machine.ts';
-import { checkCounts, parsed } from '../model/stored/stored-values.ts';
 import { stepsOf } from './keys/key-encoding.ts';
 
 /*

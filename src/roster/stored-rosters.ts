@@ -1,7 +1,7 @@
 /** The form of a roster in a snapshot. */
 
+import { checkCounts, parsed } from '../formats/stored-values.ts';
 import type { Environment } from '../model/records.ts';
-import { checkCounts, parsed } from '../model/stored/stored-values.ts';
 import type { Series } from './relapses.ts';
 import { type Entry, Roster, type Vacancy } from './roster.ts';
 import type { Sighting } from './sightings.ts';

@@ -3,7 +3,7 @@
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
-import { nativeId } from '../model/consul/mapping.ts';
+import { nativeId } from '../model/consul/native-names.ts';
 import { environmentOf, whyNotCounted } from '../model/drains/guard.ts';
 import type { Instance, RegistryEvent, Tombstone } from '../model/machine.ts';
 import { hashAtEnd, instanceLabel } from '../model/nodes/instance-names.ts';

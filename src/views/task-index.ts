@@ -5,12 +5,12 @@ import type { ServiceNode } from '../model/dependencies.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Registration } from '../model/records.ts';
 import type { CapabilityQuery } from '../model/service.ts';
-import { rankForAgents } from '../model/tasks/rank.ts';
-import { searchedTextOf } from '../model/tasks/searched-text.ts';
-import { termsOf, weightedTermsOf } from '../model/tasks/terms.ts';
 import { conditionOf, never } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { rankForAgents } from '../search/rank.ts';
+import { searchedTextOf } from '../search/searched-text.ts';
+import { termsOf, weightedTermsOf } from '../search/terms.ts';
 
 /** The estimated heap that the index needs for each distinct term, and for each character of the indexed terms. */
 const bytesPerTerm = 700;

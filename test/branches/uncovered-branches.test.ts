@@ -19,7 +19,8 @@ describe('the branches that test/branches/README.md says no test takes', () => {
   });
 
   test('are of the folders that are measured, and each is said once', () => {
-    for (const { file } of listed) expect(file).toMatch(/^src\/(raft|base|model|registry|history|views)\//);
+    for (const { file } of listed)
+      expect(file).toMatch(/^src\/(raft|base|model|consul|search|formats|registry|history|views)\//);
     expect(new Set(listed.map((each) => JSON.stringify(each))).size).toBe(listed.length);
   });
 });

@@ -1,11 +1,14 @@
 import { defineConfig } from 'vitest/config';
 
-const registry = 'src/{base,base/text,model/**,registry/**,history,views}/*.ts';
+const registry = 'src/{base,base/text,model/**,consul/**,search,formats,registry/**,history,views}/*.ts';
 
 /** `npm run tool -- coverage`: which branches of Raft and of the registry's rules the tests that need no process take together. */
 export default defineConfig({
   test: {
-    include: ['test/{raft,base,model,registry,history,views}/**/*.test.ts', 'test/branches/simulated-seeds.ts'],
+    include: [
+      'test/{raft,base,model,consul,formats,registry,history,views}/**/*.test.ts',
+      'test/branches/simulated-seeds.ts',
+    ],
     exclude: ['test/base/runtime/**', 'test/history/archive/**'],
     // Measuring makes everything slower.
     testTimeout: 120_000,

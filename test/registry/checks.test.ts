@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { parseService } from '../../src/model/consul/definitions.ts';
-import { toRegistration } from '../../src/model/consul/mapping.ts';
+import { parseService } from '../../src/consul/definitions.ts';
+import { toRegistration } from '../../src/consul/mapping.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import type { CheckReport } from '../../src/model/machine.ts';
 import { conditionOf } from '../../src/model/traffic.ts';

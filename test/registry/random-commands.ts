@@ -1,10 +1,10 @@
+import { toHostedRegistration } from '../../src/consul/hosted-registration.ts';
 import { auditResults } from '../../src/model/access/audit.ts';
 import { completeChecks } from '../../src/model/checks/check-schemas.ts';
 import { type CheckBody, checkStatuses, isProbed } from '../../src/model/checks/checks.ts';
 import { runSteps } from '../../src/model/drains/runs.ts';
 import type { KeyOperation } from '../../src/model/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../src/model/machine.ts';
-import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
 import type { Metadata, Registration } from '../../src/model/records.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
 import { withoutBoundary } from '../../src/registry/environment-boundary.ts';

@@ -1,7 +1,7 @@
 /** Plays the acts of a generated day on the real state machine. */
 
 import { inOneGo } from '../../src/base/slices.ts';
-import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
+import { toHostedRegistration } from '../../src/consul/hosted-registration.ts';
 import type { Verdict } from '../../src/model/verdict.ts';
 import { findingVerdict } from '../../src/views/verdict/index.ts';
 import { Incidents } from '../harness/incidents.ts';

@@ -4,9 +4,9 @@
  * while there is room, and the drain of a node covers all its instances or none. No write that was refused has an effect.
  */
 
+import { toHostedRegistration } from '../../src/consul/hosted-registration.ts';
 import type { Member } from '../../src/member/member.ts';
 import type { Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
-import { toHostedRegistration } from '../../src/model/nodes/hosted-registration.ts';
 import type { ServedOptions } from '../../src/model/service.ts';
 import { instanceOf } from '../../src/registry/catalog/packed-registration.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';

@@ -2,8 +2,8 @@ import { errorText } from '../../base/text/error-text.ts';
 import { parseJsonText } from '../../base/text/json-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import { placeIn } from '../../base/text/saved-text.ts';
-import { isObject, type Mistake, plain, refuseWrongBlocks, type Written } from '../../model/consul/file-definitions.ts';
-import { type HclDocument, hclLimits, parseHcl } from '../../model/hcl/parser.ts';
+import { isObject, type Mistake, plain, refuseWrongBlocks, type Written } from '../../consul/file-definitions.ts';
+import { type HclDocument, hclLimits, parseHcl } from '../../consul/hcl/parser.ts';
 import { ConfigError, type Place, type Remark } from './agent-config.ts';
 
 /** One parsed file, which knows the line of each of its objects and keys. */

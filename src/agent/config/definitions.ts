@@ -1,5 +1,5 @@
-import { checkIn, parseService } from '../../model/consul/definitions.ts';
-import { Fields, invalid } from '../../model/consul/fields.ts';
+import { checkIn, parseService } from '../../consul/definitions.ts';
+import { Fields, invalid } from '../../consul/fields.ts';
 import {
   checkBodyOf,
   checksOfService,
@@ -14,9 +14,9 @@ import {
   type Written,
   withCheck,
   without,
-} from '../../model/consul/file-definitions.ts';
-import { standaloneCheckFields } from '../../model/consul/known-fields.ts';
-import { metaProblems } from '../../model/consul/mapping.ts';
+} from '../../consul/file-definitions.ts';
+import { standaloneCheckFields } from '../../consul/known-fields.ts';
+import { metaProblems } from '../../consul/mapping.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { maxHostedChecks } from '../../model/nodes/hosted.ts';
 import type { ConfiguredCheck, ConfiguredService, Place, Remark } from './agent-config.ts';

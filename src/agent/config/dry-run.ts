@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
 import { isLoopback } from '../../base/loopback.ts';
 import { printable } from '../../base/text/printable.ts';
-import { isObject, listIn, textIn } from '../../model/consul/file-definitions.ts';
+import { isObject, listIn, textIn } from '../../consul/file-definitions.ts';
 import { endpointText } from '../../model/endpoints.ts';
 import type { AgentConfig, Remark } from './agent-config.ts';
 import { placeText } from './config-file.ts';

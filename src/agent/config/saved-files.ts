@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
 import { decodeSavedText } from '../../base/text/saved-text.ts';
-import { hclLimits } from '../../model/hcl/parser.ts';
+import { hclLimits } from '../../consul/hcl/parser.ts';
 import { ConfigError, type Remark } from './agent-config.ts';
 import { inFile, tooLarge } from './config-file.ts';
 

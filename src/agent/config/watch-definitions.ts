@@ -1,5 +1,5 @@
-import { Fields, invalid } from '../../model/consul/fields.ts';
-import { isObject, listIn, textIn, valueIn, type Written } from '../../model/consul/file-definitions.ts';
+import { Fields, invalid } from '../../consul/fields.ts';
+import { isObject, listIn, textIn, valueIn, type Written } from '../../consul/file-definitions.ts';
 import { checkJson } from '../../model/validation/json-values.ts';
 import type { ConfiguredWatch, Remark } from './agent-config.ts';
 import type { ConfigFile } from './config-file.ts';

@@ -2,8 +2,8 @@
 
 import semver from 'semver';
 import { errorText } from '../../base/text/error-text.ts';
-import { metaIn } from '../../model/consul/definitions.ts';
-import { metaProblems } from '../../model/consul/mapping.ts';
+import { metaIn } from '../../consul/definitions.ts';
+import { metaProblems } from '../../consul/mapping.ts';
 import type { InspectedContainer } from './engine.ts';
 import { itemsIn, type Label, portIn, type Wish, type WishedPort, wrongLabel } from './wishes.ts';
 

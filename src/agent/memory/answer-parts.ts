@@ -2,7 +2,7 @@
 
 import dnsPacket from 'dns-packet';
 import { dnsQueryPath } from '../../api/access/agent-protocol.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+import { nativeName } from '../../model/consul/native-names.ts';
 import { endpointOf, endpointsOf } from '../../model/endpoints.ts';
 import { agentCheckId, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { WatchedRecord } from '../../model/records.ts';

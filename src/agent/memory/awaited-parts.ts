@@ -4,7 +4,7 @@
  */
 
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+import { nativeName } from '../../model/consul/native-names.ts';
 import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
 import { awaitedUntilMs, isSilentAfter, type OwnCut } from '../../model/own-cut.ts';

@@ -9,7 +9,7 @@ import { parseName } from '../../api/dns/names.ts';
 import { readQuery } from '../../api/dns/packets.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+import { nativeName } from '../../model/consul/native-names.ts';
 import { bearer, type MemberConnection, type Reply } from '../forward/member-connection.ts';
 import { isEmpty, type Question } from './questions.ts';
 

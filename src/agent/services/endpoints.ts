@@ -1,12 +1,12 @@
 /** This file has the endpoints of `/v1/agent/…` that the agent serves itself. */
 
 import { type Facilities, sleep } from '../../client/calls/facilities.ts';
-import { agentHealthResponse, checkShape, defaultReason, serviceShape, unknown } from '../../model/consul/agent-api.ts';
-import { parseCheckUpdate } from '../../model/consul/definitions.ts';
-import { invalid } from '../../model/consul/fields.ts';
-import { parseFilter, type Shape } from '../../model/consul/filter.ts';
-import { secondsOf, waitMsOf } from '../../model/consul/go-duration.ts';
-import { hashOf } from '../../model/consul/mapping.ts';
+import { agentHealthResponse, checkShape, defaultReason, serviceShape, unknown } from '../../consul/agent-api.ts';
+import { parseCheckUpdate } from '../../consul/definitions.ts';
+import { invalid } from '../../consul/fields.ts';
+import { parseFilter, type Shape } from '../../consul/filter.ts';
+import { secondsOf, waitMsOf } from '../../consul/go-duration.ts';
+import { hashOf } from '../../model/consul/native-names.ts';
 import type { Result } from './check-runner.ts';
 import { readCheck, readService } from './definitions.ts';
 import type { Host } from './host.ts';

@@ -1,8 +1,8 @@
 import { errorText } from '../../base/text/error-text.ts';
 import type { Facilities } from '../../client/calls/facilities.ts';
-import { textHeaders } from '../../model/consul/agent-api.ts';
-import { invalid } from '../../model/consul/fields.ts';
-import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
+import { textHeaders } from '../../consul/agent-api.ts';
+import { invalid } from '../../consul/fields.ts';
+import { refuseOtherNamespace } from '../../consul/namespaces.ts';
 import { leftOnPurpose } from '../../model/nodes/departure.ts';
 import { type ContainerOptions, Follower } from '../containers/follower.ts';
 import type { MemberLink } from '../member-link.ts';

@@ -1,7 +1,7 @@
 /** The requests with which an agent removes one of its instances from the members. */
 
+import { toHostedRegistration } from '../../consul/hosted-registration.ts';
 import { type HostedCheck, type HostedInstance, hostedPath } from '../../model/nodes/hosted.ts';
-import { toHostedRegistration } from '../../model/nodes/hosted-registration.ts';
 import type { HostNode } from '../../model/nodes/nodes.ts';
 import type { MemberRequest } from '../member-link.ts';
 import { type MemberCalls, RefusalError } from './member-calls.ts';

@@ -1,8 +1,8 @@
 /** This file has the requests that the agent serves itself, and writes their responses in Consul's format. */
 
 import { errorText } from '../../base/text/error-text.ts';
-import { consulStatusOf, parseFlag, textHeaders } from '../../model/consul/agent-api.ts';
-import { invalid } from '../../model/consul/fields.ts';
+import { consulStatusOf, parseFlag, textHeaders } from '../../consul/agent-api.ts';
+import { invalid } from '../../consul/fields.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { RefusalError } from './member-calls.ts';
 

@@ -1,5 +1,5 @@
+import { toHostedRegistration } from '../../consul/hosted-registration.ts';
 import { hostedParameter } from '../../model/nodes/hosted.ts';
-import { toHostedRegistration } from '../../model/nodes/hosted-registration.ts';
 import { type HostNode, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { MemberCalls } from './member-calls.ts';

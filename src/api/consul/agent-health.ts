@@ -1,4 +1,4 @@
-import { agentHealthResponse, type ServiceHealth, serviceHealthOf } from '../../model/consul/agent-api.ts';
+import { agentHealthResponse, type ServiceHealth, serviceHealthOf } from '../../consul/agent-api.ts';
 import type { RestReply, RestRequest } from '../http/route.ts';
 import { type Entry, toRegisteredService, toServiceChecks } from './entries.ts';
 import { valuesOf } from './requests.ts';

@@ -1,4 +1,4 @@
-import { parseCatalogRegistration, parseCatalogRemoval } from '../../model/consul/catalog-requests.ts';
+import { parseCatalogRegistration, parseCatalogRemoval } from '../../consul/catalog-requests.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestRequest } from '../http/route.ts';

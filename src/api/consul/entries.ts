@@ -1,7 +1,7 @@
 import { isIP, isIPv6 } from 'node:net';
+import { nodeIdOf } from '../../consul/agent-api.ts';
 import type { CheckState } from '../../model/checks/checks.ts';
 import { type ConsulCheck, isPartOfNode } from '../../model/compat.ts';
-import { nodeIdOf } from '../../model/consul/agent-api.ts';
 import { type IndexOrigin, indexOfRevision } from '../../model/consul/indexes.ts';
 import { nodeOf, type ShownNode, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';

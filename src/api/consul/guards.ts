@@ -1,8 +1,8 @@
 /** Refuses the requests to Consul's API that would reach other data than their sender means. */
 
 import { posix } from 'node:path';
+import { refuseOtherNamespace } from '../../consul/namespaces.ts';
 import { consulKey, type ListingView } from '../../model/compat.ts';
-import { refuseOtherNamespace } from '../../model/consul/namespaces.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CompatOptions } from '../api-options.ts';
 import type { RestReply, RestRequest, ServedRoute } from '../http/route.ts';

@@ -1,8 +1,8 @@
 /** Builds the response of `agent/members`, which lists the members of the cluster as servers and the nodes as clients. */
 
 import { longStep, slice } from '../../base/slices.ts';
+import { consulVersion } from '../../consul/agent-api.ts';
 import type { ListingView } from '../../model/compat.ts';
-import { consulVersion } from '../../model/consul/agent-api.ts';
 import { nodeOf } from '../../model/consul/shown-service.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import { agentService } from '../../model/nodes/nodes.ts';

@@ -1,7 +1,7 @@
 /** Shows the members of the cluster as the servers in Consul's reads below `operator/`. */
 
+import { consulVersion } from '../../consul/agent-api.ts';
 import { keepsUp } from '../../model/advice/commit-ability.ts';
-import { consulVersion } from '../../model/consul/agent-api.ts';
 import { endpointOf, endpointText } from '../../model/endpoints.ts';
 import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
 

@@ -4,8 +4,8 @@
  */
 
 import { longStep, slice } from '../../base/slices.ts';
+import { scopeOfService } from '../../consul/members-alias.ts';
 import type { ListingView } from '../../model/compat.ts';
-import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { hasNoAddress } from '../../model/consul/meta.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance } from '../../model/machine.ts';

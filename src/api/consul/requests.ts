@@ -1,6 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
-import { consulStatusOf, parseFlag } from '../../model/consul/agent-api.ts';
-import { secondsOf, waitMsOf } from '../../model/consul/go-duration.ts';
+import { consulStatusOf, parseFlag } from '../../consul/agent-api.ts';
+import { secondsOf, waitMsOf } from '../../consul/go-duration.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { hostedParameter } from '../../model/nodes/hosted.ts';
 import { nodeNames } from '../../model/nodes/nodes.ts';

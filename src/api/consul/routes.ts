@@ -1,11 +1,11 @@
 import { isIP } from 'node:net';
 import { posix } from 'node:path';
 import { andThen, type Eventually } from '../../base/eventually.ts';
+import { consulVersion, defaultReason, unknown } from '../../consul/agent-api.ts';
+import { parseCheck, parseCheckUpdate, parseService } from '../../consul/definitions.ts';
+import { scopeOfService } from '../../consul/members-alias.ts';
 import type { CheckResult } from '../../model/checks/checks.ts';
 import { consulKey, keyOfNode, type ListingScope } from '../../model/compat.ts';
-import { consulVersion, defaultReason, unknown } from '../../model/consul/agent-api.ts';
-import { parseCheck, parseCheckUpdate, parseService } from '../../model/consul/definitions.ts';
-import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { parseHostedInstance } from '../../model/nodes/hosted-request.ts';

@@ -1,11 +1,11 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { ListingView } from '../../model/compat.ts';
 import {
   checkShape as check,
   sharedServiceShape as ofService,
   serviceShape as service,
-} from '../../model/consul/agent-api.ts';
-import { parseFilter, type Shape } from '../../model/consul/filter.ts';
+} from '../../consul/agent-api.ts';
+import { parseFilter, type Shape } from '../../consul/filter.ts';
+import type { ListingView } from '../../model/compat.ts';
 import type { IndexOrigin } from '../../model/consul/indexes.ts';
 import { hasNoAddress } from '../../model/consul/meta.ts';
 import { nodeOf, shownService } from '../../model/consul/shown-service.ts';

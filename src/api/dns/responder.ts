@@ -1,6 +1,6 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
+import { scopeOfService } from '../../consul/members-alias.ts';
 import { keyOfNode } from '../../model/compat.ts';
-import { scopeOfService } from '../../model/consul/members-alias.ts';
 import { isPeerRegion } from '../../model/regions/listed-regions.ts';
 import type { Call } from '../call.ts';
 import { operations } from '../operations.ts';

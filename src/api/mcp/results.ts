@@ -7,10 +7,10 @@ import semver from 'semver';
 import { shortLine } from '../../base/text/printable.ts';
 import type { McpTool } from '../../model/checks/mcp-findings.ts';
 import type { InstanceRecord, Metadata, WatchedRecord } from '../../model/records.ts';
-import { descriptionIn } from '../../model/tasks/description.ts';
-import { toolCountIn, toolsIn } from '../../model/tasks/listed-tools.ts';
-import { fitOf, weightedTermsOf } from '../../model/tasks/terms.ts';
 import { isServing, isTakenAsUp } from '../../model/traffic.ts';
+import { descriptionIn } from '../../search/description.ts';
+import { toolCountIn, toolsIn } from '../../search/listed-tools.ts';
+import { fitOf, weightedTermsOf } from '../../search/terms.ts';
 
 export type Result = Record<string, unknown>;
 

@@ -1,7 +1,7 @@
 import type { Tool } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { secondsOf } from '../../model/consul/go-duration.ts';
+import { secondsOf } from '../../consul/go-duration.ts';
 import { findingRelated } from '../../model/dependencies.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { defaultCapabilityLimit } from '../../model/queries/queries.ts';

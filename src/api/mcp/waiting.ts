@@ -4,8 +4,8 @@ import { allDatacenters, nearestDatacenter, placeOf } from '../../model/regions/
 import { nearestRecords } from '../../model/regions/nearest.ts';
 import { isInEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';
-import { isPreRelease } from '../../model/tasks/rank.ts';
 import { chosenRecords, isTakenAsUp } from '../../model/traffic.ts';
+import { isPreRelease } from '../../search/rank.ts';
 import { operations } from '../operations.ts';
 import { stopping } from '../stopping.ts';
 import { similarService } from './lookups.ts';

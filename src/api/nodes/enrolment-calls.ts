@@ -26,10 +26,10 @@ import { parseRequest, tokenName } from '../../model/validation/token-request.ts
 import { auditResultOf } from '../access/audit-trail.ts';
 import { actorOf } from '../access/identity.ts';
 import { adminTokenOf, hashOf, pinOf } from '../access/secrets.ts';
-import { ConsulAgent } from '../consul-agent.ts';
 import { asRegistryError } from '../error-table.ts';
 import { onlyMembers, type Permissions, type Services } from '../operation-context.ts';
-import { destroySession } from '../session-calls.ts';
+import { ConsulAgent } from '../operations/consul-agent.ts';
+import { destroySession } from '../operations/session-calls.ts';
 import { instancesOfNode, refuseNodeInUse, sessionsOfNode } from './belongings.ts';
 import { findNode, requireDeadNode } from './node-names.ts';
 

@@ -1,4 +1,4 @@
-import { nativeName } from '../../model/consul/mapping.ts';
+import { nativeName } from '../../model/consul/native-names.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Environment, Registration } from '../../model/records.ts';
 import { allDatacenters } from '../../model/regions/datacenters.ts';

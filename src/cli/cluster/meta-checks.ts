@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { errorText } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
-import { metaProblems } from '../../model/consul/mapping.ts';
+import { metaProblems } from '../../consul/mapping.ts';
 import { environmentIn } from '../../model/consul/meta.ts';
 import { bodyOf, type ConsulApi } from '../../sync/consul/consul-api.ts';
 import type { Check } from './checks.ts';

@@ -5,8 +5,8 @@ import {
   registrationOf,
   type ShownCheck,
   standInFor,
-} from '../../model/consul/imported.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+} from '../../consul/imported.ts';
+import { nativeName } from '../../model/consul/native-names.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { ConsulApi, ConsulResponse } from '../../sync/consul/consul-api.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import type { HealthEntry } from '../../model/consul/imported.ts';
-import { nativeName } from '../../model/consul/mapping.ts';
+import type { HealthEntry } from '../../consul/imported.ts';
+import { nativeName } from '../../model/consul/native-names.ts';
 import { bodyOf, type ConsulApi } from '../../sync/consul/consul-api.ts';
 import { syncedId } from '../../sync/consul/synced-instance.ts';
 

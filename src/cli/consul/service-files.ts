@@ -16,8 +16,8 @@ import {
   withCheck,
   without,
   withoutEffect,
-} from '../../model/consul/file-definitions.ts';
-import type { HclDocument } from '../../model/hcl/parser.ts';
+} from '../../consul/file-definitions.ts';
+import type { HclDocument } from '../../consul/hcl/parser.ts';
 import { type InputFile, isObject } from '../apply/input-files.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 

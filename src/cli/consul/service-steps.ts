@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import type { ManifestClient } from '../../client/index.ts';
-import { parseService, type ServiceDefinition } from '../../model/consul/definitions.ts';
-import { metaProblems, nativeName, toRegistration } from '../../model/consul/mapping.ts';
+import { parseService, type ServiceDefinition } from '../../consul/definitions.ts';
+import { metaProblems, toRegistration } from '../../consul/mapping.ts';
+import { nativeName } from '../../model/consul/native-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { ConsulApi } from '../../sync/consul/consul-api.ts';

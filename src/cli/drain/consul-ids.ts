@@ -33,8 +33,8 @@ export async function meantInstance(
 async function idOnThisMachine({ name, id }: InstanceKey, flags: ConnectionFlags): Promise<string | null> {
   const [{ agentSelf, consulApiOfMembers }, { parseService }, { toRegistration }] = await Promise.all([
     import('../consul/connect.ts'),
-    import('../../model/consul/definitions.ts'),
-    import('../../model/consul/mapping.ts'),
+    import('../../consul/definitions.ts'),
+    import('../../consul/mapping.ts'),
   ]);
   const api = await consulApiOfMembers([...membersIn(flags).keys()], flags);
   const self = await api.read('/v1/agent/self', agentSelf);

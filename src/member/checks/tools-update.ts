@@ -3,7 +3,7 @@ import { jsonBytesOf, maxBytesWithTools, positionOfMcp, startOf, toolsWithin } f
 import type { Instance } from '../../model/machine.ts';
 import type { InstanceUpdate, Metadata, Registration } from '../../model/records.ts';
 import { written } from '../../model/stored/logged-registration.ts';
-import { toolsIn } from '../../model/tasks/listed-tools.ts';
+import { toolsIn } from '../../search/listed-tools.ts';
 
 /** The pause after an update has failed, for example because of a quota. */
 const retryMs = 60_000;

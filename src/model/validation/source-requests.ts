@@ -1,7 +1,7 @@
 /** This file validates the requests about sources. Members, gateways and clients use it, and the API reference shows its schemas. */
 
 import { z } from 'zod';
-import { nativeName } from '../consul/mapping.ts';
+import { nativeName } from '../consul/native-names.ts';
 import { RegistryError } from '../errors.ts';
 import { claimId } from '../locks/lock-requests.ts';
 import type { RegistrationBody } from '../records.ts';

@@ -7,12 +7,12 @@
  * members compare the hashes of their snapshots.
  */
 
+import { type Additions, additionsOf, TextNumbers, withAdditions } from '../../formats/instance-blocks.ts';
+import type { Counts } from '../../formats/instance-lines.ts';
+import { checkCounts, parsed, whole } from '../../formats/stored-values.ts';
 import type { Outline } from '../../model/outline.ts';
 import type { Status } from '../../model/records.ts';
-import { type Additions, additionsOf, TextNumbers, withAdditions } from '../../model/stored/instance-blocks.ts';
-import type { Counts } from '../../model/stored/instance-lines.ts';
 import { registrationFromJson } from '../../model/stored/logged-registration.ts';
-import { checkCounts, parsed, whole } from '../../model/stored/stored-values.ts';
 import { PackedRegistration, pack } from './packed-registration.ts';
 import { type Profile, profileIn } from './profiles.ts';
 import type { Row } from './rows.ts';

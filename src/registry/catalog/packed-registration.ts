@@ -1,10 +1,10 @@
+import { type RegistrationTexts, textsOfRegistration } from '../../formats/instance-blocks.ts';
 import { owningNodeOf } from '../../model/access/node-limits.ts';
 import type { Instance } from '../../model/machine.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
 import type { Outline, RegistrationOutline } from '../../model/outline.ts';
 import { wholeOf } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
-import { type RegistrationTexts, textsOfRegistration } from '../../model/stored/instance-blocks.ts';
 import {
   endOf,
   endOfText,

@@ -1,7 +1,7 @@
+import { parsed } from '../../formats/stored-values.ts';
 import type { MetadataOutline, RegistrationOutline } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
 import { endOf } from '../../model/stored/logged-registration.ts';
-import { parsed } from '../../model/stored/stored-values.ts';
 
 /**
  * A profile has the fields of a registration that indexes, counts and heartbeats need. The instances of one version of a

@@ -1,5 +1,6 @@
 /** An instance that returns to a drained node gets the node's drain, so the guard counts those that have just left. */
 
+import { checkCounts, parsed } from '../../formats/stored-values.ts';
 import { countOf, minUpOf, type Shortfall } from '../../model/drains/guard.ts';
 import { shortFailureMs } from '../../model/drains/runs.ts';
 import { shortFailureOf, startOfCrashLoop } from '../../model/drains/short-failures.ts';
@@ -8,7 +9,6 @@ import { holdersOf } from '../../model/maintenance.ts';
 import { isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { Outline } from '../../model/outline.ts';
 import type { DrainGuard, Registration } from '../../model/records.ts';
-import { checkCounts, parsed } from '../../model/stored/stored-values.ts';
 import { runsLevel } from '../levels.ts';
 import { placeOf } from './removed-drains.ts';
 import { needsNoTurn } from './runs.ts';

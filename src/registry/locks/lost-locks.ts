@@ -1,9 +1,9 @@
+import { checkCounts, parsed } from '../../formats/stored-values.ts';
 import { maxSessions } from '../../model/keys/sessions.ts';
 import { hostOf } from '../../model/nodes/hosts.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import type { Outline } from '../../model/outline.ts';
 import type { Registration } from '../../model/records.ts';
-import { checkCounts, parsed } from '../../model/stored/stored-values.ts';
 
 /** The latest time at which a session of a node ended while it held a lock. */
 export interface LostLock {

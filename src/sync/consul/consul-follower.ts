@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { sleep } from '../../client/calls/facilities.ts';
-import type { HealthEntry } from '../../model/consul/imported.ts';
-import { serversService } from '../../model/consul/members-alias.ts';
+import type { HealthEntry } from '../../consul/imported.ts';
+import { serversService } from '../../consul/members-alias.ts';
 import type { SourceInstance } from '../../model/sources/sources.ts';
 import type { Origin, OriginContext, Report } from '../origin.ts';
 import { OriginError } from '../origin-error.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { type HealthEntry, healthEntries } from '../../model/consul/imported.ts';
+import { type HealthEntry, healthEntries } from '../../consul/imported.ts';
 import { OriginError } from '../origin-error.ts';
 import { bodyOf, type ConsulApi, exampleConsulUrl } from './consul-api.ts';
 

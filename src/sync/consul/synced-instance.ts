@@ -1,6 +1,7 @@
-import { type CheckDefinition, parseService } from '../../model/consul/definitions.ts';
-import { type HealthEntry, probeOf, registrationOf, type ShownCheck } from '../../model/consul/imported.ts';
-import { hashOf, nativeName, toRegistration } from '../../model/consul/mapping.ts';
+import { type CheckDefinition, parseService } from '../../consul/definitions.ts';
+import { type HealthEntry, probeOf, registrationOf, type ShownCheck } from '../../consul/imported.ts';
+import { toRegistration } from '../../consul/mapping.ts';
+import { hashOf, nativeName } from '../../model/consul/native-names.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { defaultWeight, maxWeight } from '../../model/maintenance.ts';
 import { membersService } from '../../model/members-service.ts';

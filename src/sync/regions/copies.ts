@@ -2,7 +2,7 @@
 
 import { errorText } from '../../base/text/error-text.ts';
 import { shortLine } from '../../base/text/printable.ts';
-import { hashOf } from '../../model/consul/mapping.ts';
+import { hashOf } from '../../model/consul/native-names.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import type { InstanceRecord, Status, WatchedRecord } from '../../model/records.ts';
 import type { InstanceKey } from '../../model/service.ts';

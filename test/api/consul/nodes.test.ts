@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import type { HostedCheck, HostedInstance, HostedResult } from '../../../src/model/nodes/hosted.ts';
-import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { lockReadsFailSeconds, nodeHeartbeatSeconds } from '../../../src/model/nodes/node-times.ts';
 import { agentService, nodeNameOf, nodeOfRecord } from '../../../src/model/nodes/nodes.ts';
 import type { Registration } from '../../../src/model/records.ts';

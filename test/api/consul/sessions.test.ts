@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { parseSessionBody, termsOf } from '../../../src/model/consul/session-body.ts';
+import { parseSessionBody, termsOf } from '../../../src/consul/session-body.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
 import { call } from '../../harness/rest.ts';
 import { adminToken, type Secured, startSecured } from '../../server/security/secured.ts';

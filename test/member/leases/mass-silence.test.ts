@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { nodeInstanceKey, toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { nodeInstanceKey, toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import type { Registration } from '../../../src/model/records.ts';
 import { massSilenceLevel } from '../../../src/registry/levels.ts';
 import { registration } from '../../harness/machine-driver.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { parseService } from '../../../src/consul/definitions.ts';
+import { toRegistration } from '../../../src/consul/mapping.ts';
 import { ReplacementDetector } from '../../../src/member/status/replacement-detector.ts';
-import { parseService } from '../../../src/model/consul/definitions.ts';
-import { toRegistration } from '../../../src/model/consul/mapping.ts';
 import type { Instance } from '../../../src/model/machine.ts';
 import { heapUsed } from '../../garbage.ts';
 import { HandClock } from '../hand-clock.ts';

@@ -58,7 +58,7 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The default session of a node outlives its agent',
-    file: 'src/api/session-calls.ts',
+    file: 'src/api/operations/session-calls.ts',
     search: 'return { node, nodeChecks, checks };',
     replacement: 'return { node, nodeChecks, checks: [] };',
     caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],
@@ -66,7 +66,7 @@ export const lockMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A second machine takes the name and the sessions of a live node',
-    file: 'src/api/consul-agent.ts',
+    file: 'src/api/operations/consul-agent.ts',
     search: 'refuseTakenName(hosted, holder, this.#services.registry);',
     replacement: 'refuseTakenName(hosted, holder && undefined, this.#services.registry);',
     caughtBy: [{ test: 'test/api/consul/nodes.test.ts', named: 'a silent node loses' }],

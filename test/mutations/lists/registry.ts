@@ -239,7 +239,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An instance is read from a snapshot though its end is missing',
-    file: 'src/model/stored/instance-lines.ts',
+    file: 'src/formats/instance-lines.ts',
     search: "if (at < 0 || !line.endsWith(']'))",
     replacement: 'if (at < 0)',
     caughtBy: [{ test: 'test/registry/snapshot.test.ts' }],

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import type { Registration } from '../../../src/model/records.ts';
 import { type Cacheable, neverRead, ObjectCache } from '../../../src/registry/catalog/object-cache.ts';
 import { PackedRegistration } from '../../../src/registry/catalog/packed-registration.ts';

@@ -1,10 +1,10 @@
 import { expect } from 'vitest';
+import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import { completeChecks } from '../../../src/model/checks/check-schemas.ts';
 import { shortfallText } from '../../../src/model/drains/refusal.ts';
 import type { RestartRun } from '../../../src/model/drains/runs.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance } from '../../../src/model/machine.ts';
 import type { HostedCheck } from '../../../src/model/nodes/hosted.ts';
-import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import type { MaintenanceUpdate, Registration } from '../../../src/model/records.ts';
 import type { RegistryLimits } from '../../../src/registry/memories.ts';

@@ -2,7 +2,7 @@
 
 import type { Labels } from '../../../src/agent/containers/engine.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
-import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import type { RegistrationBody } from '../../../src/model/records.ts';
 import { checkPace, ttl } from './bounds.ts';
 import type { Day, Service } from './day.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { inOneGo } from '../../../src/base/slices.ts';
 import { renderOverview } from '../../../src/cli/commands/cluster/status.ts';
+import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import { tooFewInstances } from '../../../src/model/drains/refusal.ts';
 import type { HostedCheck } from '../../../src/model/nodes/hosted.ts';
-import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { makingOverview } from '../../../src/views/overview-maker.ts';
 import { findingServiceStates } from '../../../src/views/verdict/service-states.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { toHostedRegistration } from '../../../src/model/nodes/hosted-registration.ts';
+import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import { agentService } from '../../../src/model/nodes/nodes.ts';
 import { Incidents } from '../../harness/incidents.ts';
 import { registration } from '../../harness/machine-driver.ts';

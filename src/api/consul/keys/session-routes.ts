@@ -1,4 +1,4 @@
-import { parseSessionBody } from '../../../model/consul/session-body.ts';
+import { parseSessionBody } from '../../../consul/session-body.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { Session } from '../../../model/keys/sessions.ts';
 import { claimParameter } from '../../../model/nodes/hosted.ts';

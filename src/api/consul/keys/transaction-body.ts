@@ -1,6 +1,6 @@
 /** This file parses the body of `PUT /v1/txn`. Its errors never quote a value, because values can be secrets. */
 
-import { refuseOtherNamespace } from '../../../model/consul/namespaces.ts';
+import { refuseOtherNamespace } from '../../../consul/namespaces.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { type KeyOperation, maxOperationsPerTransaction, maxValueBytes } from '../../../model/keys/keys.ts';
 import { parseJsonBody } from '../../http/json-body.ts';

@@ -1,7 +1,7 @@
 import { Argument, type Command } from 'commander';
 import { z } from 'zod';
-import { type HealthEntry, healthEntries } from '../../../model/consul/imported.ts';
-import { serversService } from '../../../model/consul/members-alias.ts';
+import { type HealthEntry, healthEntries } from '../../../consul/imported.ts';
+import { serversService } from '../../../consul/members-alias.ts';
 import { bodyOf, type ConsulApi, exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { consulApiOfMembers, consulAt } from '../../consul/connect.ts';
 import { type Copy, copyInstance, notCopied } from '../../consul/copy-instance.ts';

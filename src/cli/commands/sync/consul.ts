@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { serversService } from '../../../model/consul/members-alias.ts';
+import { serversService } from '../../../consul/members-alias.ts';
 import { exampleConsulUrl } from '../../../sync/consul/consul-api.ts';
 import { ConsulFollower } from '../../../sync/consul/consul-follower.ts';
 import { consulAt } from '../../consul/connect.ts';

@@ -14,7 +14,7 @@ export interface ConsulEntry {
 /** Several names in Consul, such as `a_b` and `a.b`, can have the same native name. The page reads at most this many. */
 const maxNames = 5;
 
-/** `toRegistration` in `model/consul/mapping.ts` ends each id, and each name that is too long, with this hash. */
+/** `toRegistration` in `consul/mapping.ts` ends each id, and each name that is too long, with this hash. */
 const hashAtEnd = /-[0-9a-f]{12}$/;
 
 function hasNativeName(consulName: string, name: string): boolean {

@@ -8,7 +8,7 @@ import { nodeNameOf } from '../../../model/nodes/nodes.ts';
 import type { InstanceRecord, Ttl } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { fields, shownFields } from '../../../model/stored/fields.ts';
-import { toolsIn } from '../../../model/tasks/listed-tools.ts';
+import { toolsIn } from '../../../search/listed-tools.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
 import { CheckText, fieldsOfChecks, worstCheck } from '../../parts/checks.tsx';

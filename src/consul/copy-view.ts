@@ -1,0 +1,24 @@
+import { longStep, slice } from '../base/slices.ts';
+import type { ListingView } from '../model/compat.ts';
+import type { InstanceKey } from '../model/service.ts';
+
+/** An instance that a source has copied into the registry. */
+export interface Copy extends InstanceKey {
+  readonly source: string;
+}
+
+/** Finds an instance of a source by the service id that Consul's API shows for it. */
+export function copyView(serviceId: string): ListingView<Copy | null> {
+  return {
+    key: `copy with the id ${serviceId}`,
+    *make(instances) {
+      for (const { registration } of instances) {
+        if (slice.isOver(longStep)) yield;
+        const { name, id, source, compat } = registration;
+        if (source && (compat?.consul.id ?? id) === serviceId) return { name, id, source };
+      }
+      return null;
+    },
+    bytesOf: (copy) => JSON.stringify(copy).length,
+  };
+}

@@ -1,0 +1,120 @@
+/** Converts what a host agent sends into the registration that the members store. */
+
+import { completeChecks } from '../model/checks/check-schemas.ts';
+import type { ConsulCheck, HostedRegistration } from '../model/compat.ts';
+import { environmentIn } from '../model/consul/meta.ts';
+import { hashOf } from '../model/consul/native-names.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { Instance } from '../model/machine.ts';
+import { type HostedInstance, paceOf } from '../model/nodes/hosted.ts';
+import { nodeCriticalSeconds, nodeHeartbeatSeconds, nodeRemovalSeconds } from '../model/nodes/node-times.ts';
+import { agentCheckId, agentService, type HostNode, metadataOfNode, nodeKey } from '../model/nodes/nodes.ts';
+import { type RefusedService, refusedKey } from '../model/nodes/refused-services.ts';
+import type { Registration, Ttl } from '../model/records.ts';
+import { sortedJson } from '../model/validation/json-values.ts';
+import { parseService, type ServiceDefinition } from './definitions.ts';
+import { toRegistration } from './mapping.ts';
+
+/** These times do not follow the cluster's options, because the agents rely on them to stop the holders of locks. */
+const ttl: Ttl = {
+  heartbeat_interval: nodeHeartbeatSeconds,
+  unhealthy_after: nodeCriticalSeconds,
+  remove_after: nodeRemovalSeconds,
+};
+
+/** @throws RegistryError as `parseService` */
+export function toHostedRegistration(hosted: HostedInstance): HostedRegistration {
+  const { node, checks, maintenance } = hosted;
+  const { body, compat } = hosted.service
+    ? ofService(hosted, hosted.service)
+    : registrationOfNode(node, { others: {}, checks: [] }, hosted.refused);
+  const reported = checks.map((check) => ({
+    id: check.id,
+    type: 'reported' as const,
+    ...paceOf(check),
+    remove_after: check.of_node ? undefined : check.remove_after,
+  }));
+  const ofAgent = { id: agentCheckId, type: 'ttl', remove_after: nodeRemovalSeconds } as const;
+  // The drain is a second write, and a new instance of a service must get no traffic before it.
+  const status = hosted.service && typeof maintenance === 'string' ? 'critical' : 'passing';
+  const details: ConsulCheck[] = [
+    { name: 'Serf Health Status', notes: '', status, ofNode: true },
+    ...checks.map(({ name, notes, status, kind, of_node }) => ({ name, notes, status, kind, ofNode: of_node })),
+  ];
+  const others = { ...compat.consul.others, Node: { name: node.name, address: node.address } };
+  const claim = hosted.claim ? { claim: hosted.claim.id } : {};
+  return {
+    body,
+    own: {
+      ttl,
+      checks: completeChecks([ofAgent, ...reported], {}, ttl),
+      compat: { consul: { ...compat.consul, others, checks: details, hosted: { meta: node.meta, ...claim } } },
+    },
+  };
+}
+
+export type RegistrationParts = ReturnType<typeof toRegistration>;
+
+function ofService({ node, checks }: HostedInstance, sent: unknown): RegistrationParts {
+  const service = parseService(sent, node.name, node.address);
+  if (service.checks.length > 0) throw invalidService('must have no checks. Send them with their results in checks');
+  // The kinds and schemes of the checks decide whether the interface is REST, gRPC or TCP.
+  const hints = checks.flatMap(({ id, name, notes, status, kind, of_node, is_https }): ServiceDefinition['checks'] => {
+    if (of_node || (kind !== 'http' && kind !== 'grpc')) return [];
+    return [{ name, notes, status, check: { id, type: kind, ...(is_https && { target: 'https:' }) } }];
+  });
+  const { body, compat } = toRegistration({ ...service, checks: hints });
+  if (body.name === agentService) throw invalidService(`cannot be named "${agentService}", which stands for the nodes`);
+  return { body: { ...body, checks: undefined, metadata: { ...body.metadata, [nodeKey]: node.name } }, compat };
+}
+
+/** No service has an empty id, so `consulKey` finds the node's own instance under that id. */
+export function registrationOfNode(
+  node: HostNode,
+  own: Pick<ServiceDefinition, 'others' | 'checks' | 'external'>,
+  refused: readonly RefusedService[] = [],
+): RegistrationParts {
+  const agent = node.name.toLowerCase();
+  const weights = { passing: 1, warning: 1 };
+  const service = { agent, id: '', name: agentService, address: node.address, port: 0, tags: [], meta: {}, weights };
+  const { body, compat } = toRegistration({ ...service, ...own });
+  const environment = environmentIn(node.meta);
+  const { id } = nodeInstanceKey(agent);
+  const metadata = {
+    ...body.metadata,
+    ...metadataOfNode(node),
+    ...(refused.length > 0 && { [refusedKey]: refused.map((each) => ({ ...each })) }),
+    ...(environment && { environment }),
+  };
+  return { body: { ...body, id, version: node.version, metadata }, compat };
+}
+
+/** Returns the name and the id of the instance that stands for a node. */
+export function nodeInstanceKey(node: string): Pick<Registration, 'name' | 'id'> {
+  const agent = node.toLowerCase();
+  return { name: agentService, id: `${agent.replace(/[^a-z0-9-]/g, '-').slice(0, 100)}-${hashOf(agent)}` };
+}
+
+function invalidService(problem: string): RegistryError {
+  return new RegistryError('validation_error', `service ${problem}.`, { field: 'service' });
+}
+
+/** Whether the listed instance has this registration. The first statuses of the checks do not count. */
+export function isRegisteredAs({ registration }: Instance, { body, own }: HostedRegistration): boolean {
+  const textOf = (
+    { version, interfaces, metadata }: Pick<HostedRegistration['body'], 'version' | 'interfaces' | 'metadata'>,
+    { checks, compat }: Pick<Registration, 'checks' | 'compat'>,
+  ) =>
+    sortedJson([
+      version,
+      interfaces,
+      metadata,
+      checks,
+      { ...compat?.consul, checks: compat?.consul.checks.map(withoutStatus) },
+    ]);
+  return textOf(registration, registration) === textOf(body, own);
+}
+
+function withoutStatus({ status: _status, ...details }: ConsulCheck): Omit<ConsulCheck, 'status'> {
+  return details;
+}

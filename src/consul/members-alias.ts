@@ -1,0 +1,18 @@
+/**
+ * Consul lists its servers as the service `consul`, and programs without an agent find a server under that name. So DNS and
+ * Consul's API answer a request for this name with the members. The alias is in no list of services, because Traefik and
+ * Prometheus would take it for one of the user's services.
+ */
+
+import type { ServiceScope } from '../model/compat.ts';
+import { nativeName } from '../model/consul/native-names.ts';
+import { membersService } from '../model/members-service.ts';
+
+/** Consul lists its own servers under this name. */
+export const serversService = 'consul';
+
+/** Returns the scope of a read that names a service in DNS or in Consul's API. */
+export function scopeOfService(shownName: string, datacenter?: string): ServiceScope {
+  const name = nativeName(shownName);
+  return { of: 'service', name, datacenter, standIn: name === serversService ? membersService : undefined };
+}

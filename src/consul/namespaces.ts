@@ -1,0 +1,15 @@
+import { RegistryError } from '../model/errors.ts';
+
+/**
+ * Manifest has only the namespace and the partition `default`. If it ignored another name, the keys and services of
+ * several namespaces would overwrite each other.
+ * @param place the parameter, header or field that has the name
+ * @throws RegistryError `validation_error`
+ */
+export function refuseOtherNamespace(name: unknown, place: string): void {
+  if (name === undefined || (typeof name === 'string' && /^(default)?$/i.test(name))) return;
+  throw new RegistryError(
+    'validation_error',
+    `Manifest has no namespaces or partitions other than "default". Omit ${place}, and keep the data apart with prefixes of keys and names of services.`,
+  );
+}

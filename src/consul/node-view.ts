@@ -1,0 +1,36 @@
+import { longStep, slice } from '../base/slices.ts';
+import type { ListingView } from '../model/compat.ts';
+import { nodeOf, shownService } from '../model/consul/shown-service.ts';
+import { membersService } from '../model/members-service.ts';
+import type { Copy } from './copy-view.ts';
+
+/** The ids by which Consul's clients know an instance and its checks. */
+export interface ServiceOfNode {
+  /** The agent is `null` for an instance that was registered through Manifest's own API. */
+  readonly agent: string | null;
+  readonly id: string;
+  readonly checkIds: readonly string[];
+  /** Set if the instance belongs to a source. */
+  readonly copy?: Copy | undefined;
+}
+
+/** Finds the instances that reads show at a node. @param node the node's name in lower case */
+export function nodeView(node: string): ListingView<readonly ServiceOfNode[]> {
+  return {
+    key: `services of node ${node}`,
+    *make(instances) {
+      const found: ServiceOfNode[] = [];
+      for (const instance of instances) {
+        if (slice.isOver(longStep)) yield;
+        const { name, id, source, compat, checks = [] } = instance.registration;
+        const service = name === membersService ? null : shownService(instance);
+        if (!service || nodeOf(service).name.toLowerCase() !== node) continue;
+        const checkIds = checks.map((check) => check.id);
+        const copy = source === undefined ? undefined : { name, id, source };
+        found.push({ agent: compat?.consul.agent ?? null, id: service.id, checkIds, copy });
+      }
+      return found;
+    },
+    bytesOf: (found) => JSON.stringify(found).length,
+  };
+}
