@@ -5,7 +5,7 @@ import {
   checkIn,
   lineIn,
   metaIn,
-  refuseAnyAddress,
+  refuseUnspecifiedAddress,
   type ServiceDefinition,
   serviceIn,
 } from './definitions.ts';
@@ -65,7 +65,7 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
   const request = { ...ofNode, node, keepsNode: fields.flag('SkipNodeUpdate') || onlyAddsChecks };
   if (node.address === '' && !request.keepsNode) throw invalid('Must provide address. Set Address or SkipNodeUpdate.');
   if (!fields.has('Service')) {
-    refuseAnyAddress(node.address, 'node');
+    refuseUnspecifiedAddress(node.address, 'node');
     if (checks.length > 1)
       throw invalid('A request without Service can have only one check of a service. Send each on its own.');
     return { ...request, check: checks[0] };
@@ -73,7 +73,7 @@ export function parseCatalogRegistration(body: unknown): CatalogRegistration {
   const own = fields.object('Service', known.serviceFields);
   if (own.has('Check') || own.has('Checks')) throw invalid('Invalid Service: put Check and Checks beside Service.');
   const service = serviceIn(own, 'Service', ofNode.agent, '');
-  refuseAnyAddress(service.address || node.address);
+  refuseUnspecifiedAddress(service.address || node.address);
   if (checks.some(({ serviceId }) => serviceId !== service.id)) {
     throw invalid(`Invalid check: ServiceID must be ${JSON.stringify(service.id)}, the ID of the request's service.`);
   }

@@ -64,7 +64,7 @@ export function serviceIn(fields: Fields, nameField: string, agent: string, sour
   // Manifest ignores the locality, but reports a misspelled field in it as Consul does.
   fields.object('Locality', known.localityFields);
   const address = lineIn(fields, 'Address') || source;
-  refuseAnyAddress(address);
+  refuseUnspecifiedAddress(address);
   const ports = fields
     .objects('Ports', known.portFields)
     .map((each) => ({ Name: lineIn(each, 'Name'), Port: each.count('Port'), Default: each.flag('Default') }));
@@ -125,7 +125,7 @@ export function withChecks<T extends Pick<ServiceDefinition, 'checks'>>(owner: T
   return { ...owner, checks: [...byId.values()] };
 }
 
-export function refuseAnyAddress(address: string, owner: 'service' | 'node' = 'service'): void {
+export function refuseUnspecifiedAddress(address: string, owner: 'service' | 'node' = 'service'): void {
   if (['0.0.0.0', '::', '[::]'].includes(address))
     throw invalid(`Invalid ${owner} address. Use the address at which clients reach the machine.`);
 }

@@ -436,7 +436,7 @@ export interface Tombstone {
   readonly drain?: {
     readonly settings: StoredMaintenance;
     readonly metadata: Pick<Metadata, 'environment'>;
-    /** Where a successor with another id would register (`placeOf`). */
+    /** Where a successor with another id would register (`siteHashOf`). */
     readonly place?: string;
   };
   /** The drain and the weight of an expired instance, or the drain of a reboot. Only the same process or node gets them back. */

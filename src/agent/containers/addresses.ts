@@ -71,7 +71,7 @@ export function offeredPorts(container: Networked): number[] {
 }
 
 /** @param port the port inside the container, or 0 for a service without a port */
-export function placeOf(container: Networked, port: number, nodeAddress: string): Place {
+export function placeOfPort(container: Networked, port: number, nodeAddress: string): Place {
   const own = ownPlaceOf(container, port, nodeAddress);
   const label = labelOf(container, 'address');
   const host = label && hostIn(label);

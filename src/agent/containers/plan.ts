@@ -11,7 +11,7 @@ import {
   offeredPorts,
   type Place,
   type PublishedPort,
-  placeOf,
+  placeOfPort,
   probeTargetOf,
   publishedProtocolsOf,
   publishedTcpPortOf,
@@ -135,7 +135,7 @@ function addressOf(
 ): Place & { readonly problem?: string; readonly guess?: PublishedPort } {
   if (context.hasEnded) return { endpoint: null, rule: 'it has ended' };
   const port = wish.ports[0]?.port ?? 0;
-  const place = placeOf(container, port, context.nodeAddress);
+  const place = placeOfPort(container, port, context.nodeAddress);
   const ofRegistrator = labelOf(container, 'service')
     ? []
     : registratorLabels(container, context.readsVariables ?? false);
@@ -161,7 +161,7 @@ function serviceOf(wish: Wish, container: InspectedContainer, context: PlanConte
   const { endpoint, rule, problem, guess } = addressOf(wish, offered, context);
   // An instance has one address, so it cannot offer a port that is published elsewhere.
   const places = endpoint
-    ? wish.ports.map((each) => ({ ...each, at: placeOf(offered, each.port, nodeAddress).endpoint }))
+    ? wish.ports.map((each) => ({ ...each, at: placeOfPort(offered, each.port, nodeAddress).endpoint }))
     : [];
   const isThere = (at: Endpoint | null) => at && (at.host || nodeAddress) === (endpoint?.host || nodeAddress);
   const ports = places.flatMap(({ type, at }) =>

@@ -8,7 +8,7 @@ import { RegistryError } from '../../model/errors.ts';
 import type { PastChange } from '../../model/history.ts';
 import { cursorAfter } from '../../model/queries/cursor.ts';
 import type { InstanceRecord } from '../../model/records.ts';
-import { placeOf } from '../../model/regions/datacenters.ts';
+import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ServiceSummary } from '../../model/service.ts';
 import { maxIdCharacters } from '../../model/validation/registration-schemas.ts';
 import { operations } from '../operations.ts';
@@ -82,7 +82,7 @@ export async function similarService(reader: Reader, name: string): Promise<stri
 export async function notRegistered(reader: Reader, name: string, filter: InstanceFilter = {}): Promise<RegistryError> {
   return new RegistryError(
     'service_not_found',
-    `No instance of service '${name}' is registered${placeOf(filter)}. Use find_capability or list_services to search, why or list_changes to see whether it has stopped, or wait_for if it is starting.`,
+    `No instance of service '${name}' is registered${regionsPhraseOf(filter)}. Use find_capability or list_services to search, why or list_changes to see whether it has stopped, or wait_for if it is starting.`,
     { details: { similar_service: await similarService(reader, name) } },
   );
 }

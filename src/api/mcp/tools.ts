@@ -6,7 +6,7 @@ import { findingRelated } from '../../model/dependencies.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { defaultCapabilityLimit } from '../../model/queries/queries.ts';
 import { querySchemas } from '../../model/queries/query-schemas.ts';
-import { placeOf } from '../../model/regions/datacenters.ts';
+import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import { serviceName } from '../../model/validation/registration-schemas.ts';
@@ -254,7 +254,7 @@ export async function readService(
   const [first, ...others] = found.value;
   const elsewhere = found.value.some(isTakenAsUp) ? undefined : await otherRegions(reader, name, filter);
   if (!first && elsewhere) {
-    const message = `No instance of service '${name}' is registered${placeOf(filter) || ' in this region'}.`;
+    const message = `No instance of service '${name}' is registered${regionsPhraseOf(filter) || ' in this region'}.`;
     throw new RegistryError('service_not_found', message, { details: elsewhere });
   }
   if (!first) throw await notRegistered(reader, name, filter);

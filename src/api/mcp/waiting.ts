@@ -1,6 +1,6 @@
 import semver from 'semver';
 import type { InstanceRecord } from '../../model/records.ts';
-import { allDatacenters, nearestDatacenter, placeOf } from '../../model/regions/datacenters.ts';
+import { allDatacenters, nearestDatacenter, regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import { nearestRecords } from '../../model/regions/nearest.ts';
 import { isInEnvironment } from '../../model/selector/selector.ts';
 import type { InstanceFilter } from '../../model/service.ts';
@@ -31,7 +31,7 @@ export async function waitFor(reader: Reader, name: string, wanted: Wanted, time
   return {
     ...waiting,
     similar_service: await similarService(reader, name),
-    hint: `No instance of this service is registered${placeOf(wanted)}. Check the name, or call wait_for again if the service is starting.`,
+    hint: `No instance of this service is registered${regionsPhraseOf(wanted)}. Check the name, or call wait_for again if the service is starting.`,
   };
 }
 

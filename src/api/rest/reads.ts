@@ -12,7 +12,7 @@ import {
   single,
 } from '../../model/queries/queries.ts';
 import type { InstanceRecord } from '../../model/records.ts';
-import { placeOf } from '../../model/regions/datacenters.ts';
+import { regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
 import { type Verdict, verdictsOf } from '../../model/verdict.ts';
@@ -128,7 +128,11 @@ export const readRoutes: readonly Route[] = [
     return andThen(request.call.run(operations.instances, { name, filter }, freshnessOf(request)), (result) => {
       const [instance] = result.value;
       if (!instance)
-        throw notRegistered(reply, result, `No instance '${id}' of service '${name}' is registered${placeOf(filter)}.`);
+        throw notRegistered(
+          reply,
+          result,
+          `No instance '${id}' of service '${name}' is registered${regionsPhraseOf(filter)}.`,
+        );
       return show(
         request,
         reply,
@@ -231,7 +235,9 @@ export function notRegistered(reply: RestReply, result: ReadResponse<unknown>, m
 
 function narrowed({ datacenter, ...others }: InstanceFilter): string {
   const names = conditions(others).map(([name]) => name);
-  return placeOf({ datacenter }) + (names.length === 0 ? '' : ` that meets the conditions on ${names.join(', ')}`);
+  return (
+    regionsPhraseOf({ datacenter }) + (names.length === 0 ? '' : ` that meets the conditions on ${names.join(', ')}`)
+  );
 }
 
 /** Lists the parameters that a query sets, sorted, so that their order in the query string does not change the ETag. */

@@ -8,7 +8,7 @@
 import { RegistryError } from '../../model/errors.ts';
 import { electionOf } from '../../model/locks/election-groups.ts';
 import type { Environment, InstanceRecord } from '../../model/records.ts';
-import { allDatacenters, datacenterOf, nearestDatacenter, placeOf } from '../../model/regions/datacenters.ts';
+import { allDatacenters, datacenterOf, nearestDatacenter, regionsPhraseOf } from '../../model/regions/datacenters.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 
@@ -55,5 +55,5 @@ export function ownFilterOf(filter: InstanceFilter, environment: Environment): I
 
 /** Returns the words that name the environment and the regions of a lookup in an error, with a space before them. */
 export function whereOf(filter: InstanceFilter, environment: string | undefined): string {
-  return `${environment ? ` in ${environment}` : ''}${placeOf(filter)}`;
+  return `${environment ? ` in ${environment}` : ''}${regionsPhraseOf(filter)}`;
 }

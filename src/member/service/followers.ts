@@ -16,7 +16,7 @@ interface Subscription {
  * Tells the xDS streams of a member which services have changed, in any region. Each service has one watch, which all
  * streams share.
  */
-export class Followers {
+export class XdsFollowers {
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #hub: WatchHub;

@@ -44,7 +44,7 @@ import { findingServiceStates } from '../../views/verdict/service-states.ts';
 import { explain } from '../../views/why/index.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
-import { Followers } from './followers.ts';
+import { XdsFollowers } from './followers.ts';
 import { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';
 import { ChosenRegions } from './regions/chosen-regions.ts';
@@ -72,7 +72,7 @@ export class LocalReads {
   readonly refusals = new RefusalRecord();
   readonly witnesses = new WitnessRecord();
   protected readonly listings: Listings;
-  protected readonly followers: Followers;
+  protected readonly followers: XdsFollowers;
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;
@@ -115,7 +115,7 @@ export class LocalReads {
     );
     this.#watching = new Watching(context, readiness, watches);
     this.listings = new Listings(context, readiness, this.#watching, quotas);
-    this.followers = new Followers(context, readiness, watches, this.listings);
+    this.followers = new XdsFollowers(context, readiness, watches, this.listings);
     this.#history = watches.history;
   }
 

@@ -42,7 +42,7 @@ export function isInDatacenter(instance: Pick<Registration, 'datacenter'>, filte
 }
 
 /** Returns the words that name the requested regions in an error, with a space before them. */
-export function placeOf(filter: InstanceFilter): string {
+export function regionsPhraseOf(filter: InstanceFilter): string {
   const asked = datacenterOf(filter);
   if (asked === localDatacenter) return '';
   if (asked === nearestDatacenter) return ' in the nearest usable region';

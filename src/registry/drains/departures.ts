@@ -10,7 +10,7 @@ import { isNodeInstance, nodeKey, nodeNameOf } from '../../model/nodes/nodes.ts'
 import type { Outline } from '../../model/outline.ts';
 import type { DrainGuard, Registration } from '../../model/records.ts';
 import { runsLevel } from '../levels.ts';
-import { placeOf } from './removed-drains.ts';
+import { siteHashOf } from './removed-drains.ts';
 import { needsNoTurn } from './runs.ts';
 import type { Now } from './turns.ts';
 
@@ -35,7 +35,7 @@ export function departureOf(instance: Instance, now: Now): Departure | null {
   if (holdersOf(maintenance).includes('maintenance')) return null;
   const { name, id, metadata } = registration;
   const { environment } = metadata;
-  const place = placeOf(registration);
+  const place = siteHashOf(registration);
   return {
     name,
     id,

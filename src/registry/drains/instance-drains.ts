@@ -13,7 +13,7 @@ import type { Tombstones } from '../memories.ts';
 import type { Departure } from './departures.ts';
 import { type DrainScope, drainAfterRemoval, heldOnlyBy, holderOf, withDrain, without } from './holders.ts';
 import { hasProvedBoot, maintenanceAfterRegistration } from './hosted-drains.ts';
-import { placeOf, protectedRemainsOf, withRemains } from './removed-drains.ts';
+import { protectedRemainsOf, siteHashOf, withRemains } from './removed-drains.ts';
 import { cancelled, needsNewTurn, runAfter } from './runs.ts';
 import type { Now } from './turns.ts';
 
@@ -128,7 +128,7 @@ export class InstanceDrains {
       const instance = this.#catalog.find(name, id);
       if (!instance?.maintenance) continue;
       const { registration, leaseId, maintenance: settings } = instance;
-      found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: placeOf(registration) });
+      found.push({ name, id, metadata: registration.metadata, leaseId, settings, place: siteHashOf(registration) });
     }
     for (const { id, leaseId, drain, atWallMs } of this.#tombstones.drainedOf(name))
       if (drain?.settings.run) found.push({ name, id, leaseId, ...drain, removedAtMs: atWallMs });
@@ -175,7 +175,7 @@ export class InstanceDrains {
 
   #restartingAt(registration: Registration): Restarting | undefined {
     const restarting = this.restartingOf(registration.name).filter(({ settings }) => !settings.run?.sharesAddress);
-    const place = restarting.length > 0 ? placeOf(registration) : undefined;
+    const place = restarting.length > 0 ? siteHashOf(registration) : undefined;
     return place === undefined ? undefined : restarting.find((each) => each.place === place);
   }
 

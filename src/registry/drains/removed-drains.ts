@@ -14,7 +14,7 @@ import { afterBoot } from './hosted-drains.ts';
 import type { Now } from './turns.ts';
 
 /** Identifies the site of an instance. It is a hash, because tombstones must stay small. */
-export function placeOf(registration: Registration): string | undefined {
+export function siteHashOf(registration: Registration): string | undefined {
   const site = siteOf(registration);
   return site && createHash('sha256').update(site).digest('base64url').slice(0, 12);
 }
@@ -45,7 +45,7 @@ export function remainsOf(
   const { environment } = registration.metadata;
   const metadata = environment ? { environment } : {};
   const settings = drainAfterRemoval(maintenance);
-  const place = settings?.run && placeOf(registration);
+  const place = settings?.run && siteHashOf(registration);
   const drain = settings && { drain: { settings, metadata, ...(place && { place }) } };
   const hosted = registration.compat?.consul.hosted;
   // A client of Consul's API sends no lease id, so nothing would show that the same process has returned.

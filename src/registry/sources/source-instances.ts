@@ -45,7 +45,7 @@ export interface SourceHost {
 }
 
 /** Looking at one field is cheap, so a loop that does nothing else yields only after this many instances. */
-export const instancesPerCheck = 500;
+export const instancesPerPause = 500;
 
 /** A drain is Consul's maintenance if it has a reason. */
 const reportedMaintenance = writeReason({ kind: 'source-maintenance' });
@@ -100,7 +100,7 @@ export class SourceInstances {
     let count = 0;
     for (const { registration } of this.all()) {
       services.add(registration.name);
-      if (++count % instancesPerCheck === 0) yield;
+      if (++count % instancesPerPause === 0) yield;
     }
     return this.#catalog.byService([...services]);
   }

@@ -38,7 +38,7 @@ import type {
 } from '../../model/sources/source-commands.ts';
 import { maxSources, type SourceRecord } from '../../model/sources/sources.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
-import { instancesPerCheck, type SourceHost, SourceInstances } from './source-instances.ts';
+import { instancesPerPause, type SourceHost, SourceInstances } from './source-instances.ts';
 import { activeHolder, dueExpiry, recordOfSource, type StoredSource, withProgress } from './stored-source.ts';
 
 /**
@@ -316,7 +316,7 @@ export class SourceTable {
       const crossing = crossingOf(environments, registration);
       const instance = { name: registration.name, id: registration.id };
       if (crossing) return { type: 'source-refused', cause: 'outside', instance, crossing };
-      if (++count % instancesPerCheck === 0) yield;
+      if (++count % instancesPerPause === 0) yield;
     }
     return null;
   }
@@ -370,7 +370,7 @@ function* sweeping(
       if (changed++ === limit) return false;
       change(instance);
       yield;
-    } else if (++skipped % instancesPerCheck === 0) yield;
+    } else if (++skipped % instancesPerPause === 0) yield;
   }
   return true;
 }

@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { ServiceView } from '../../../client/discovery/service-view.ts';
 import { leastResponseMs } from '../../../client/discovery/waiting.ts';
 import { instanceFilters } from '../../../model/queries/query-parameters.ts';
-import { placeOf } from '../../../model/regions/datacenters.ts';
+import { regionsPhraseOf } from '../../../model/regions/datacenters.ts';
 import { isTakenAsUp } from '../../../model/traffic.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
@@ -93,7 +93,7 @@ async function wait(
       }
       const excluded =
         view.state === 'live' ? await exclusionsOf(client.calls, { ...filter, services: missing }) : null;
-      throw timedOut(`${printable(placeOf(filter))} after ${timeout}`, missing, count, view, excluded);
+      throw timedOut(`${printable(regionsPhraseOf(filter))} after ${timeout}`, missing, count, view, excluded);
     }
   } finally {
     client.close();
