@@ -1,3 +1,4 @@
+import type { CheckType, ProbedType } from '../model/checks/checks.ts';
 import { asOutput, type Check, type ProbeResult } from '../model/checks/checks.ts';
 import type { Probes, Registrant, Verdict } from '../model/checks/probes.ts';
 import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
@@ -22,9 +23,9 @@ const lateMs = 1_000;
 /** How long a registration waits for the lookup of a target's name. */
 const vetMs = 2_000;
 
-const protocols: Readonly<
-  Record<string, (check: Check, attempt: Attempt, options: ProbeOptions) => Promise<ProbeResult>>
-> = {
+type Protocol = (check: Check, attempt: Attempt, options: ProbeOptions) => Promise<ProbeResult>;
+
+const protocols: Readonly<Record<ProbedType, Protocol> & Partial<Record<CheckType, Protocol>>> = {
   http: probeHttp,
   mcp: probeMcp,
   grpc: probeGrpc,

@@ -4,17 +4,8 @@ import { RegistryError } from '../errors.ts';
 import { longestTtlSeconds } from '../lease-times.ts';
 import { hostedCheckKinds, maxHostedChecks } from '../nodes/hosted.ts';
 import type { Ttl } from '../records.ts';
-import {
-  type Check,
-  type CheckBody,
-  type CheckType,
-  checkStatuses,
-  checkTypes,
-  isProbed,
-  maxChecks,
-  maxThreshold,
-  thresholdFields,
-} from './checks.ts';
+import { checkKinds, type TargetRule } from './check-kinds.ts';
+import { type Check, type CheckBody, checkStatuses, checkTypes, maxChecks, maxThreshold } from './checks.ts';
 
 const defaultIntervalSeconds = 10;
 const defaultTimeoutSeconds = 5;
@@ -129,20 +120,8 @@ export const storedParts = z.object({
 
 type Interfaces = Readonly<Record<string, string>>;
 
-const tlsOptions = ['tls_skip_verify', 'tls_server_name'] as const;
-const probeOptions = ['remove_after', ...thresholdFields] as const;
-
-const optionsOf: Readonly<Record<CheckType, readonly (keyof Check)[]>> = {
-  http: ['method', 'headers', 'body', ...tlsOptions, ...probeOptions, 'disable_redirects'],
-  mcp: ['headers', ...tlsOptions, ...probeOptions],
-  grpc: ['tls', ...tlsOptions, ...probeOptions],
-  tcp: probeOptions,
-  ttl: ['remove_after'],
-  reported: probeOptions,
-};
-
 /** A stored check has its options in this order. A leader of any release compares the JSON text, so never reorder them. */
-const allOptions = [...new Set(Object.values(optionsOf).flat())];
+const allOptions = [...new Set(Object.values(checkKinds).flatMap(({ options }) => options))];
 
 /**
  * Validates checks and adds their defaults. A complete check comes back unchanged, which lets the leader verify a registration.
@@ -163,12 +142,13 @@ export function completeChecks(bodies: readonly CheckBody[], interfaces: Interfa
     if (checks.some((each) => each.id === id))
       throw wrong('id', 'is already the id of another check. Give each check its own id');
     const options = allOptions.filter((option) => body[option]);
-    const foreign = options.find((option) => !optionsOf[type].includes(option));
+    const foreign = options.find((option) => !checkKinds[type].options.includes(option));
     if (foreign) throw wrong(foreign, `does not apply to checks of the type ${type}. Omit it`);
     checkThresholds(body, wrong);
     const { interval = ttl.heartbeat_interval, timeout = ttl.unhealthy_after } = type === 'reported' ? body : {};
-    const probe = isProbed(body)
-      ? { target: targetOf(body, interfaces, wrong), ...timesOf(body, wrong) }
+    const rule = checkKinds[type].target;
+    const probe = rule
+      ? { target: targetOf(rule, body, interfaces, wrong), ...timesOf(body, wrong) }
       : { target: '', interval, timeout };
     checks.push({ id, type, ...probe, ...Object.fromEntries(options.map((option) => [option, body[option]])) });
   }
@@ -188,13 +168,17 @@ function checkThresholds({ failures_before_warning = 1, failures_before_critical
   throw wrong('failures_before_warning', problem);
 }
 
-function targetOf(body: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
-  const needsUrl = body.type === 'http' || body.type === 'mcp';
-  return needsUrl ? urlOf(body, interfaces, wrong) : addressOf(body, interfaces, wrong);
+function targetOf(rule: TargetRule, body: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
+  return rule.form === 'url' ? urlOf(rule, body, interfaces, wrong) : addressOf(rule, body, interfaces, wrong);
 }
 
-function urlOf({ type, target }: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
-  const interfaceType = type === 'http' ? 'REST' : 'MCP';
+function urlOf(
+  rule: TargetRule & { form: 'url' },
+  { type, target }: CheckBody,
+  interfaces: Interfaces,
+  wrong: Wrong,
+): string {
+  const interfaceType = rule.interface;
   const base = interfaces[interfaceType] ?? '';
   const [given, relativeTo] = target?.startsWith('/') ? [target, base] : [target || base];
   const url = URL.canParse(given, relativeTo) ? new URL(given, relativeTo) : null;
@@ -202,7 +186,7 @@ function urlOf({ type, target }: CheckBody, interfaces: Interfaces, wrong: Wrong
     throw wrong('target', 'contains a user or password, which every reader could see. Send credentials in headers');
   }
   if (url && /^https?:$/.test(url.protocol) && endpointOf(url.href)) return url.href;
-  const fullUrl = `a URL such as "http://10.0.0.1:9000/${type === 'http' ? 'health' : 'mcp'}"`;
+  const fullUrl = `a URL such as "http://10.0.0.1:9000/${rule.examplePath}"`;
   const usesInterface = !target || target.startsWith('/');
   if (!usesInterface || /^https?:\/\//i.test(base)) throw wrong('target', `must be ${fullUrl}`);
   if (base === '') {
@@ -217,12 +201,16 @@ function urlOf({ type, target }: CheckBody, interfaces: Interfaces, wrong: Wrong
   );
 }
 
-function addressOf({ type, target }: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
-  const ofInterface = endpointsOf(interfaces).find((each) => type === 'tcp' || each.type === 'gRPC');
+function addressOf(
+  rule: TargetRule & { form: 'address' },
+  { target }: CheckBody,
+  interfaces: Interfaces,
+  wrong: Wrong,
+): string {
+  const ofInterface = endpointsOf(interfaces).find((each) => !rule.interface || each.type === rule.interface);
   const given = target || (ofInterface ? endpointText(ofInterface) : '');
-  const form = type === 'tcp' ? /^[^/?#]+:\d+$/ : /^[^/?#]+:\d+(\/[!-~]*)?$/;
-  if (form.test(given) && endpointOf(given)) return given;
-  const missing = type === 'tcp' ? 'interface with a host and a port' : 'gRPC interface';
+  if (rule.pattern.test(given) && endpointOf(given)) return given;
+  const missing = rule.interface ? `${rule.interface} interface` : 'interface with a host and a port';
   const cause = given === '' ? `, because the instance has no ${missing}` : '';
   throw wrong('target', `must be host:port such as "10.0.0.1:5432"${cause}`);
 }

@@ -103,6 +103,8 @@ export interface CheckOrigin {
   readonly hosts?: readonly string[] | undefined;
 }
 
+export type ProbedType = Exclude<CheckType, 'ttl' | 'reported'>;
+
 export function isProbed({ type }: Pick<Check, 'type'>): boolean {
   return type !== 'ttl' && type !== 'reported';
 }
