@@ -6,17 +6,15 @@ import json
 import os
 import queue
 import threading
-from typing import TYPE_CHECKING, Any, Callable, Optional
+from typing import Any, Callable, Optional
 
 from . import arguments, fork_safety
+from .client_parts import ClientParts
 from .end_reasons import reason_of_exception
 from .errors import ManifestError, ValidationError
 from .heartbeat_schedule import HeartbeatHooks, HeartbeatSchedule, HookResult
 from .kept_registration import KeptRegistration
 from .locks.term import Lead, LeadRunner, check_lead
-
-if TYPE_CHECKING:
-    from .sync_client import SyncManifestClient
 
 #: The shortest limit of one heartbeat; otherwise it is the interval or the client's timeout, whichever is less.
 _LEAST_LIMIT_SECONDS = 1.0
@@ -29,7 +27,7 @@ class HeartbeatManagerBase:
 
     def __init__(
         self,
-        client: "SyncManifestClient",
+        client: ClientParts,
         service_name: str,
         instance_id: str,
         interval: Optional[float] = None,

@@ -6,18 +6,16 @@ import asyncio
 import functools
 from concurrent.futures import Future, wait
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Callable, List, Optional, cast
+from typing import Any, Callable, List, Optional, cast
 
 from .call_threads import in_own_thread
+from .client_parts import AsyncClientParts
 from .end_reasons import reason_of_exception
 from .errors import ManifestError
 from .heartbeats import HeartbeatManagerBase
 from .heartbeat_schedule import HookResult
 from .kept_registration import Beat
 from .locks.term import AsyncLead, AsyncLeadRunner
-
-if TYPE_CHECKING:
-    from .client import ManifestClient
 
 #: If a task is cancelled while it deregisters, it blocks the event loop for at most this long.
 _LONGEST_BLOCK_SECONDS = 1.0
@@ -38,7 +36,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
 
     def __init__(
         self,
-        client: "ManifestClient",
+        client: AsyncClientParts,
         service_name: str,
         instance_id: str,
         interval: Optional[float] = None,

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import logging
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Callable, Iterator, List, Optional, Type
+from typing import Any, Callable, Iterator, List, Optional, Type
 
+from .client_parts import AsyncClientParts, ClientParts
 from .end_reasons import reason_of_exception
 from .errors import ManifestError
 from .exit_handlers import AsyncExitHandlers, ExitHandlers
@@ -15,10 +16,6 @@ from .heartbeats_async import AsyncHeartbeatManager
 from .kept_registration import Beat
 from .leases import Leases
 from .members import LONGEST_ASKED_SECONDS
-
-if TYPE_CHECKING:
-    from .client import ManifestClient
-    from .sync_client import SyncManifestClient
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -92,7 +89,7 @@ class RegisteredInstance(_Block):
 
     def __init__(
         self,
-        client: "SyncManifestClient",
+        client: ClientParts,
         manager: HeartbeatManager,
         body: bytes,
         handle_signals: bool,
@@ -170,7 +167,7 @@ class AsyncRegisteredInstance(_Block):
 
     def __init__(
         self,
-        client: "ManifestClient",
+        client: AsyncClientParts,
         manager: AsyncHeartbeatManager,
         body: bytes,
         handle_signals: bool,
