@@ -132,6 +132,7 @@ function report(resultsFiles: readonly string[]): number {
   }
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function main(parameters: readonly string[]): Promise<number> {
   const program = commandLine();
   try {

@@ -145,6 +145,7 @@ async function measure({ question, work, times = 1, before }: Row, round: number
 let blocking = 0;
 let failed = 0;
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function measureEach(rows: readonly Row[]): Promise<void> {
   for (const row of rows.filter(({ what }) => what.includes(values.only))) {
     const measured: Awaited<ReturnType<typeof measure>>[][] = [];

@@ -55,6 +55,7 @@ interface Case {
   requestsFor(prepared: Prepared): readonly Request[];
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* casesOf(condition: Condition, document: OpenApiDocument): Generator<Case> {
   for (const api of ['rest', 'grpc'] as const) {
     for (const shape of shapes) {

@@ -32,6 +32,7 @@ const oldestSupportedNode = 22;
 const leastHeapMiB = 256;
 
 /** Returns warnings about settings that are valid, but often a mistake. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function warningsOf(
   options: MemberOptions,
   nodeVersion = process.versions.node,

@@ -33,6 +33,7 @@ export interface ChangeGroup {
  * @param events the events, latest first
  * @param combines if false, each change is a group of its own
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* groupingChanges(
   events: readonly RegistryEvent[],
   combines: boolean,

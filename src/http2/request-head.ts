@@ -15,6 +15,7 @@ export interface RequestHead {
 const connectionFields = new Set(['connection', 'proxy-connection', 'keep-alive', 'transfer-encoding', 'upgrade']);
 
 /** @returns `null` when the request is malformed (RFC 9113, sections 8.1.1 to 8.3.1) */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function requestHead(fields: readonly Field[]): RequestHead | null {
   let method: string | undefined;
   let scheme: string | undefined;

@@ -85,6 +85,7 @@ class OldState {
     this.#requests.remember({ requestId, atLeaseMs: now.leaseMs, result: { type: 'done' } });
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   #execute(command: Command): void {
     const now = this.#now;
     if (command.type === 'register') {

@@ -82,6 +82,7 @@ export function related(...query: Parameters<typeof findingRelated>): readonly R
  * The generator pauses regularly, because a few hundred registrations can have half a million dependencies.
  * @param transitive whether to include services that are related only through other services
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* findingRelated(
   graph: DependencyGraph,
   name: string,

@@ -84,6 +84,7 @@ function arrowsFrom(name: string, next: Arrows): readonly string[] {
  * "Depth-First Search and Linear Graph Algorithms", 1972). It uses no recursion, because a long chain of dependencies
  * could overflow the stack.
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* findingComponents(next: Arrows): Sliced<readonly (readonly string[])[]> {
   const visits = new Map<string, Visit>();
   const open: Visit[] = [];

@@ -40,6 +40,7 @@ export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Insta
 }
 
 /** Returns the overview's fields on nodes. They are absent while no node needs attention. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* findingNodeProblems(
   catalog: ReadonlyCatalog,
   refusals: Refusals | undefined,

@@ -89,6 +89,7 @@ interface Candidate {
  * @param now the state's current position, which can advance between slices
  * @param history the event history of the same state
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* makingOverview(
   catalog: ReadonlyCatalog,
   now: Position,

@@ -70,6 +70,7 @@ class TextSearch {
   }
 
   /** Finds services, tags, owners, regions, nodes, and instances with exactly this id. */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   *inServices(services: Iterable<ListedService>): Sliced<void> {
     const counts = {
       tag: new Map<string, number>(),

@@ -49,6 +49,7 @@ type ClientLoop<Input, Output> =
  * A history of concurrent processes that use one sequential object. Each operation takes effect at one moment between its
  * call and its return, so the history is linearizable if the object keeps to its specification.
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function generateHistory<Input, Output>(options: GeneratorOptions<Input, Output>): History<Input, Output> {
   const { draw, processes, operations, lost, nextInput, apply, meddle } = options;
   let clockMs = 0;

@@ -15,6 +15,7 @@ afterEach(async () => {
   await cluster?.stop();
 });
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 test('real members answer as their description says: well, badly, and without a majority', async () => {
   cluster = await startCluster({
     nodes: 3,

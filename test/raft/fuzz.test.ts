@@ -223,6 +223,7 @@ describe.each([
 
   test.each(seeds)('seed %i: stay safe, and make progress once everything works again', (seed) => {
     const run = new FuzzRun(ids, voters, seed);
+    // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
     runSafely(seed, () => {
       for (let step = 0; step < stepCount; step++) run.step();
       run.heal();

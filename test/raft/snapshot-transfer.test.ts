@@ -264,6 +264,7 @@ describe('the receiver of a snapshot', () => {
 });
 
 describe('a transfer over a network that loses, repeats and reorders', () => {
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   test.each(Array.from({ length: 40 }, (_, seed) => seed))('completes with the very bytes (seed %i)', (seed) => {
     const random = seededRandom(seed);
     const content = Array.from({ length: 23 }, (_, i) => bytes(`piece ${i} `));

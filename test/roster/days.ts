@@ -213,6 +213,7 @@ export function dayOf(seed: number, pace = 1): Day {
     }
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   function* badRelease(kind: 'crashes' | 'never ready' | 'never registers'): Episode {
     const [episode, bad, isStartFirst] = [
       `release that ${kind}`.replace('never ready', 'never gets ready'),

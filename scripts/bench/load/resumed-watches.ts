@@ -46,6 +46,7 @@ export async function resumeWatches(
   const clients = grpcTargets.map((target) => new Client(target, credentials.createInsecure(), options));
   const responses = messageOf('manifest.v1.WatchResponse');
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async function follow(client: Client, service: string): Promise<void> {
     let [revision, events] = [afterRevision, 0];
     while (Date.now() < deadline) {

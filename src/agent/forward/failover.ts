@@ -69,6 +69,7 @@ export class Failover {
   }
 
   /** @throws Outage, also if the signal is aborted */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async send(plan: Plan): Promise<Served> {
     const reasons = new Map<PoolMember, string>();
     let mayHaveHappened = false;

@@ -236,6 +236,7 @@ export function viewOf<T>(form: Form<T>, selection: Selection): ListingView<Buil
   };
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* encoding<T>(
   form: Form<T>,
   selection: Selection,

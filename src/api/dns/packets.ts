@@ -154,6 +154,7 @@ export interface Response {
 const mostPointedAt = 0x3fff;
 
 /** Marks the response as truncated if an answer does not fit. Addresses of targets are optional: a client can ask for missing ones. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function encodeResponse(
   { head, maxBytes, opt }: Query,
   { code, aliases = [], answers = [], first = 0, authority }: Response,

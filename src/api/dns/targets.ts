@@ -38,6 +38,7 @@ const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
  * Finds the instances that match a name and get traffic, which the table in `model/traffic.ts` decides.
  * @returns `null` if the name does not exist, and an empty list if it is only the end of a longer name
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* findingTargets(
   all: readonly Instance[],
   name: ServiceName,

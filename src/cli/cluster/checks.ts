@@ -99,6 +99,7 @@ function ofVersions({ members }: ClusterStatus): Verdict | null {
   return ['warning', `${versions.join('; ')}. New features work when all members run the same release.`];
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function ofMember(
   member: MemberStatus,
   view: View | undefined,

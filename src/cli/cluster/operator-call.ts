@@ -59,6 +59,7 @@ export async function callAsOperator(
   return calling;
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function callFirst(
   addresses: readonly string[],
   request: RestRequest,

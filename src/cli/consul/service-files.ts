@@ -72,6 +72,7 @@ function isConsulBody(document: Written): boolean {
 }
 
 /** @throws CommandError */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function servicesInConsulFiles(files: readonly InputFile[]): ConsulFiles {
   const warnings: string[] = [];
   const byId = new Map<string, FileService>();

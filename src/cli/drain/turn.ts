@@ -34,6 +34,7 @@ export interface Patience {
  * @param patience without it, the first error is final
  * @throws CommandError when the time is over, the reason of `stopped`, or an error of `attempt` that waiting cannot fix
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export async function takeTurn<Result>(
   attempt: () => Promise<Result>,
   patience: Patience | undefined,

@@ -173,6 +173,7 @@ export class Attempts {
     return { stop, end };
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #attempts<Result>(
     options: CallOptions,
     rules: Rules<Result>,

@@ -76,6 +76,7 @@ export class Watches {
     }
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async *#streams(
     position: WatchPosition,
     options: WatchCallOptions,

@@ -371,6 +371,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   }
 
   /** Keeps a watch open until the view is closed or has failed. The promise never rejects. */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #run(): Promise<void> {
     const { signal } = this.#end;
     while (!signal.aborted) {

@@ -50,6 +50,7 @@ const ttlFields = ['heartbeat_interval', 'unhealthy_after', 'remove_after'];
  * registry would not see such a mistake.
  * @throws RegistryError `validation_error` with the field
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function checkRegistration(registration: unknown): RegistrationBody {
   if (typeof registration !== 'object' || registration === null) throw wrong('', 'The registration must be an object.');
   for (const [field, value] of Object.entries(registration)) {

@@ -24,6 +24,7 @@ export const maxFoundBytes = maxArchiveReads * maxPageBytes;
  * be empty although older changes match.
  * @param memoryStartMs the time after which the caller has already searched the events in memory
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export async function searchArchive(
   archive: EventArchive,
   query: HistoryQuery & { readonly before: number },

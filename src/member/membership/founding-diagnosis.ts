@@ -234,6 +234,7 @@ function unconfirmed(situation: FoundingSituation): Found {
 }
 
 /** Explains, from the view of a member that takes part in a cluster, why other members do not. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function diagnoseMember(situation: FoundingSituation): readonly Finding[] {
   const { self, configured, founders, membership, heard, unconnected, silent, active, generation = 0 } = situation;
   const belongs = (id: NodeId) => membership === null || isMember(membership, id);

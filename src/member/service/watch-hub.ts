@@ -153,6 +153,7 @@ export class WatchHub {
   /**
    * Offers the new events to the subscribed watches, in order. With thousands of watches, this takes several slices.
    */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   *#offering(): Sliced<void> {
     this.#isOffering = true;
     while (this.#offeredRevision < this.history.recent.lastRevision || this.#clusterNewsAt !== null) {

@@ -81,6 +81,7 @@ export class Watching {
   watch(query: GroupedWatchQuery, options: ServedOptions): AsyncGenerator<StreamedEvent, void>;
   watch(query: InstanceWatchQuery, options: ServedOptions): AsyncGenerator<WatchEvent, void>;
   watch(query: ClusterWatchQuery, options: ServedOptions): AsyncGenerator<AnyWatchEvent, void>;
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async *watch(query: Partial<GroupedWatchQuery>, options: ServedOptions): AsyncGenerator<StreamedEvent, void> {
     const {
       from,

@@ -91,6 +91,7 @@ export class Drains {
   }
 
   /** This does not pause, so that no reader sees a node of which only a part drains. */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   ofNode(command: SetNodeMaintenanceCommand): CommandResult {
     if (this.#position.featureLevel < guardLevel) return { type: 'done' };
     const { draining, holder, reason, note, restart, run } = command;

@@ -190,6 +190,7 @@ export class SourceTable {
     return new SourceInstances(name, this.#host, distance === undefined ? catalog : copies.create(name));
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   *#opening({ name, kind, origin, holder, holderId, times, distance }: OpenSourceCommand): Sliced<SourceResult> {
     const { counters } = this.#host;
     const { leaseMs, entryIndex } = counters;

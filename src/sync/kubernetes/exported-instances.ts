@@ -31,6 +31,7 @@ interface Target extends Health {
  * Returns the instances of one service of Manifest, and messages about what cannot be exported.
  * @param exported all Services that are exported under `name`
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function exportedInstances(
   source: string,
   name: string,

@@ -152,6 +152,7 @@ function parseFile(file: string): z.infer<typeof kubeconfig> {
  * @param files are merged: the first file that has a name or a `current-context` wins
  * @throws OriginError with the cause and the fix
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function accessInKubeconfig(files: readonly string[], givenContext?: string): ClusterAccess {
   const configs = files.map((file) => ({ file, ...parseFile(file) }));
   const where = `the kubeconfig "${files.join('", "')}"`;

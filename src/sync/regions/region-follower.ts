@@ -174,6 +174,7 @@ export class RegionFollower implements Origin {
    * Follows one stream, and returns if the sync itself has ended it.
    * @throws RegistryError if the stream breaks
    */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #watch(): Promise<void> {
     const from = this.#isRefillDue() ? null : this.#revision;
     const query = {

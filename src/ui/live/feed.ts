@@ -312,6 +312,7 @@ export class Feed {
     }
   }
 
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async #refresh(key: string, shared: SharedView): Promise<void> {
     if (shared.isBusy || shared.view.method === 'status') return;
     shared.isBusy = true;

@@ -61,6 +61,7 @@ function firstFailureOf({ loss }: Outage): Loss | undefined {
 }
 
 /** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function findFailedBefore(
   sources: Search,
   loss: Loss,

@@ -101,6 +101,7 @@ export class EventReader {
    * Yields batches of events in the order of the walk.
    * @returns whether the walk reached its limit or the end of the history, and did not run out of its budget
    */
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   async *walk(walk: Walk): AsyncGenerator<Batch, boolean> {
     const { direction, limitMs = direction * Number.POSITIVE_INFINITY, service, budget } = walk;
     const search = new IndexSearch({ services: service === undefined ? [] : [service] });

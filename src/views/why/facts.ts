@@ -38,6 +38,7 @@ export interface Findings {
 }
 
 /** Selects the facts that explain an outage. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* collectingFacts({
   outage,
   events,

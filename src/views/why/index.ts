@@ -156,6 +156,7 @@ function focusedOn({ verdict, tallies }: Present, inquiry: Inquiry): Inquiry {
   };
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function explainOutage(
   { state, reader, refusals }: Means,
   inquiry: Inquiry,

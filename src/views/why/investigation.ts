@@ -90,6 +90,7 @@ class Cursor {
 }
 
 /** Reads the events of a service outwards from the time of the question, until they show the whole outage. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry): Promise<Investigation> {
   const { service, revision, budget, atMs, nowMs, expectations = [] } = inquiry;
   const unread = catalog.service(service)?.sorted() ?? [];

@@ -146,6 +146,7 @@ interface Circumstances {
   readonly isAfterRestore: boolean;
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function* describing(group: Group, circumstances: Circumstances): Sliced<Leadership> {
   const { environment, candidates, last } = group;
   const { isPast, isPartial } = circumstances;

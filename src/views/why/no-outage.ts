@@ -20,6 +20,7 @@ const maxComparedNames = 20_000;
  * Says what the history shows for a service that had no outage: that it was up, or that it is not known.
  * @param verdict is absent if the question is about an earlier time
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* explainingNoOutage(
   catalog: ReadonlyCatalog,
   { service, atMs, nowMs, environment }: Inquiry,

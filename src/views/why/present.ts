@@ -42,6 +42,7 @@ export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage):
  * Returns the evidence of the verdict as sentences.
  * @param named the ids of the instances that the sentences on a lasting outage account for
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* describingPresent(
   registry: Pick<RegistryState, 'catalog' | 'copies' | 'drainedTombstones' | 'clusterEvents'>,
   refusals: Refusals,

@@ -64,6 +64,7 @@ export function drainDetailsOf({ instance, event }: Pick<Loss, 'instance' | 'eve
 }
 
 /** Describes why an instance stopped serving, as a clause that begins in lower case. */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function clauseOf({ kind, instance, event }: Loss): string {
   const subject = `instance ${labelOf(instance)}`;
   const { source } = instance.registration;

@@ -44,6 +44,7 @@ export interface Story extends RegistryFacts {
  * States when an outage was and what was recorded. A cause that follows only from the order in time comes second.
  * The result has the ids of the instances that its sentences account for.
  */
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function summaryOf(
   story: Story,
   own: OwnCause,

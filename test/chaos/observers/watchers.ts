@@ -24,6 +24,7 @@ export function watchEvents(
 ): Watcher {
   let last = from;
   let isOpened = false;
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   const run = async () => {
     for (let turn = 0; !signal.aborted; turn++) {
       const query = new URLSearchParams();

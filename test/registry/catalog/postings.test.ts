@@ -57,6 +57,7 @@ describe('postings', () => {
 
   test.each([1, 2, 3])(
     'of random history %i tell of nobody but the members, and of all when they were told',
+    // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
     (seed) => {
       const random = new SeededRandom(seed);
       const { postings, incomplete } = filled(0);

@@ -51,6 +51,7 @@ ${exitCodesHelp}`,
     );
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 async function wait(
   names: readonly string[],
   limit: string,

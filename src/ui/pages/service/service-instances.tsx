@@ -200,6 +200,7 @@ interface RowProps extends LeaseProps {
   readonly isRemoved: boolean;
 }
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function Row(props: RowProps) {
   const { service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, hasRole, isOpen, isRemoved } = props;
   const { id, status, presumed, draining, version, interfaces, metadata, registered_at } = instance;

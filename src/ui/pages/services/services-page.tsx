@@ -105,6 +105,7 @@ function hasNoInstances({ instances, environments }: Problem, environment: strin
 const ServicesPage: Page = ({ query }) => <AllServices query={query} />;
 export default ServicesPage;
 
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function AllServices({ query }: { readonly query: Query }) {
   const { value: overview } = useView('overview', []);
   const own = useView('status', []).value?.datacenter;

@@ -84,6 +84,7 @@ export function Search() {
     if (selected === null) select(first);
   }, [isComplete, text, first]);
   const position = hits.findIndex(({ link }) => link === (selected ?? first));
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   const press = (event: KeyboardEvent) => {
     // While an input method composes text, such as Japanese, the arrow keys and Enter choose between its suggestions.
     if (event.isComposing) return;
