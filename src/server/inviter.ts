@@ -10,6 +10,7 @@ import { inheritedOptionsOf, type NamedOptions } from '../config/inheritance.ts'
 import { isHostAndPort, nodeName } from '../config/option-schemas.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { secretFileIn } from '../config/secret-files.ts';
+import { newSecret, writeSecretFile } from '../config/secret-writing.ts';
 import type { Member } from '../member/member.ts';
 import { unlessInPeers } from '../member/membership/known-members.ts';
 import { isNewLearner, memberRoleOf } from '../member/membership/membership-keeper.ts';
@@ -19,7 +20,6 @@ import { isMember, memberIds } from '../raft/membership.ts';
 import type { Membership } from '../raft/types.ts';
 import { parseAddress } from '../transport/address.ts';
 import type { GrpcTransport } from '../transport/grpc/grpc-transport.ts';
-import { newSecret, writeSecretFile } from './secret-file.ts';
 import { IssuedInvitations } from './security/issued-invitations.ts';
 
 const joinRequest = z.object({

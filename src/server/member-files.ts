@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { shellWord } from '../base/text/shell-word.ts';
 import { secretFileIn } from '../config/secret-files.ts';
-import { writeSecretFile } from './secret-file.ts';
+import { writeSecretFile } from '../config/secret-writing.ts';
 
 /** Where `join`, `snapshot restore` and `recover` keep the options of a member. */
 export const optionsFileIn = (directory: string) => resolve(directory, 'options.json');

@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import type { Server } from 'node:https';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 
@@ -67,4 +68,17 @@ export function closeQueuedResponse(response: ServerResponse): void {
 /** Listens for the TLS errors of a socket that no `tls.Server` has created. Such a socket does not emit them as `error`. */
 export function onTlsError(socket: TLSSocket, listener: () => void): void {
   socket.on('_tlsError', listener);
+}
+
+interface SecureServer {
+  readonly _sharedCreds?: { readonly context?: { setAllowPartialTrustChain?(): void } };
+}
+
+/**
+ * Lets a server accept the callers of an intermediate CA in its `ca`, until its context is replaced. The servers of
+ * Node.js drop the option `allowPartialTrustChain`. If these internals change, such callers are refused,
+ * which `test/agent/certificates.test.ts` notices.
+ */
+export function trustIntermediates(server: Server): void {
+  (server as SecureServer)._sharedCreds?.context?.setAllowPartialTrustChain?.();
 }

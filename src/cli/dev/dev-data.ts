@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { secretFileIn } from '../../config/secret-files.ts';
-import { createSecretFile } from '../../server/secret-file.ts';
+import { createSecretFile } from '../../config/secret-writing.ts';
 import { refuseIfLocked } from '../../storage/files.ts';
 import { DirectoryError, makeDirectory } from '../../storage/make-directory.ts';
 import { format } from '../../storage/member-file.ts';

@@ -7,9 +7,9 @@ import { datesAdvice } from '../../base/trust.ts';
 import { watchExpiry } from '../../client/calls/expiry-warnings.ts';
 import { textOf } from '../../client/rest/requests.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
+import { writeSecretFile } from '../../config/secret-writing.ts';
 import { isSafeUrl, isUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
 import type { IssuerState } from '../../model/access/issuers.ts';
-import { writeSecretFile } from '../secret-file.ts';
 import { fetchFromIssuer } from '../sign-in/issuer-fetch.ts';
 import { jsonMapIn, signingKeysIn } from './key-set.ts';
 
