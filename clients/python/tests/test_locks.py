@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 import unittest
-from typing import Any, Callable, List, Optional
+from typing import Any, Callable, List, Optional, cast
 
 import support
 from support.fake_registry import FakeRegistry
@@ -151,7 +151,7 @@ class AtTheTestRegistry(Base.LockCases):
         self.candidate("b", lead=print, confirms_handover=False)
 
     def test_registering_a_kept_instance_again_keeps_the_safe_handover(self) -> None:
-        client = self.candidate("a", lead=Work("a", self.log)).manager._client
+        client = cast(ManifestClient, self.candidate("a", lead=Work("a", self.log)).manager._client)
         ways: List[Any] = [{"candidate": True}, {}, {"candidate": True}, {"candidate": True, "confirms_handover": False}]
         for more in ways:
             client.register(self.name, "1.0.1", INTERFACES, instance_id="a", **more)
@@ -190,11 +190,11 @@ class AtTheTestRegistry(Base.LockCases):
         self.assertEqual(len(self.operator.get_instances(self.name)), 1)
 
     def test_a_deregistration_inside_lead_hands_over_after_lead(self) -> None:
-        self.assert_lead_can_step_down(lambda first, _: first.manager._client.deregister(self.name, "a"))
+        self.assert_lead_can_step_down(lambda first, _: cast(Any, first.manager._client).deregister(self.name, "a"))
         self.assertEqual(len(self.operator.get_instances(self.name)), 1)
 
     def test_a_resignation_inside_lead_hands_over_after_lead(self) -> None:
-        self.assert_lead_can_step_down(lambda first, term: first.manager._client.resign(self.name, "a", term.fencing_token))
+        self.assert_lead_can_step_down(lambda first, term: cast(Any, first.manager._client).resign(self.name, "a", term.fencing_token))
 
     def test_a_blocking_deregistration_on_the_event_loop_hands_over_after_lead(self) -> None:
         async def lead(_: object) -> None:

@@ -9,7 +9,7 @@ import threading
 import time
 import unittest
 from contextlib import ExitStack
-from typing import Any, Callable, List, Tuple
+from typing import Any, Callable, List, Tuple, cast
 from unittest import mock
 
 from chora_manifest_client import (
@@ -207,10 +207,10 @@ class Base:
             self.assert_hands_over_after_the_work(lambda first: first.manager.stop(deregister=False))
 
         def test_a_leader_that_its_own_client_deregisters_stops_before_the_next_begins(self) -> None:
-            self.assert_hands_over_after_the_work(lambda first: first.manager._client.deregister(self.name, "a"))
+            self.assert_hands_over_after_the_work(lambda first: cast(Any, first.manager._client).deregister(self.name, "a"))
 
         def test_a_leader_whose_client_is_closed_stops_before_the_next_begins(self) -> None:
-            self.assert_hands_over_after_the_work(lambda first: first.manager._client.close())
+            self.assert_hands_over_after_the_work(lambda first: cast(Any, first.manager._client).close())
 
         def test_a_candidate_that_stops_at_once_hands_over(self) -> None:
             self.candidate("a").manager.stop()
