@@ -194,7 +194,9 @@ class AtTheTestRegistry(Base.LockCases):
         self.assertEqual(len(self.operator.get_instances(self.name)), 1)
 
     def test_a_resignation_inside_lead_hands_over_after_lead(self) -> None:
-        self.assert_lead_can_step_down(lambda first, term: cast(Any, first.manager._client).resign(self.name, "a", term.fencing_token))
+        self.assert_lead_can_step_down(
+            lambda first, term: cast(Any, first.manager._client).resign(self.name, "a", term.fencing_token)
+        )
 
     def test_a_blocking_deregistration_on_the_event_loop_hands_over_after_lead(self) -> None:
         async def lead(_: object) -> None:
