@@ -89,7 +89,7 @@ spec:
                 matchLabels: { app.kubernetes.io/name: "manifest" }
       containers:
         - name: manifest
-          image: "registry.example.com/chora-manifest:0.4.0"
+          image: "registry.example.com/chora-manifest:0.5.0"
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
