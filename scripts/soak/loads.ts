@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
+import { briefServices, failingCalls } from './call-loads.ts';
 import { agentLookups, agentServices, containers, drains, externalNodes, nodes } from './host-loads.ts';
 import { dnsOverTcp, dnsOverUdp, grpcWatches, longPolls, restWatches, xdsStreams } from './socket-loads.ts';
 import { anyOf, asAdmin, bearer, eventually, fresh, newInstance, pathOf, send, type World } from './world.ts';
@@ -15,7 +16,7 @@ export interface Load {
   readonly run: (world: World) => Promise<void>;
 }
 
-/** The rates of the lookups, DNS, keys and tokens are chosen to fill stores whose limits no option lowers. */
+/** The rates of the lookups, DNS, keys, tokens and brief services are chosen to fill stores whose limits no option lowers. */
 export const loads: readonly Load[] = [
   { perSecond: 0.25, run: restInstances },
   { perSecond: 0.25, run: gatewayInstances },
@@ -48,6 +49,8 @@ export const loads: readonly Load[] = [
   { perSecond: 0.5, run: containers },
   { perSecond: 0.1, run: agentServices },
   { perSecond: 1, run: agentLookups },
+  { perSecond: 1 / 3, run: briefServices },
+  { perSecond: 0.05, run: failingCalls },
 ];
 
 async function lifeOverRest(url: string, world: World): Promise<void> {

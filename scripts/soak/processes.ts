@@ -5,6 +5,7 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
 import { type Cluster, fastProgram, freePorts, startCluster } from '../../test/harness/cluster.ts';
 import { call } from '../../test/harness/rest.ts';
 import { ScriptedEngine } from '../../test/harness/scripted-engine.ts';
@@ -46,6 +47,8 @@ export interface Addresses {
   /** The HTTP address of the host agent in the region `home`. */
   readonly agent: string;
   readonly agentDns: string;
+  /** The address of `caller.ts`, which calls services of the region `home` by name. */
+  readonly caller: string;
 }
 
 class MeasuredProcess {
@@ -115,7 +118,7 @@ function seriesAt(url: string): Promise<number> {
   return waitFor(count, { timeoutMs: 20_000, everyMs: 500, what: `the metrics of ${url}` });
 }
 
-/** Two regions that copy each other, and a gateway and a host agent in front of the larger one. */
+/** Two regions that copy each other, and a gateway, a host agent and a caller in front of the larger one. */
 export class Processes {
   readonly engine = new ScriptedEngine();
   #engineServer: Server | undefined;
@@ -143,6 +146,7 @@ export class Processes {
     const host = await this.#startAgent(home);
     return {
       ...host,
+      caller: await this.#startCaller(home),
       members: home.urls,
       grpc: home.grpcAddresses,
       dnsPorts,
@@ -185,8 +189,21 @@ export class Processes {
     return { agent, agentDns: `127.0.0.1:${dns}` };
   }
 
+  async #startCaller({ grpcAddresses }: Cluster): Promise<string> {
+    const [port] = await freePorts(1);
+    const program = fileURLToPath(new URL('caller.ts', import.meta.url));
+    this.#runNode('caller', [...process.execArgv, program, String(port), grpcAddresses.join()]);
+    const url = `http://127.0.0.1:${port}`;
+    await waitFor(() => call(url, 'GET', '/missing/'), { timeoutMs: 60_000, everyMs: 250, what: 'the caller' });
+    return url;
+  }
+
   #run(name: string, words: readonly string[], url?: string, directory?: string): void {
-    const child = spawn(process.execPath, [fastProgram(), ...words], {
+    this.#runNode(name, [fastProgram(), ...words], url, directory);
+  }
+
+  #runNode(name: string, words: readonly string[], url?: string, directory?: string): void {
+    const child = spawn(process.execPath, words, {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { NODE_OPTIONS },
     });

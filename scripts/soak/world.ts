@@ -80,6 +80,9 @@ export async function eventually(what: string, step: () => Promise<unknown>): Pr
   await waitFor(() => step().then(() => true as const), { timeoutMs: 15_000, everyMs: 1_000, what });
 }
 
+/** The mock server answers this path with 503. */
+export const failingPath = '/failing';
+
 export class World {
   readonly addresses: Addresses;
   /** The container engine that the host agent follows. */
@@ -88,7 +91,9 @@ export class World {
   readonly clients: readonly ManifestClient[];
   /** An instance of the region `home` that stays `up` for several more seconds. The load `expiries` replaces it. */
   present: Instance = newInstance();
-  readonly #mock: Server = createServer((_, response) => response.end(fresh('output')));
+  readonly #mock: Server = createServer(({ url }, response) =>
+    response.writeHead(url === failingPath ? 503 : 200).end(fresh('output')),
+  );
   /** The load of checks waits here for the probe of a path. */
   readonly probed = new Map<string, () => void>();
 
