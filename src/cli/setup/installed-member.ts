@@ -9,6 +9,7 @@ import type { MemberOptions } from '../../config/options.ts';
 import { readGuardedFile } from '../../config/saved-file.ts';
 import { writeSecretFile } from '../../config/secret-writing.ts';
 import { anonymousOf, schemeOf } from '../../config/security.ts';
+import { has } from '../../model/advice/findings.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { movingAway, optionsFileIn } from '../../server/member-files.ts';
 import { memberPath } from '../../storage/member-file.ts';
@@ -200,7 +201,8 @@ export class InstalledMember implements OptionsFile {
 function checkJoined(status: ClusterStatus, { nodeId, replaces, peers }: MemberOptions): ClusterStatus {
   const own = status.members.find(({ id }) => id === nodeId);
   const hasRole = own?.member_role === 'voter' ? own.voter : own?.lag === 0;
-  if (status.leader && hasRole && !status.members.some(({ id }) => id === replaces)) return status;
+  const isMoving = has(status.findings ?? [], 'moving', nodeId);
+  if (status.leader && hasRole && !isMoving && !status.members.some(({ id }) => id === replaces)) return status;
   const unreached = `Check that the members can connect to ${peers.get(nodeId)}, or correct that address with --peer-address.`;
   const advice = status.cluster_identity === null ? unreached : (status.advice ?? '');
   throw new Error(`${nodeId} does not serve yet. ${advice}`.trim());

@@ -153,7 +153,19 @@ export class FoundingDriver {
     if (this.#damage !== undefined && !this.isFounded) {
       return [finding('data-damaged', [this.#context.settings.nodeId], this.#damage)];
     }
-    return this.#founding.diagnose(nowMs, new Map(unconnected), silent, active, this.#generation);
+    return [...this.#founding.diagnose(nowMs, new Map(unconnected), silent, active, this.#generation), ...this.#move];
+  }
+
+  /** Until a move is committed, a peer that restarts at another address itself would not find this member. */
+  get #move(): readonly Finding[] {
+    const { raft, settings } = this.#context;
+    const { nodeId, peerAddress } = settings;
+    const { membership, commitIndex } = raft.status();
+    const [latest, committed = peerAddress] = [membership, raft.membershipAt(commitIndex)].map(
+      ({ joined }) => joined.find(({ id }) => id === nodeId)?.address,
+    );
+    const isAnnounced = latest === peerAddress || (this.#founding.wantsToJoin && !this.hasLeft(nodeId));
+    return isAnnounced && committed !== peerAddress ? [finding('moving', [nodeId], peerAddress)] : [];
   }
 
   /** A random id that is equal on all members of the cluster; `null` until this member takes part in a cluster. */

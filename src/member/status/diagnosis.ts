@@ -132,7 +132,7 @@ export function alertsIn(situation: Situation): readonly Finding[] {
     wrongClock(situation),
     ...ofRunningMembers(situation, certificateCodes),
     ...(leaseClock ? diagnoseLeaseClock(leaseClock, reports.get(leaseClock.slowest)?.report.busiestClient) : []),
-    ...(isComplete ? founding.findings.filter(isReminder) : []),
+    ...founding.findings.filter((each) => each.code === 'moving' || (isComplete && isReminder(each))),
   );
 }
 

@@ -56,6 +56,7 @@ const diskCodes: readonly string[] = [
 
 const reminderCodes: ReadonlySet<string> = new Set<FindingCode>([
   'peers-reminder',
+  'moving',
   'serving-differs',
   'granting-paused',
 ]);

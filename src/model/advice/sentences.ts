@@ -183,6 +183,8 @@ const describe = {
     `--peers lacks ${names(ids)}, so ${self} cannot send to ${them(ids)}. Start ${self} with the addresses of ${names(members)}${option ? ` (${option})` : ''}.`,
   'peers-reminder': ([id], option: string) =>
     `No restart is needed, but add this to later starts of ${id}: ${option} (without it, ${id} begins an empty cluster if it loses its data directory).`,
+  moving: ([id], address: string) =>
+    `The cluster has not yet stored that ${id} has moved to ${address}. Move no other member until it has.`,
   'no-connection': ([id], problem: string) => `No connection to ${id}: ${problem}.`,
   'connection-refused': ([id], problem: string) =>
     `No connection to ${id}: ${problem}. Start all members with the same cluster-secret, cluster-id and --peers.`,

@@ -314,6 +314,23 @@ test('refuses what is impossible or would stop the cluster', async () => {
   expect(voters('a')).toEqual(['a', 'b']);
 });
 
+test('a member that has moved says so until a majority has stored its address', async () => {
+  await founded();
+  await join('d');
+  await cluster.stop('b', 'c', 'd');
+  cluster.settingsOf.set('d', { joins: true, peerAddress: 'd:2' });
+  await cluster.startWith([...ids, 'd'], 'd');
+  await finds('d', 'moving d');
+  await cluster.start('b');
+  await clock.eventually(async () =>
+    expect(codesOf((await cluster.member('d').cluster.status()).findings)).not.toContain('moving d'),
+  );
+  for (const id of ['a', 'b'])
+    expect(cluster.member(id).status().membership.joined).toContainEqual(
+      expect.objectContaining({ id: 'd', address: 'd:2' }),
+    );
+});
+
 test('ignores a new member with an address that nobody can connect to', async () => {
   await founded();
   cluster.disks.set('d', new MemoryDisk());
