@@ -9,7 +9,7 @@ import type { Place } from './truth.ts';
 
 const source = 'k8s';
 const namespace = 'shop';
-const syncEveryMs = 1_000;
+export const syncEveryMs = 1_000;
 
 /** A deleted pod is listed as terminating for this time. */
 const terminationMs = 3_000;

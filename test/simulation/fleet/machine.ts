@@ -15,7 +15,7 @@ import type { Unit } from './unit.ts';
 /** A running agent must know the new address of its host after this time. */
 const followsWithinMs = 2_000;
 
-const quickRebootMs = 10_000;
+export const quickRebootMs = 10_000;
 
 /** A process that has a client of the registry. */
 export interface ClientProcess {

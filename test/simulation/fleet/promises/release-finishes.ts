@@ -3,6 +3,7 @@
 import { reconnectMs, tracesAt } from '../bounds.ts';
 import type { DayEvent } from '../day.ts';
 import type { Fleet } from '../fleet.ts';
+import { quickRebootMs } from '../machine.ts';
 import type { Rollout } from '../operators.ts';
 import { isBad, type SpellKind, silences } from '../truth.ts';
 
@@ -14,6 +15,8 @@ const harmless: readonly string[] = ['fail-probe', 'lose-events', 'break-events'
 
 /** A `deploy` goes from host to host, so it can overwrite the release of a later rollout of the same service. */
 function lastStepMs({ atMs, verb, words, options }: DayEvent, label: string): number {
+  // The commands of a rollout end with their host.
+  if (verb === 'reboot-without') return atMs + quickRebootMs;
   const pauses = verb === 'deploy' && words[0] === label ? (words.at(-1) ?? '').split(',').length - 1 : 0;
   return atMs + pauses * Number(options.every ?? 0) * 1_000;
 }
