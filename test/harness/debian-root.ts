@@ -23,8 +23,9 @@ export function whyNoDebianRoot(): string | null {
 /** Installs the smallest system of this machine's release from its own mirror, plus `packages`. */
 export async function bootstrap(path: string, packages: readonly string[] = ['systemd']): Promise<void> {
   const suite = /^VERSION_CODENAME=(.+)/m.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'stable';
-  const sources = execFileSync('apt-get', ['indextargets', '--format', '$(REPO_URI)', `Release: ${suite}`]);
-  const mirror = /^https?:\S+/m.exec(`${sources}`) ?? [];
+  const sources = execFileSync('apt-get', ['indextargets', '--format', '$(ORIGIN) $(REPO_URI)', `Release: ${suite}`]);
+  // Vendors use the same release names, but have no base system. Without a mirror, debootstrap uses its default.
+  const mirror = /(?<=^(?:Debian|Ubuntu) )https?:\S+/m.exec(`${sources}`) ?? [];
   await run(toolPath('debootstrap'), ['--variant=minbase', `--include=${packages}`, suite, path, ...mirror]);
 }
 
