@@ -25,7 +25,8 @@ FROM packages AS build
 LABEL org.opencontainers.image.title="chora-manifest build"
 COPY tsconfig.json tsconfig.build.json ./
 COPY proto ./proto
-COPY scripts/bundle.ts scripts/embed-schema.mjs scripts/run-typescript.mjs ./scripts/
+COPY scripts/build.ts scripts/bundle.ts scripts/embed-schema.mjs scripts/run-typescript.mjs ./scripts/
+COPY scripts/release ./scripts/release
 COPY src ./src
 # The manual shows the files that its pages link to.
 COPY scripts/manual ./scripts/manual

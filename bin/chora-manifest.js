@@ -24,9 +24,13 @@ if (['serve', 'join'].includes(process.argv[2])) {
   restartWithMemberSettings();
 }
 
-if (process.sourceMapsEnabled) {
+// Only a clone has the packages that the unbundled modules import.
+const isClone = () =>
+  ['src/cli', 'node_modules/commander'].every((path) => existsSync(new URL(`../${path}`, import.meta.url)));
+
+if (process.sourceMapsEnabled && isClone()) {
   // With `--enable-source-maps`, stack traces and CPU profiles name the file of each function.
-  await import('../dist/cli/main.js');
+  await import('../dist/cli/main.unbundled.js');
 } else {
   const { runCompiled } = await import('../dist/cli/run-compiled.js');
   runCompiled(bundle);

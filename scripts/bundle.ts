@@ -1,10 +1,14 @@
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, posix, relative, resolve, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join, posix, relative, resolve, sep } from 'node:path';
 import { build, type Plugin, type Rolldown } from 'vite';
 
 /** Packages with native code. */
 const external = ['@node-rs/crc32', 'level'];
+
+/** Lets `import.meta.url` name the module's own file, which is at `path` from the bundle. */
+function withOwnUrl(code: string, path: string, urlOfBundle: string): string {
+  return code.replaceAll('import.meta.url', `new URL(${JSON.stringify(path.replaceAll(sep, '/'))}, ${urlOfBundle})`);
+}
 
 /** Modules read files next to themselves, such as protobuf files. They still find them, wherever the package is installed. */
 function keepPlaces(directory: string): Plugin {
@@ -13,8 +17,7 @@ function keepPlaces(directory: string): Plugin {
     transform(code, id) {
       const [, name, file] = /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)\/(.*)/.exec(id) ?? [];
       if (name === undefined || file === undefined) {
-        const path = JSON.stringify(relative(directory, id).replaceAll(sep, '/'));
-        return code.replaceAll('import.meta.url', `new URL(${path}, require('node:url').pathToFileURL(__filename))`);
+        return withOwnUrl(code, relative(directory, id), "require('node:url').pathToFileURL(__filename)");
       }
       const folder = JSON.stringify(posix.dirname(file));
       return code.replaceAll(/\b__dirname\b/g, `folderInPackage(${JSON.stringify(name)}, ${folder})`);
@@ -34,7 +37,7 @@ const folderInPackage = `function folderInPackage(name, folder) {
  * It is CommonJS, whose compiled code Node.js 20 can cache. It is not minified, so that stack traces name functions.
  * @returns the path of the first file
  */
-export async function bundle(root: string, entry: string): Promise<string> {
+export async function bundle(root: string, entry: string, plugins: Plugin[] = []): Promise<string> {
   const directory = resolve(root, 'dist/bundle');
   const format = {
     format: 'cjs',
@@ -47,14 +50,12 @@ export async function bundle(root: string, entry: string): Promise<string> {
     configFile: false,
     root,
     logLevel: 'warn',
-    plugins: [keepPlaces(directory)],
+    plugins: [keepPlaces(directory), ...plugins],
     ssr: { noExternal: true, external },
     build: {
       ssr: entry,
       target: 'node20',
       write: false,
-      license: { fileName: 'licenses.md' },
-      ssrEmitAssets: true,
       rolldownOptions: {
         // A comment before each module names its source, for those who follow a stack trace.
         experimental: { attachDebugInfo: 'simple' },
@@ -81,4 +82,44 @@ export async function bundle(root: string, entry: string): Promise<string> {
   return join(directory, 'program.cjs');
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await bundle(dirname(import.meta.dirname), 'dist/cli/main.js');
+/**
+ * Writes `chora-manifest/testing` into one ES module, with the packages that are not among the `dependencies`.
+ * It shares the module of the errors with the client, so that `instanceof RegistryError` holds for its errors.
+ */
+export async function bundleTestRegistry(root: string, entry: string, plugins: Plugin[]): Promise<void> {
+  const directory = resolve(root, 'dist/testing');
+  const errors = '../model/errors.js';
+  const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const ownModules: Plugin = {
+    name: 'own-modules',
+    enforce: 'pre',
+    resolveId: {
+      filter: { id: /\/errors\.js$/ },
+      handler: (source, importer = '') =>
+        resolve(importer, '..', source) === resolve(directory, errors) ? { id: errors, external: true } : null,
+    },
+    transform: {
+      filter: { code: 'import.meta.url' },
+      handler: (code, id) =>
+        isInPackage(id) || id.startsWith('\0') ? null : withOwnUrl(code, relative(directory, id), 'import.meta.url'),
+    },
+  };
+  await build({
+    configFile: false,
+    root,
+    logLevel: 'warn',
+    plugins: [ownModules, ...plugins],
+    ssr: { noExternal: true, external: Object.keys(dependencies) },
+    build: {
+      ssr: entry,
+      target: 'node20',
+      outDir: directory,
+      emptyOutDir: false,
+      rolldownOptions: {
+        makeAbsoluteExternalsRelative: false,
+        experimental: { attachDebugInfo: 'simple' },
+        output: { codeSplitting: false, comments: { jsdoc: false }, entryFileNames: 'bundle.js' },
+      },
+    },
+  });
+}

@@ -281,6 +281,12 @@ export const onRequest: readonly OnRequest[] = [
     knownBug: null,
   },
   {
+    file: 'process/wheel',
+    titles: ['with a package index, the'],
+    coveredBy: ['process/wheel', 'process/by-name/adapters'],
+    knownBug: null,
+  },
+  {
     file: 'process/invitations',
     coveredBy: ['process/printed-commands', 'process/installation', 'member/membership/membership'],
     knownBug: null,

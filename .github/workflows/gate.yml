@@ -29,7 +29,7 @@ jobs:
       options: --init --shm-size 1g
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           # The upgrade tests build released commits, so they need the whole history.
           fetch-depth: 0
@@ -38,7 +38,7 @@ jobs:
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install micromamba, with which the gate installs Consul, Traefik, Prometheus and nginx
         if: matrix.part != 'ui'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
       - run: .ci/run ${{ matrix.part }}

@@ -19,7 +19,7 @@ jobs:
       options: --init --shm-size 1g
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           # The upgrade tests build released commits, so they need the whole history.
           fetch-depth: 0
@@ -27,7 +27,7 @@ jobs:
       - name: Let git read a checkout that belongs to another user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Install micromamba, with which the gate installs Consul, Traefik, Prometheus and nginx
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
       - run: .ci/run long
@@ -54,10 +54,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@6044e13b5dc448c55e2357c09f80417699197238 # v6.2.0
         with:
           node-version: 24
       - name: Install promtool, with which the simulated fleet judges the alerts

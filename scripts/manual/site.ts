@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'vite';
+import { build, type Plugin } from 'vite';
 import { renderedName } from '../../src/base/text/manual-pages.ts';
 import { formerNames } from './former-names.ts';
 import { layOut, linkBetween } from './layout.ts';
@@ -42,12 +42,13 @@ function renderSource(source: string, relink: (link: string) => string): Rendere
 }
 
 /** Builds the search and the styles. The script is no module, because browsers load no module from a disk. */
-async function buildAssets(directory: string): Promise<void> {
+async function buildAssets(directory: string, plugins: Plugin[]): Promise<void> {
   await build({
     configFile: false,
     root: join(project, 'src/ui'),
     base: './',
     logLevel: 'warn',
+    plugins,
     build: {
       outDir: directory,
       emptyOutDir: true,
@@ -65,8 +66,8 @@ async function buildAssets(directory: string): Promise<void> {
 }
 
 /** Replaces the content of `directory` with the site. @returns the files and folders of the project that it shows */
-export async function buildManual(directory: string): Promise<readonly string[]> {
-  await buildAssets(directory);
+export async function buildManual(directory: string, plugins: Plugin[] = []): Promise<readonly string[]> {
+  await buildAssets(directory, plugins);
   const write = (name: string, content: string | Buffer) => {
     mkdirSync(dirname(join(directory, name)), { recursive: true });
     writeFileSync(join(directory, name), content);

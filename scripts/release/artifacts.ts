@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { nameOwnerIn, owner } from './owner.ts';
 
 const run = promisify(execFile);
 
@@ -13,9 +14,8 @@ export const project = fileURLToPath(new URL('../../', import.meta.url));
 /** Folders of the npm packages. */
 export const npmPackages = ['.', 'clients/typescript'] as const;
 
-const configuration = ['package.json', 'tsconfig.json', 'tsconfig.build.json'];
-const buildScripts = ['scripts/bundle.ts', 'scripts/embed-schema.mjs', 'scripts/run-typescript.mjs', 'scripts/manual'];
-const sources = ['bin', 'src', ...buildScripts, 'proto', 'docs', 'deploy', 'examples', 'clients'];
+const configuration = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
+const sources = ['bin', 'src', 'scripts', 'proto', 'docs', 'deploy', 'examples', 'clients'];
 const texts = ['README.md', 'LICENSE', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'];
 const generated: ReadonlySet<string> = new Set(['dist', 'node_modules', 'build', '__pycache__']);
 
@@ -59,6 +59,7 @@ async function inCopy<T>(build: (copy: string) => Promise<T>): Promise<T> {
       const filter = (from: string) => !generated.has(basename(from));
       cpSync(join(project, path), join(copy, path), { recursive: true, filter });
     }
+    nameOwnerIn(copy, npmPackages, owner);
     return await build(copy);
   } finally {
     rmSync(copy, { recursive: true, force: true });

@@ -1,20 +1,25 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { whyNoDebianRoot } from '../../test/harness/debian-root.ts';
 import { findDockerHost } from '../../test/harness/docker-host.ts';
 import { buildWheel, packNpmPackages, project } from './artifacts.ts';
+import { acceptedFile, problemsOfAudit, problemsOfNode, problemsOfPublishing } from './guards.ts';
 import { buildDebianPackage, buildLinuxPackages } from './linux/packages.ts';
+import { owner } from './owner.ts';
 import { otherNodeWarning, pinnedNode } from './pinned-node.ts';
+import { sbomFile } from './sbom.ts';
 
-const help = `Builds and checks everything that a release publishes.
+const help = `Builds and checks everything that a release publishes. See docs/internals/releasing.md.
 
   npm run release -- --dry-run    builds and tests the npm packages, the Python wheel, the container image, and a
                                   .tar.gz and a .deb that contain this machine's Node.js
   npm run release -- --deb        builds only the .deb, which needs no Python, and runs no tests
-  npm run release                 prints the commands that publish them; it never publishes anything itself
+  npm run release -- --check      fails on a high advisory, or if the Node.js of .node-version has reached its end of
+                                  life; with PUBLISH=true, it also fails on a placeholder in owner.json
+  npm run release                 prints the commands that start a release; it never publishes anything itself
 `;
 
 /** Where the version is written, and how. */
@@ -46,6 +51,9 @@ async function dryRun(version: string): Promise<void> {
     console.log(`  ${basename(file)}`);
   const linux = await buildLinuxPackages({ directory, version, compression: 'smallest' });
   for (const file of linux.files) console.log(`  ${basename(file)}`);
+  const npmPackage = join(directory, `chora-manifest-${version}`);
+  writeFileSync(`${npmPackage}.cdx.json`, execFileSync('tar', ['-xzOf', `${npmPackage}.tgz`, `package/${sbomFile}`]));
+  execFileSync(join(import.meta.dirname, 'checksums.sh'), [directory]);
   const untestedLinux = linux.problem ?? whyNoDebianRoot();
   const docker = await findDockerHost();
   // The test of the containers builds the image, if necessary from a base image that it makes itself.
@@ -75,26 +83,44 @@ async function buildOnlyDeb(version: string): Promise<void> {
   console.log(`  ${basename(await buildDebianPackage(join(project, 'release'), version))}`);
 }
 
-function publishingCommands(version: string): string {
-  return `To publish version ${version}, after a dry run:
+/** @throws Error with all reasons to refuse a release */
+async function check(): Promise<void> {
+  const { PUBLISH, GITHUB_REPOSITORY } = process.env;
+  const problems = [
+    ...problemsOfNode(pinnedNode, new Date()),
+    // The workflow's conditions ignore case too.
+    ...(PUBLISH?.toLowerCase() === 'true' ? problemsOfPublishing(owner, GITHUB_REPOSITORY) : []),
+    ...(await problemsOfAudit(project, JSON.parse(readFileSync(join(project, acceptedFile), 'utf8')))),
+  ];
+  if (problems.length > 0) throw new Error(problems.join('\n'));
+  console.log(`Node.js ${pinnedNode} is supported, and no high or critical advisory is open.`);
+}
 
-  npm publish release/chora-manifest-client-${version}.tgz
-  npm publish release/chora-manifest-${version}.tgz
-  python3 -m twine upload release/chora_manifest_client-${version}-py3-none-any.whl
-  docker build --pull --build-arg NODE_IMAGE=node:${pinnedNode}-bookworm-slim --tag REGISTRY/chora-manifest:${version} .
-  docker push REGISTRY/chora-manifest:${version}
+function publishingCommands(version: string): string {
+  return `To release version ${version}, after a dry run:
+
   npx buf build --exclude-source-info -o test/proto/released.binpb
   git commit --allow-empty --message "Release ${version}" test/proto/released.binpb
   git tag v${version} && git push origin v${version}
 
-The tag starts the release workflow, which builds the .deb and the .tar.gz for amd64 and arm64.`;
+The tag starts the release workflow, which builds and attests the packages. It publishes them if the repository's
+variable PUBLISH is true. It does not publish the container image:
+
+  docker build --pull --build-arg NODE_IMAGE=node:${pinnedNode}-bookworm-slim --tag REGISTRY/chora-manifest:${version} .
+  docker push REGISTRY/chora-manifest:${version}`;
 }
 
 try {
   const { values } = parseArgs({
-    options: { deb: { type: 'boolean' }, 'dry-run': { type: 'boolean' }, help: { type: 'boolean', short: 'h' } },
+    options: {
+      check: { type: 'boolean' },
+      deb: { type: 'boolean' },
+      'dry-run': { type: 'boolean' },
+      help: { type: 'boolean', short: 'h' },
+    },
   });
   if (values.help) console.log(help);
+  else if (values.check) await check();
   else if (values.deb) await buildOnlyDeb(commonVersion());
   else {
     const version = commonVersion();

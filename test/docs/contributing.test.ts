@@ -4,7 +4,13 @@ import { tools } from '../../scripts/tools/tools.ts';
 
 const urlOf = (path: string) => new URL(`../../${path}`, import.meta.url);
 const read = (path: string) => readFileSync(urlOf(path), 'utf8');
-const pages = ['CONTRIBUTING.md', 'docs/internals/testing.md', 'docs/internals/recipes.md', 'test/README.md'];
+const pages = [
+  'CONTRIBUTING.md',
+  'docs/internals/testing.md',
+  'docs/internals/recipes.md',
+  'docs/internals/releasing.md',
+  'test/README.md',
+];
 
 test.each(pages)('the files and folders that %s names exist', (page) => {
   const paths = read(page).match(/(?<=`)(?:src|test|proto|scripts|clients|\.ci|\.github)\/[\w./-]*(?=`)/g) ?? [];

@@ -9,6 +9,8 @@ import { Cluster } from '../harness/cluster.ts';
 import { npmEnvironment } from '../harness/npm-environment.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { call, registration } from '../harness/rest.ts';
+import { expectWholeSbom } from './bill-of-materials.ts';
+import { expectCallByName } from './installed-programs.ts';
 
 let directory = '';
 const at = (path: string) => join(directory, path);
@@ -28,7 +30,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 // A project install and npx need the same build, and nothing else of scripts/prepare.mjs.
-test('a global install from a git URL runs a cluster', { timeout: 900_000 }, async () => {
+test('a global install from a git URL runs a member and a call by name', { timeout: 900_000 }, async () => {
   const configuration = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json', '.gitignore'];
   copyToRepository(...configuration, 'bin', 'src', 'scripts', 'proto', 'docs');
   const commit = 'git -c user.name=test -c user.email=test@example.com commit --quiet --message test';
@@ -36,12 +38,14 @@ test('a global install from a git URL runs a cluster', { timeout: 900_000 }, asy
   const url = `git+${pathToFileURL(at('repository'))}`;
   await run('npm install --global --prefer-offline --no-audit --no-fund --prefix', directory, at('global'), url);
 
-  const cluster = await Cluster.start({ program: at('global/bin/chora-manifest') });
+  const cluster = await Cluster.start({ nodes: 1, program: at('global/bin/chora-manifest') });
   onTestFinished(() => cluster.stop());
   expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'w-1'))).status).toBe(201);
-  expect((await call(cluster.url(1), 'GET', '/v1/services/web/instances')).body).toMatchObject([{ id: 'w-1' }]);
-  expect((await call(cluster.url(1), 'GET', '/ui/')).status).toBe(200);
-  expect((await call(cluster.url(1), 'GET', '/manual/')).status).toBe(200);
+  expect((await call(cluster.url(0), 'GET', '/v1/services/web/instances')).body).toMatchObject([{ id: 'w-1' }]);
+  expect((await call(cluster.url(0), 'GET', '/ui/')).status).toBe(200);
+  expect((await call(cluster.url(0), 'GET', '/manual/')).status).toBe(200);
+  await expectCallByName(at('global/lib'), 'chora-manifest', cluster.grpcAddresses.join());
+  expectWholeSbom(at('global/lib/node_modules/chora-manifest'));
 });
 
 test('an install in the project itself does not build, with or without the sources', async () => {

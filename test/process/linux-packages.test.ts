@@ -14,6 +14,7 @@ import { writeInto } from '../../scripts/release/linux/tree.ts';
 import { DebianRoot, whyNoDebianRoot } from '../harness/debian-root.ts';
 import { projectDirectory } from '../harness/python.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { expectWholeSbom, packagesInstalledIn } from './bill-of-materials.ts';
 import { adapted, blocksIn, sectionOf } from './recipes/pages.ts';
 
 const obstacle = whyNoDebianRoot();
@@ -29,6 +30,8 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
   let root: DebianRoot;
   let [member, agent]: (ChildProcess | undefined)[] = [];
 
+  const sbomName = () => deb.replace(/deb$/, 'cdx.json');
+
   /** Builds the packages, unless `npm run release` has built them. @returns their folder */
   async function packages(): Promise<string> {
     if (process.env.RELEASE_DIRECTORY) return process.env.RELEASE_DIRECTORY;
@@ -43,7 +46,7 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
     const folder = await packages();
     root = await DebianRoot.create(join(directory, 'root'));
     deb = `chora-manifest_${version}_${architecture}.deb`;
-    for (const name of [deb, `chora-manifest-${version}-linux-${architecture}.tar.gz`]) {
+    for (const name of [deb, sbomName(), `chora-manifest-${version}-linux-${architecture}.tar.gz`]) {
       copyFileSync(join(folder, name), join(root.path, name));
     }
   }, 1_800_000);
@@ -76,6 +79,14 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
     return { output, changes };
   }
 
+  async function expectSbomOf(folder: string): Promise<void> {
+    const node = (await root.run(`${folder}/runtime/bin/node --version`)).trim().replace('v', 'node ');
+    const installed = packagesInstalledIn(join(root.path, folder));
+    expect(installed.join()).toContain('classic-level');
+    expect(expectWholeSbom(join(root.path, folder), [node, ...installed]).join()).not.toMatch(/darwin|musl/);
+    await root.run(`cmp ${sbomName()} ${folder}/dist/sbom.cdx.json`);
+  }
+
   test('the Debian package installs without Node.js, and enables nothing', async () => {
     // Consul's packages leave a directory that only their user can read.
     await root.run('useradd --system --user-group consul; install -d -m 750 -o consul -g consul /etc/consul.d');
@@ -94,13 +105,15 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
     expect(await root.run(`ls ${program}/node_modules`)).not.toMatch(/^(typescript|vite|vitest)$/m);
   });
 
+  test('its bill of materials has all its packages and its Node.js', () => expectSbomOf(program));
+
   test('bash completes the commands', async () => {
     const script = `. /usr/share/bash-completion/completions/chora-manifest
       COMP_WORDS=(chora-manifest stat) COMP_CWORD=1; _chora_manifest; echo "$COMPREPLY"`;
     expect(await root.run(script)).toBe('status\n');
   });
 
-  test('the unit of the member serves the first registration of the tutorial', async () => {
+  test('the unit of the member serves the registration and the call by name of the tutorial', async () => {
     const page = sectionOf('linux.md', 'Without setup');
     const [prepare, start] = blocksIn(page, 'sh');
     await root.run(prepare);
@@ -112,10 +125,15 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
 
     await root.run(`umask 027; cd /etc/consul.d
       ${cli('ca')} > manifest-ca.pem; ${cli('member token')} > manifest.token; chown consul: *`);
-    root.start(`export MANIFEST_ENDPOINTS=10.0.0.1:8502 MANIFEST_CA_FILE=/etc/consul.d/manifest-ca.pem
-      export MANIFEST_AUTH_TOKEN=$(cat /etc/consul.d/manifest.token)
-      exec ${program}/runtime/bin/node ${program}/examples/tutorial/billing.js billing-1 9001`);
+    const startService = (command: string) =>
+      root.start(`export MANIFEST_ENDPOINTS=10.0.0.1:8502 MANIFEST_CA_FILE=/etc/consul.d/manifest-ca.pem
+        export MANIFEST_AUTH_TOKEN=$(cat /etc/consul.d/manifest.token)
+        exec ${program}/runtime/bin/node ${program}/examples/tutorial/${command}`);
+    startService('billing.js billing-1 9001');
     await untilPrinted(cli('get billing'), /^billing +billing-1 +up +2\.1\.0 +REST=http:\/\/127\.0\.0\.1:9001/m);
+    startService('shop.js 9002');
+    const request = `exec 3<>/dev/tcp/127.0.0.1/9002; printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3`;
+    await untilPrinted(request, /^shop got an invoice from billing-1$/m);
   });
 
   test('the member forks the process that runs its checks', async () => {
@@ -187,6 +205,7 @@ describe.skipIf(obstacle)('the Linux packages (need root, debootstrap and lintia
     await root.run(`${installation('The archive')}id consul`);
     expect(await root.run(`systemd-analyze verify ${units}`)).toBe('');
     expect(await root.run('ln -s /usr/local/bin/chora-manifest /link; PATH= /link --version')).toBe(`${version}\n`);
+    await expectSbomOf('/usr/local/lib/chora-manifest');
   });
 
   test('lintian finds no error and no warning', async () => {

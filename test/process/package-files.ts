@@ -30,7 +30,9 @@ export function expectWholePackage(files: readonly string[]): void {
   const ui = files.filter((path) => /^dist\/(ui|manual)\//.test(path));
   expect(ui).toEqual(expect.arrayContaining(['dist/ui/index.html', 'dist/manual/project/examples/README.html']));
   expect(ui.filter((path) => /\.(ts|tsx|map)$/.test(path))).toEqual([]);
-  const bundle = files.filter((path) => /^dist\/bundle\/([\w-]+\.cjs|licenses\.md)$/.test(path));
-  expect(bundle).toEqual(expect.arrayContaining(['dist/bundle/program.cjs', 'dist/bundle/licenses.md']));
-  expect(files.toSorted()).toEqual([program, ...modules, ...bundle, ...ui, ...others, ...texts].sort());
+  const bundle = files.filter((path) => /^dist\/bundle\/[\w-]+\.cjs$/.test(path));
+  expect(bundle).toContain('dist/bundle/program.cjs');
+  const entries = ['dist/cli/main.unbundled.js', 'dist/testing/index.unbundled.js', 'dist/testing/bundle.js'];
+  const built = [...modules, ...bundle, ...entries, 'dist/sbom.cdx.json', 'dist/THIRD-PARTY-NOTICES.txt'];
+  expect(files.toSorted()).toEqual([program, ...built, ...ui, ...others, ...texts].sort());
 }

@@ -12,6 +12,8 @@ import { projectDirectory } from '../harness/python.ts';
 import { call } from '../harness/rest.ts';
 import { v8Flags } from '../harness/v8-flags.ts';
 import { waitFor } from '../harness/wait-for.ts';
+import { expectWholeSbom } from './bill-of-materials.ts';
+import { expectCallByName } from './installed-programs.ts';
 import { noInstallation } from './no-installation.ts';
 import { expectWholePackage, filesBelow } from './package-files.ts';
 
@@ -72,6 +74,14 @@ function importsOf(name: string): string[] {
 
 test('chora-manifest has all built sources, the documentation and nothing else', () => {
   expectWholePackage(filesBelow(installed('chora-manifest')));
+});
+
+test('chora-manifest lists all that it bundles, in the same file as another build', () => {
+  expectWholeSbom(installed('chora-manifest'));
+  for (const file of ['dist/sbom.cdx.json', 'dist/THIRD-PARTY-NOTICES.txt']) {
+    expect(readFileSync(join(installed('chora-manifest'), file), 'utf8')).toBe(readFileSync(from(file), 'utf8'));
+  }
+  expect(readdirSync(join(both(), 'node_modules'))).not.toContain('fastify');
 });
 
 test('chora-manifest-client has the client without the server', () => {
@@ -149,7 +159,16 @@ test('the installed program runs a member, and both clients use it', async () =>
       cwd: both(),
       timeout: 60_000,
     });
-    expect(stdout).toBe('REST: billing b-1 is up\ngRPC: billing b-1 is up\ntesting: 0 instances\n');
+    expect(stdout).toBe(
+      'REST: billing b-1 is up\ngRPC: billing b-1 is up\ntesting: 0 instances\nRegistryError: true\n',
+    );
+    await expectCallByName(both(), 'chora-manifest', `127.0.0.1:${grpc}`);
+    await expectCallByName(clientOnly(), 'chora-manifest-client', url);
+    for (const start of [[installed('chora-manifest/dist/cli/main.js')], ['--enable-source-maps', program]]) {
+      expect((await run(process.execPath, [...start, 'get', 'billing', '--url', url], { env })).stdout).toContain(
+        'b-1',
+      );
+    }
     member.kill('SIGTERM');
     expect(await ended).toEqual([0, null]);
   } finally {
@@ -160,7 +179,7 @@ test('the installed program runs a member, and both clients use it', async () =>
 const programText = `
 import { createRequire } from 'node:module';
 import { ManifestClient } from 'chora-manifest-client';
-import { ManifestClient as GrpcClient } from 'chora-manifest';
+import { ManifestClient as GrpcClient, RegistryError } from 'chora-manifest';
 import { startTestRegistry } from 'chora-manifest/testing';
 
 const [url, address] = process.argv.slice(2);
@@ -174,6 +193,8 @@ const registry = await startTestRegistry();
 const { ManifestClient: Required } = createRequire(import.meta.url)('chora-manifest-client/grpc');
 const client = new Required(registry.grpcAddress);
 console.log(\`testing: \${(await client.list()).length} instances\`);
+const refusal = await registry.setRegion('no name', []).catch((error) => error);
+console.log(\`RegistryError: \${refusal instanceof RegistryError}\`);
 client.close();
 await registry.close();
 `;

@@ -5,11 +5,10 @@ import { createHash } from 'node:crypto';
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { noticesFile } from '../notices.ts';
+import { owner } from '../owner.ts';
 import { neededGlibc, type Runtime, UnsuitableMachine } from './runtime.ts';
 import { filesBelow, programFolder, runtimeProgram, writeInto, zshCompletion } from './tree.ts';
-
-/** The format requires an address, and the project has no mailbox. */
-const maintainer = 'The Manifest authors <authors@manifest.invalid>';
 
 interface Control {
   readonly version: string;
@@ -26,7 +25,7 @@ export function controlFile({ version, runtime, glibc, installedKiB }: Control):
   return `Package: chora-manifest
 Version: ${debianVersion(version)}
 Architecture: ${runtime.architecture}
-Maintainer: ${maintainer}
+Maintainer: ${owner.maintainer}
 Installed-Size: ${installedKiB}
 Depends: ${libraries.join(', ')}, systemd | systemd-standalone-sysusers | systemd-sysusers
 Section: net
@@ -68,11 +67,8 @@ export function addDebianFiles(root: string, version: string, runtime: Runtime):
   writeInto(root, 'DEBIAN/control', controlFile({ version, runtime, glibc, installedKiB }));
 }
 
-const otherLicences = `The package also contains software of others. Its licences are in /usr/${programFolder}:
-
-  runtime/LICENSE           Node.js and its libraries
-  dist/bundle/licenses.md   the npm packages that are bundled into the program
-  node_modules/             each npm package, in its own folder
+const otherLicences = `The package also contains software of others. Its licences are in
+/usr/${programFolder}/${noticesFile}.
 `;
 
 function changelog(version: string): string {
@@ -80,6 +76,6 @@ function changelog(version: string): string {
 
   * See /usr/${programFolder}/CHANGELOG.md.
 
- -- ${maintainer}  ${new Date().toUTCString().replace('GMT', '+0000')}
+ -- ${owner.maintainer}  ${new Date().toUTCString().replace('GMT', '+0000')}
 `;
 }

@@ -4,9 +4,10 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { packNpmPackages } from '../artifacts.ts';
+import { sbomFile } from '../sbom.ts';
 import { addDebianFiles, requireDpkgDeb } from './debian.ts';
 import { ownRuntime, UnsuitableMachine } from './runtime.ts';
-import { layOutTree } from './tree.ts';
+import { layOutTree, programFolder } from './tree.ts';
 
 const run = promisify(execFile);
 
@@ -30,7 +31,7 @@ const compressions = {
   fast: { tar: 'gzip -1', deb: ['-Zgzip', '-z1'] },
 } as const;
 
-/** Builds a .tar.gz and a .deb for this machine's architecture, with the Node.js that runs this script. */
+/** Builds a .tar.gz, a .deb and their SBOM for this machine's architecture, with the Node.js that runs this script. */
 export async function buildLinuxPackages({
   directory,
   version,
@@ -43,6 +44,8 @@ export async function buildLinuxPackages({
     const runtime = ownRuntime();
     const name = `chora-manifest-${version}-linux-${runtime.architecture}`;
     await layOutTree(join(work, name), join(directory, `chora-manifest-${version}.tgz`), runtime);
+    const stem = join(directory, `chora-manifest_${version}_${runtime.architecture}`);
+    copyFileSync(join(work, name, programFolder, sbomFile), `${stem}.cdx.json`);
 
     if (hasArchive) {
       const archive = join(directory, `${name}.tar.gz`);
@@ -57,7 +60,7 @@ export async function buildLinuxPackages({
     mkdirSync(root);
     renameSync(join(work, name), join(root, 'usr'));
     addDebianFiles(root, version, runtime);
-    const deb = join(directory, `chora-manifest_${version}_${runtime.architecture}.deb`);
+    const deb = `${stem}.deb`;
     await setFolderModes(work);
     await run('dpkg-deb', ['--root-owner-group', ...compressions[compression].deb, '--build', root, deb]);
     return { files: [...files, deb], problem: null };

@@ -4,10 +4,22 @@
  */
 
 import { execFile } from 'node:child_process';
-import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { project } from '../artifacts.ts';
+import type { Component } from '../components.ts';
+import { noticeSections, noticesFile } from '../notices.ts';
+import { sbomFile, sbomWithRuntime } from '../sbom.ts';
 import type { Runtime } from './runtime.ts';
 
 const run = promisify(execFile);
@@ -45,6 +57,7 @@ export async function layOutTree(prefix: string, npmPackage: string, runtime: Ru
 
   writeInto(prefix, runtimeProgram, readFileSync(runtime.program), 0o755);
   writeInto(program, 'runtime/LICENSE', readFileSync(runtime.licence));
+  await declareRuntime(program, runtime);
   writeInto(prefix, 'bin/chora-manifest', readFileSync(join(import.meta.dirname, 'launcher.sh')), 0o755);
 
   const deployed = (name: string) => readFileSync(join(program, 'deploy/linux', name));
@@ -57,6 +70,23 @@ export async function layOutTree(prefix: string, npmPackage: string, runtime: Ru
 
   mkdirSync(join(prefix, 'share/doc/chora-manifest'), { recursive: true });
   symlinkSync(`../../../${programFolder}/dist/manual`, join(prefix, 'share/doc/chora-manifest/manual'));
+}
+
+/** Adds Node.js to the bill of materials and to the licence notices. */
+async function declareRuntime(program: string, runtime: Runtime): Promise<void> {
+  const version = (await run(runtime.program, ['--print', 'process.versions.node'])).stdout.trim();
+  const node: Component = {
+    type: 'application',
+    name: 'node',
+    version,
+    purl: `pkg:generic/node@${version}`,
+    cpe: `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`,
+    licence: 'MIT',
+    notice: readFileSync(runtime.licence, 'utf8').trim(),
+    places: ['runtime'],
+  };
+  writeInto(program, sbomFile, sbomWithRuntime(program, node));
+  appendFileSync(join(program, noticesFile), noticeSections([node]));
 }
 
 /** Installs the locked production dependencies, without the files that this platform never loads. */
