@@ -25,7 +25,8 @@ export function expectWholePackage(files: readonly string[]): void {
       .map((path) => `${folder}/${path}`),
   );
   const readmes = ['README.md', 'clients/python/README.md', 'src/README.md'];
-  const texts = ['CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE', 'SECURITY.md', 'package.json', ...readmes];
+  const licences = ['LICENSE', 'clients/python/LICENSE'];
+  const texts = ['CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'package.json', ...licences, ...readmes];
   const program = 'bin/chora-manifest.js';
   const ui = files.filter((path) => /^dist\/(ui|manual)\//.test(path));
   expect(ui).toEqual(expect.arrayContaining(['dist/ui/index.html', 'dist/manual/project/examples/README.html']));
