@@ -26,6 +26,8 @@ export function packNpmPackages(
 ): Promise<readonly string[]> {
   return inCopy(async (copy) => {
     symlinkSync(join(project, 'node_modules'), join(copy, 'node_modules'));
+    // Only an installation from git needs this script, but npm 12 warns about it for a packed package too.
+    await run('npm', ['pkg', 'delete', 'scripts.prepare'], { cwd: copy });
     for (const folder of folders)
       await run('npm', ['pack', '--pack-destination', directory], { cwd: join(copy, folder) });
     return filesIn(directory, '.tgz');
