@@ -83,7 +83,7 @@ async function audit(severities: readonly string[] | null, accepted: Record<stri
     'package.json': JSON.stringify(root),
     'package-lock.json': JSON.stringify({ lockfileVersion: 3, packages }),
     '.npmrc': `registry=http://127.0.0.1:${(registry.address() as AddressInfo).port}
-      noproxy=127.0.0.1\nupdate-notifier=false\nomit=dev\noffline=true`,
+      noproxy=127.0.0.1\nupdate-notifier=false\nomit=dev\noffline=true\nloglevel=silent`,
   });
   return problemsOfAudit(folder, accepted, { PATH: process.env.PATH, HOME: folder });
 }

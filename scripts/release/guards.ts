@@ -51,8 +51,11 @@ export async function problemsOfAudit(
   const parameters = ['audit', '--json', '--include=dev', '--include=optional', '--include=peer', '--offline=false'];
   // The exit code does not tell a finding from a failure.
   const [report, errors] = await new Promise<readonly [string, string]>((resolve) => {
-    execFile('npm', parameters, { cwd: project, env, maxBuffer: 2 ** 26 }, (error, stdout, stderr) =>
-      resolve([stdout, stderr || (error?.message ?? '')]),
+    execFile(
+      'npm',
+      [...parameters, '--loglevel=warn'],
+      { cwd: project, env, maxBuffer: 2 ** 26 },
+      (error, stdout, stderr) => resolve([stdout, stderr || (error?.message ?? '')]),
     );
   });
   const vulnerabilities = vulnerabilitiesIn(report);
