@@ -66,11 +66,20 @@ export class CapacityMeter {
     // A release with only heartbeats registers when it is ready. Until then, only the count and the minimum show its loss.
     const broken = others.filter((place) => this.#service.health !== 'heartbeats' && this.#shows(place, 'broken'));
     const forgotten = others.filter((place) => this.#shows(place, 'forgotten') && !this.#hasHad(place, 'drain'));
-    const replaced = Math.max(0, used.filter(missed).length - least);
+    const replaced = Math.max(0, used.filter(missed).length - least) + this.#newPodsAfter(failed, used);
     const isSettled = (place: Place) =>
       serving.includes(place) || this.#isTakenAway(place) || !(missed(place) || place.has('starting', 'broken'));
     const isWhole = serving.length > 0 && (isFull || places.every(isSettled));
     return { places, serving, changing, out, failed, broken, forgotten, usual: { least, most }, replaced, isWhole };
+  }
+
+  /** A pod that is created after a failure replaces the failed pod, even if another pod was once deleted on its host. */
+  #newPodsAfter(failed: readonly Place[], used: readonly Place[]): number {
+    if (this.#service.health !== 'pods') return 0;
+    const wasEmptyAt = (place: Place, atMs: number) =>
+      place.since(atMs, ['stopped']).some(({ fromMs }) => fromMs < atMs);
+    const failedMs = failed.map((place) => place.unbrokenSinceMs(failures));
+    return used.filter((place) => place.answers && failedMs.some((atMs) => wasEmptyAt(place, atMs))).length;
   }
 
   #hasFailed(place: Place): boolean {
