@@ -11,8 +11,10 @@ import { waitFor } from '../../test/harness/wait-for.ts';
 import { writeKeysAndLocks, writeSources } from './level-9.ts';
 import { writeDrains } from './level-10.ts';
 import { writeAsNode, writeExternalNode, writeInvitations, writeRuns } from './level-11.ts';
+import { writeDepartures, writeManyRows, writeRosters } from './level-12.ts';
 
-const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '50', MANIFEST_KEEP_ENTRIES: '5' };
+// One round of writes has fewer entries, so the snapshot has the whole first round and nothing of the second.
+const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '600', MANIFEST_KEEP_ENTRIES: '5' };
 // The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
 const cluster = await Cluster.start({ env, nodes: 4, basePort: 19_400, manual: true });
 const founders = cluster.members.slice(0, 3);
@@ -23,6 +25,7 @@ const until = (what: string, look: () => Promise<boolean>) =>
 
 const tokens: Record<string, string> = {};
 const invitations: Record<string, object> = {};
+const departures: Record<string, object> = {};
 
 /** Every command that a client can cause. */
 async function write(name: string): Promise<void> {
@@ -45,6 +48,8 @@ async function write(name: string): Promise<void> {
   await writeAsNode(cluster.url(0), name);
   await writeExternalNode(cluster.url(0), name);
   invitations[name] = await writeInvitations(cluster.url(0), name);
+  await writeRosters(client, name);
+  departures[name] = await writeDepartures(cluster.url(0), name);
   const limited = `${name}-limited`;
   const rights = { write: [`${limited}*`], environments: ['staging'], read_keys: [''], write_keys: [`${name}/`] };
   tokens[limited] = (await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: limited, ...rights })).token;
@@ -73,13 +78,21 @@ async function write(name: string): Promise<void> {
   await until('an expiry', async () => (await client.list({ services: [name] })).length === 3);
 }
 
-try {
+async function startMembers(): Promise<void> {
   for (const i of founders.keys()) cluster.startMember(i, ofFounder);
   cluster.startMember(3, { MANIFEST_JOIN: 'true', MANIFEST_ROLE: 'replica' });
   await cluster.ready();
+}
+
+try {
+  await startMembers();
+  await writeManyRows(client);
+  // After a cold start, these instances are presumed to be up.
+  await Promise.all([...cluster.members.keys()].map((i) => cluster.kill(i)));
+  await startMembers();
   await write('in-snapshot');
   await until('snapshots', async () => {
-    await call(cluster.url(0), 'PUT', '/v1/services/in-snapshot/drained/heartbeat');
+    for (let n = 0; n < 10; n++) await call(cluster.url(0), 'PUT', '/v1/services/in-snapshot/drained/heartbeat');
     return (await cluster.status(0)).members.every(({ figures }) => figures?.snapshot_index);
   });
   await cluster.kill(2);
@@ -93,6 +106,7 @@ try {
   writeFileSync(join(directory, 'level-9.json'), JSON.stringify(await levelNineContentOf(cluster.url(0))));
   writeFileSync(join(directory, 'tokens.json'), JSON.stringify(tokens));
   writeFileSync(join(directory, 'invitations.json'), JSON.stringify(invitations));
+  writeFileSync(join(directory, 'departures.json'), JSON.stringify(departures));
   execFileSync(process.execPath, [program, 'snapshot', 'save', join(directory, 'backup.snapshot')], {
     env: { MANIFEST_URL: cluster.url(0), MANIFEST_CLUSTER_SECRET: clusterSecret },
   });
@@ -105,6 +119,7 @@ try {
     'level-9.json',
     'tokens.json',
     'invitations.json',
+    'departures.json',
     'backup.snapshot',
     ...cluster.members.map(({ id }) => id),
   ];

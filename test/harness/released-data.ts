@@ -8,7 +8,7 @@ import { call } from './rest.ts';
  * One archive for each release, made by `npm run tool -- fixtures`. It has the data directories of the voters `node-1` to `node-3`,
  * from feature level 6 on that of the replica `node-4`, `backup.snapshot`, and in `expected.json` what `contentOf` returned.
  * From level 7 on, `tokens.json` has the secrets of tokens by their names. From level 9 on, `level-9.json` has what
- * `levelNineContentOf` returned.
+ * `levelNineContentOf` returned. From level 12 on, `departures.json` has the tokens of departed hosts.
  */
 export const releasedData = join(projectDirectory, 'test/process/released-data');
 
@@ -16,7 +16,7 @@ export const currentArchive = join(releasedData, `${version}-level-${latestLevel
 
 /** What a registry must keep of its instances. Their health changes at each start, and a restore ends leaderships. */
 export async function contentOf(url: string): Promise<readonly object[]> {
-  const { body } = await call(url, 'GET', '/v1/services');
+  const { body } = await call(url, 'GET', '/v1/services?limit=1000');
   return (body as Record<string, unknown>[])
     .filter(({ name }) => name !== 'manifest')
     .map(

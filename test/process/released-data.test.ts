@@ -15,6 +15,7 @@ import { type LevelNineContent, levelNineContentOf } from '../harness/released-l
 import { call, registration } from '../harness/rest.ts';
 import { waitFor } from '../harness/wait-for.ts';
 import { expectExternalNodes, expectInvitations } from './released-level-11.ts';
+import { expectDepartures, expectExpectationsInHistory, expectRowsAndRosters } from './released-level-12.ts';
 import { buildRelease, firstCommitWithChecks, releasedCommits } from './released-programs.ts';
 
 const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
@@ -39,8 +40,10 @@ test.each(archives)('members continue with the data directories and the backup i
   const registrations = expected.filter(({ source }: { source?: string }) => source === undefined);
   // From feature level 10 on, ten more instances belong to guarded services and to nodes. Level 11 adds two
   // rebooted nodes, two instances whose successors have left, and two external nodes with a service each.
+  // Level 12 adds 130 equal instances, and eight instances for rosters.
   const level = Number(/level-(\d+)/.exec(archive)?.[1]);
-  expect(registrations).toHaveLength(level >= 11 ? 26 : level >= 10 ? 18 : level >= 8 ? 8 : 6);
+  expect(registrations).toHaveLength({ 8: 8, 9: 8, 10: 18, 11: 26, 12: 164 }[level] ?? 6);
+  if (level >= 12) await expectRowsAndRosters(cluster.directory);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
     ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))
@@ -54,6 +57,7 @@ test.each(archives)('members continue with the data directories and the backup i
     expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'new'))).status).toBe(201);
     if (level >= 11) await expectInvitations(cluster.url(0), JSON.parse(readFileSync(at('invitations.json'), 'utf8')));
     if (level >= 11) await expectExternalNodes(cluster.url(0));
+    if (level >= 12) await expectDepartures(cluster.url(0), JSON.parse(readFileSync(at('departures.json'), 'utf8')));
     // No read shows the drain of an instance that has deregistered during its restart, until it registers again.
     for (const name of level >= 10 ? ['restarting-in-snapshot', 'restarting-in-log'] : []) {
       await call(cluster.url(0), 'POST', '/v1/services', registration(name, 'one'));
@@ -77,6 +81,7 @@ test.each(archives)('members continue with the data directories and the backup i
       past: Object.fromEntries(supersets),
     });
   }
+  if (level >= 12) await expectExpectationsInHistory(cluster.url(0));
   // These changes are older than the snapshot, so only the history on disk has them.
   const { body: history } = await call(cluster.url(0), 'GET', '/v1/history?service=in-snapshot&type=registered');
   const registered = (history as HistoryPage).changes.map(({ record }) => record.id);
