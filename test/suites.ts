@@ -321,6 +321,21 @@ export const onRequest: readonly OnRequest[] = [
     coveredBy: ['client/grpc/later-fields', 'process/python-client', 'process/python-stubs'],
     knownBug: null,
   },
+  {
+    file: 'process/released-packages/large-upgrade',
+    coveredBy: ['process/released-packages/rolling-upgrade', 'registry/released-results'],
+    knownBug: null,
+  },
+  {
+    file: 'process/released-packages/new-clients',
+    coveredBy: ['client/grpc/later-fields', 'client-cases/cases'],
+    knownBug: null,
+  },
+  {
+    file: 'process/released-packages/setup',
+    coveredBy: ['process/setup/setup', 'agent/enrolled-machine'],
+    knownBug: null,
+  },
   ...['agent', 'clients', 'data', 'surface', 'syncs'].map((name) => ({
     file: `process/released-packages/${name}`,
     coveredBy: ['process/released-data', 'process/first-release', 'process/migration', 'proto/proto'],

@@ -1,4 +1,4 @@
-/** The host agent of 0.3.0 against a member of this build, and today's agent on the data directory of that agent. */
+/** Each released host agent against a member of this build, and today's agent on the data directory of that agent. */
 
 import type { ChildProcess } from 'node:child_process';
 import { Resolver } from 'node:dns/promises';
@@ -12,13 +12,13 @@ import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { call } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { startProgram } from '../programs/program.ts';
-import { buildPackage, builds, commandOf, programOf } from './packages.ts';
+import { type Build, buildPackage, builds, commandOf, programOf, recentBuilds } from './packages.ts';
 
 const address = '127.0.0.7';
 
 /** Starts a member and the old agent. `pg` comes from a file, `web` has a TTL check, and `mail` is in maintenance. */
-async function startHost(member: 'old' | 'new') {
-  const old = await buildPackage(builds['level 10']);
+async function startHost(build: Build, member: 'old' | 'new') {
+  const old = await buildPackage(builds[build]);
   const [http, dns] = await freePorts(2);
   const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
   onTestFinished(() => cluster.stop());
@@ -61,62 +61,71 @@ async function startHost(member: 'old' | 'new') {
   return { cluster, url, runAgent, put, inDns, runOldCommand };
 }
 
-test('the old agent reports checks, holds a lock, is drained by the old command line, and leaves', async () => {
-  const { cluster, put, inDns, runOldCommand } = await startHost('new');
-  await put('agent/check/fail/service:web');
-  await expect.poll(inDns).toEqual(['pg']);
-  const [first, second] = [await put('session/create', {}), await put('session/create', {})];
-  expect([await put(`kv/job?acquire=${first.ID}`), await put(`kv/job?acquire=${second.ID}`)]).toEqual([true, false]);
+test.each(recentBuilds)(
+  '%s: the old agent reports checks, holds a lock, is drained by the old command line, and leaves',
+  async (build) => {
+    const { cluster, put, inDns, runOldCommand } = await startHost(build, 'new');
+    await put('agent/check/fail/service:web');
+    await expect.poll(inDns).toEqual(['pg']);
+    const [first, second] = [await put('session/create', {}), await put('session/create', {})];
+    expect([await put(`kv/job?acquire=${first.ID}`), await put(`kv/job?acquire=${second.ID}`)]).toEqual([true, false]);
 
-  const passing = () => callAsAdmin(cluster.url(0), 'GET', 'health/service/pg?passing');
-  expect(await runOldCommand('nodes')).toContain('db-1');
-  await runOldCommand('drain --node db-1');
-  expect(await passing()).toEqual([]);
-  await runOldCommand('drain --node db-1 --undo');
-  expect(await passing()).toHaveLength(1);
-  const [{ id }] = await callAsAdmin(cluster.url(0), 'GET', 'services/pg/instances');
-  expect(await runOldCommand(`drain pg ${id} --wait 2m -- ${process.execPath} -p 6*7`)).toMatch(/^42$/m);
-  expect(await passing()).toHaveLength(1);
+    const passing = () => callAsAdmin(cluster.url(0), 'GET', 'health/service/pg?passing');
+    expect(await runOldCommand('nodes')).toContain('db-1');
+    await runOldCommand('drain --node db-1');
+    expect(await passing()).toEqual([]);
+    await runOldCommand('drain --node db-1 --undo');
+    expect(await passing()).toHaveLength(1);
+    const [{ id }] = await callAsAdmin(cluster.url(0), 'GET', 'services/pg/instances');
+    expect(await runOldCommand(`drain pg ${id} --wait 2m -- ${process.execPath} -p 6*7`)).toMatch(/^42$/m);
+    expect(await passing()).toHaveLength(1);
 
-  await put('agent/leave');
-  await expect.poll(() => callAsAdmin(cluster.url(0), 'GET', 'catalog/service/pg')).toEqual([]);
-});
+    await put('agent/leave');
+    await expect.poll(() => callAsAdmin(cluster.url(0), 'GET', 'catalog/service/pg')).toEqual([]);
+  },
+);
 
-test('a host keeps its instances, its results and its maintenance when the member and then the agent are upgraded', async () => {
-  const { cluster, runAgent, put, inDns } = await startHost('old');
-  const instances = () =>
-    Promise.all(
-      ['pg', 'web', 'mail'].map(async (name) => {
-        const { id, status, lease_id, draining } = await callAsAdmin(cluster.url(0), 'GET', `services/${name}`);
-        return { id, status, lease_id, draining };
-      }),
-    );
-  const before = await instances();
-  await cluster.kill(0, 'SIGTERM');
-  cluster.startMember(0);
-  await cluster.ready();
-  await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
-  await expect.poll(instances).toEqual(before);
+test.each(recentBuilds)(
+  '%s: a host keeps its instances, its results and its maintenance when the member and then the agent are upgraded',
+  async (build) => {
+    const { cluster, runAgent, put, inDns } = await startHost(build, 'old');
+    const instances = () =>
+      Promise.all(
+        ['pg', 'web', 'mail'].map(async (name) => {
+          const { id, status, lease_id, draining } = await callAsAdmin(cluster.url(0), 'GET', `services/${name}`);
+          return { id, status, lease_id, draining };
+        }),
+      );
+    const before = await instances();
+    await cluster.kill(0, 'SIGTERM');
+    cluster.startMember(0);
+    await cluster.ready();
+    await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
+    await expect.poll(instances).toEqual(before);
 
-  await runAgent(fastProgram());
-  // This service shows that the new agent has got the name of its node, and has sent its state.
-  await put('agent/service/register', { Name: 'later' });
-  await expect.poll(() => callAsAdmin(cluster.url(0), 'GET', 'health/service/later?passing')).toHaveLength(1);
-  await expect.poll(instances).toEqual(before);
-  expect(await inDns()).toEqual(['pg', 'web']);
-  await put('agent/service/maintenance/mail?enable=false');
-  await put('agent/check/fail/service:web');
-  await expect.poll(inDns).toEqual(['pg', 'mail']);
-});
+    await runAgent(fastProgram());
+    // This service shows that the new agent has got the name of its node, and has sent its state.
+    await put('agent/service/register', { Name: 'later' });
+    await expect.poll(() => callAsAdmin(cluster.url(0), 'GET', 'health/service/later?passing')).toHaveLength(1);
+    await expect.poll(instances).toEqual(before);
+    expect(await inDns()).toEqual(['pg', 'web']);
+    await put('agent/service/maintenance/mail?enable=false');
+    await put('agent/check/fail/service:web');
+    await expect.poll(inDns).toEqual(['pg', 'mail']);
+  },
+);
 
-test('without a member, the new agent has the services and the remembered answers of the old one', async () => {
-  const { cluster, url, runAgent, inDns } = await startHost('new');
-  const read = async (path: string) => (await call(url, 'GET', `/v1/${path}`)).body;
-  const [services, passing] = [await read('agent/services'), await read('health/service/web?passing')];
-  expect(passing).toHaveLength(1);
-  await cluster.kill(0);
-  await runAgent(fastProgram());
-  expect(await read('agent/services')).toMatchObject(services);
-  expect(await read('health/service/web?passing')).toEqual(passing);
-  expect(await inDns()).toEqual(['pg', 'web']);
-});
+test.each(recentBuilds)(
+  '%s: without a member, the new agent has the services and the remembered answers of the old one',
+  async (build) => {
+    const { cluster, url, runAgent, inDns } = await startHost(build, 'new');
+    const read = async (path: string) => (await call(url, 'GET', `/v1/${path}`)).body;
+    const [services, passing] = [await read('agent/services'), await read('health/service/web?passing')];
+    expect(passing).toHaveLength(1);
+    await cluster.kill(0);
+    await runAgent(fastProgram());
+    expect(await read('agent/services')).toMatchObject(services);
+    expect(await read('health/service/web?passing')).toEqual(passing);
+    expect(await inDns()).toEqual(['pg', 'web']);
+  },
+);

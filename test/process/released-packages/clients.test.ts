@@ -12,7 +12,8 @@ import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, programO
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.start({ nodes: 1 });
+  // The command lines send no heartbeats, and can take minutes on a busy machine.
+  cluster = await Cluster.start({ nodes: 1, env: { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' } });
 });
 afterAll(() => cluster?.stop());
 

@@ -4,12 +4,14 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { latestLevel } from '../../../src/registry/levels.ts';
 import { Cluster, clusterSecret, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
 import { contentOf, currentArchive } from '../../harness/released-data.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { expectExternalNodes, expectInvitations } from '../released-level-11.ts';
-import { buildPackage, builds, commandOf, programOf } from './packages.ts';
+import { expectDepartures } from '../released-level-12.ts';
+import { buildPackage, builds, commandOf, programOf, recentBuilds } from './packages.ts';
 
 test.each(Object.entries(builds))('the data and the backup that the build of %s writes open', async (build, commit) => {
   const old = await buildPackage(commit);
@@ -50,34 +52,79 @@ test.each(Object.entries(builds))('the data and the backup that the build of %s 
   expect(await contentOf(cluster.url(0))).toMatchObject(written);
 });
 
-test('the command line of 0.3.0 reads the state of the latest feature level, and saves a whole backup of it', async () => {
-  const old = await buildPackage(builds['level 10']);
-  const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+test.each(recentBuilds)(
+  'the command line of %s reads the state of the latest feature level, and saves a whole backup of it',
+  async (build) => {
+    const old = await buildPackage(builds[build]);
+    const cluster = await Cluster.start({ nodes: 1, manual: true, env: patientRequests });
+    onTestFinished(() => cluster.stop());
+    const at = (name: string) => join(cluster.directory, name);
+    const read = (name: string) => JSON.parse(readFileSync(at(name), 'utf8'));
+    const env = { MANIFEST_CLUSTER_SECRET: clusterSecret, MANIFEST_URL: cluster.url(0) };
+    const startFrom = async (backup: string) => {
+      rmSync(at('node-1'), { recursive: true });
+      await commandOf(projectDirectory, ['snapshot', 'restore', at(backup), '--data-dir', at('node-1')], env);
+      cluster.startMember(0, { MANIFEST_PEERS: '' });
+      await cluster.ready();
+    };
+    execFileSync('tar', ['-xzf', currentArchive, '--no-same-owner', '-C', cluster.directory]);
+    await startFrom('backup.snapshot');
+    // The old release does not know the event of this request.
+    await commandOf(projectDirectory, ['expect', 'spare-in-log', '2'], env);
+    for (const [line, shown] of Object.entries({
+      list: 'external-in-log',
+      services: 'external-in-log',
+      history: 'spare-in-log is expected to have 2 instances',
+      'why spare-in-log': 'spare-in-log',
+      nodes: 'rebooted-in-log',
+      'token list': 'owned-in-log',
+    })) {
+      expect(await commandOf(old, line.split(' '), env)).toContain(shown);
+    }
+    await commandOf(old, ['snapshot', 'save', at('saved.snapshot')], env);
+
+    await cluster.kill(0);
+    await startFrom('saved.snapshot');
+    expect(await contentOf(cluster.url(0))).toMatchObject(read('expected.json'));
+    await expectInvitations(cluster.url(0), read('invitations.json'));
+    await expectExternalNodes(cluster.url(0));
+    await expectDepartures(cluster.url(0), read('departures.json'));
+  },
+);
+
+test('after the level has risen, the latest release refuses the data, and returns with the backup from before', async () => {
+  const old = await buildPackage(builds['level 11']);
+  const cluster = await Cluster.start({ nodes: 1, program: programOf(old), env: patientRequests });
   onTestFinished(() => cluster.stop());
   const at = (name: string) => join(cluster.directory, name);
-  const read = (name: string) => JSON.parse(readFileSync(at(name), 'utf8'));
   const env = { MANIFEST_CLUSTER_SECRET: clusterSecret, MANIFEST_URL: cluster.url(0) };
-  const startFrom = async (backup: string) => {
-    rmSync(at('node-1'), { recursive: true });
-    await commandOf(projectDirectory, ['snapshot', 'restore', at(backup), '--data-dir', at('node-1')], env);
-    cluster.startMember(0, { MANIFEST_PEERS: '' });
-    await cluster.ready();
+  const registerAndSave = async (id: string) => {
+    await call(cluster.url(0), 'POST', '/v1/services', registration('web', id, { permanent: true }));
+    await commandOf(projectDirectory, ['snapshot', 'save', at(id)], env);
   };
-  execFileSync('tar', ['-xzf', currentArchive, '--no-same-owner', '-C', cluster.directory]);
-  await startFrom('backup.snapshot');
-  for (const [line, shown] of Object.entries({
-    list: 'external-in-log',
-    services: 'external-in-log',
-    nodes: 'rebooted-in-log',
-    'token list': 'owned-in-log',
-  })) {
-    expect(await commandOf(old, line.split(' '), env)).toContain(shown);
-  }
-  await commandOf(old, ['snapshot', 'save', at('saved.snapshot')], env);
+  const startNew = async () => {
+    cluster.startMember(0, {}, programOf(projectDirectory));
+    await cluster.ready();
+    await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
+  };
+  await registerAndSave('before');
+  await cluster.kill(0, 'SIGTERM');
+  await startNew();
+  await registerAndSave('later');
+  await cluster.kill(0, 'SIGTERM');
 
-  await cluster.kill(0);
-  await startFrom('saved.snapshot');
-  expect(await contentOf(cluster.url(0))).toMatchObject(read('expected.json'));
-  await expectInvitations(cluster.url(0), read('invitations.json'));
-  await expectExternalNodes(cluster.url(0));
+  cluster.startMember(0);
+  expect(await cluster.exited(0)).toBeGreaterThan(0);
+  await expect.poll(() => cluster.lastWords(0)).toContain('supports levels up to 11');
+  await startNew();
+  expect(await contentOf(cluster.url(0))).toMatchObject([{ id: 'before' }, { id: 'later' }]);
+  await cluster.kill(0, 'SIGTERM');
+
+  rmSync(at('node-1'), { recursive: true });
+  const restore = (id: string) => commandOf(old, ['snapshot', 'restore', at(id), '--data-dir', at('node-1')], env);
+  await expect(restore('later')).rejects.toThrow('supports levels up to 11');
+  await restore('before');
+  cluster.startMember(0, { MANIFEST_PEERS: '' });
+  await cluster.ready();
+  expect(await contentOf(cluster.url(0))).toMatchObject([{ id: 'before' }]);
 });

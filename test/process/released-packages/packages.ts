@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { chmodSync, cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -29,6 +29,11 @@ export const builds = {
 /** The build of format 5 is missing, because its protobuf files differ. `first-release.test.ts` runs its programs. */
 export const buildsWithLevels = ['level 6', 'level 8', 'level 9', 'level 10', 'level 11'] as const;
 
+/** These builds have the host agent and all syncs, and can save the backups of later feature levels. */
+export const recentBuilds = ['level 10', 'level 11'] as const;
+
+export type Build = keyof typeof builds;
+
 /**
  * Compiles a commit once, with its clients and their types. `buildRelease` bundles only the program.
  * @returns a directory with the same layout as this project
@@ -48,6 +53,8 @@ export async function buildPackage(commit: string): Promise<string> {
     // An interrupted copy must not pass for a build, and another test file may build the same commit at the same time.
     const partial = `${cached}.${process.pid}`;
     cpSync(directory, partial, { recursive: true });
+    // The tests of `setup` run the build as another user.
+    chmodSync(partial, 0o755);
     if (existsSync(cached)) rmSync(partial, { recursive: true });
     else renameSync(partial, cached);
   } finally {

@@ -15,8 +15,8 @@ import { latestLevel } from '../../../src/registry/levels.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory, startPython } from '../../harness/python.ts';
 import { type RestAnswer, registration } from '../../harness/rest.ts';
-import { waitFor } from '../../harness/wait-for.ts';
 import { isLongRun } from '../../long-run.ts';
+import { repeat, until } from './load.ts';
 import { buildPackage, builds, commandOf, importFrom, programOf } from './packages.ts';
 
 const ttl = { heartbeat_interval: 2, unhealthy_after: 12, remove_after: 120 };
@@ -25,30 +25,6 @@ const pythonService = `import sys
 from chora_manifest_client import ManifestClient
 with ManifestClient().registered("app-python", "1.0.0", {"REST": "http://127.0.0.1:9"}, ttl=${JSON.stringify(ttl)}):
     sys.stdin.read()`;
-
-const until = (what: string, look: () => Promise<boolean> | boolean) =>
-  waitFor(async () => (await look()) || undefined, { timeoutMs: 90_000, everyMs: 200, what });
-
-/** Repeats `step` until `stop`. `rounds` waits for three more steps. Both fail if a step has failed. */
-function repeat(what: string, everyMs: number, step: (count: number) => Promise<unknown>) {
-  let count = 0;
-  let isStopped = false;
-  const running = (async () => {
-    for (; !isStopped; await sleep(everyMs)) await step(count++);
-    return count;
-  })();
-  running.catch(() => {});
-  const stop = () => {
-    isStopped = true;
-    return running;
-  };
-  onTestFinished(() => void stop());
-  const rounds = () => {
-    const wanted = count + 3;
-    return Promise.race([running, until(what, () => isStopped || count >= wanted)]);
-  };
-  return { stop, rounds };
-}
 
 /** Asks the next member after SERVFAIL or no response, as the system's resolver does. Node.js gives up at SERVFAIL. */
 async function resolve(name: string, [port, ...others]: readonly number[]): Promise<string[]> {

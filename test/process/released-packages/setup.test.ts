@@ -1,0 +1,89 @@
+/** The `setup` of 0.4.0 installs a member and a host, and both are then upgraded. */
+
+import { randomInt } from 'node:crypto';
+import { expect, onTestFinished, test } from 'vitest';
+import { version } from '../../../src/base/runtime/version.ts';
+import { latestLevel } from '../../../src/registry/levels.ts';
+import { fastProgram } from '../../harness/cluster.ts';
+import { call } from '../../harness/rest.ts';
+import { canRunAsNobody, Machine } from '../setup/machine.ts';
+import { until } from './load.ts';
+import { buildPackage, builds, programOf } from './packages.ts';
+
+const network = `127.${randomInt(1, 255)}.${randomInt(255)}.`;
+
+function install(machine: Machine, program: string): void {
+  machine.write('bin/chora-manifest', `#!/bin/sh\nexec '${process.execPath}' '${program}' "$@"\n`);
+}
+
+function machineWith(program: string): Machine {
+  const machine = new Machine();
+  onTestFinished(() => machine.close());
+  install(machine, program);
+  return machine;
+}
+
+async function run(machine: Machine, script: string): Promise<string> {
+  const { code, out, err } = await machine.run(script);
+  if (code !== 0) throw new Error(`"${script}" ended with ${code}: ${err}`);
+  return out.trim();
+}
+
+function hostWith(program: string, number: number): Machine {
+  const host = machineWith(program);
+  const address = `${network}${number}`;
+  const settings = { node_name: `db-${number}`, client_addr: address, advertise_addr: address };
+  host.write('etc/consul.d/pg.json', JSON.stringify({ ...settings, service: { name: 'pg', port: 5432 } }));
+  host.write('etc/machine-id', String(number).repeat(32));
+  return host;
+}
+
+/** Registers a service at the agent of a host, and reads it back from the members. */
+async function expectWriteAt(number: number, ID: string): Promise<void> {
+  const url = `http://${network}${number}:8500`;
+  await until(`the instance ${ID}`, async () => {
+    await call(url, 'PUT', '/v1/agent/service/register', { Name: 'web', ID });
+    return JSON.stringify((await call(url, 'GET', '/v1/catalog/service/web?consistent')).body).includes(`"${ID}"`);
+  });
+}
+
+test.runIf(canRunAsNobody)('the files and the invitations of the old setup keep working (needs root)', async () => {
+  const old = programOf(await buildPackage(builds['level 11']));
+  const [member, host] = [machineWith(old), hostWith(old, 7)];
+  const found = `chora-manifest setup --host ${network}1`;
+  const invite = "chora-manifest nodes invite 'db-*' --write pg,web --uses 2";
+  const read = async (command: string) => JSON.parse(await run(member, `chora-manifest ${command} -o json`));
+  await run(member, found);
+  const enrol = await run(member, invite);
+  await run(host, enrol);
+  await expectWriteAt(7, 'before');
+  const files = () => [member.read('etc/manifest/manifest.json'), host.read('etc/manifest-agent/token')];
+  const [filesBefore, [{ id, lease_id }]] = [files(), await read('get pg')];
+
+  install(member, fastProgram());
+  await run(member, 'systemctl restart manifest');
+  await until('the latest level', async () => (await read('status')).feature_level === latestLevel);
+  await expectWriteAt(7, 'old-agent');
+
+  for (const [name, program] of Object.entries({ upgraded: fastProgram(), back: old, again: fastProgram() })) {
+    install(host, program);
+    await run(host, 'systemctl restart chora-manifest-agent');
+    await expectWriteAt(7, name);
+    await expect.poll(() => read('get pg')).toMatchObject([{ id, lease_id, status: 'up' }]);
+  }
+  expect(host.has('var/lib/chora-manifest-agent/machine')).toBe(true);
+
+  // Each release accepts an invitation that the other has printed.
+  await run(hostWith(fastProgram(), 8), enrol);
+  await expectWriteAt(8, 'new-host');
+  await run(hostWith(old, 9), await run(member, invite));
+  await expectWriteAt(9, 'old-host');
+
+  // The restart has ended the invitations for members, so the founder prints new ones.
+  const [join] = (await run(member, found)).split('\n');
+  await run(machineWith(fastProgram()), `${join} --host ${network}2`);
+  await expect.poll(async () => (await read('status')).members).toMatchObject([{ version }, { version }]);
+
+  await run(host, enrol);
+  expect(files()).toEqual(filesBefore);
+});
