@@ -4,6 +4,7 @@ import asyncio
 import os
 import signal
 import socket
+import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -14,7 +15,9 @@ from urllib.request import ProxyHandler, build_opener
 import support  # noqa: F401
 
 from chora_manifest_client import ManifestClient, ValidationError, status_of, testing
+from chora_manifest_client.address import parse_addresses
 from chora_manifest_client.serve import port_block
+from chora_manifest_client.serve.own_host import own_host
 
 
 class Serve(unittest.TestCase):
@@ -60,6 +63,25 @@ class Serve(unittest.TestCase):
             caller.sendall(b"POST / HTTP/1.0\r\n\r\n")
         self.client.serve("billing", "1.0.0", server)
         self.assertEqual([caller.recv(4) for caller in callers], [b"paid"] * 4)
+
+    def test_takes_the_address_of_a_host_agent_but_not_of_a_member(self) -> None:
+        bodies = [
+            b"",  # The agent restarts.
+            b'{"Config": {"Server": false}, "Member": {"Addr": "127.0.0.4"}}',
+            b'{"Config": {"Server": true}, "Member": {"Addr": "127.0.0.5"}}',
+        ]
+
+        class Self(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                if self.path == "/v1/agent/self" and (body := bodies.pop(0)):
+                    self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + body)
+
+        with HTTPServer(("127.0.0.1", 0), Self) as server:
+            threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+            members = parse_addresses(f"http://127.0.0.1:{server.server_port}")
+            hosts = [own_host("0.0.0.0", members) for _ in range(2)]
+            server.shutdown()
+        self.assertEqual(hosts, ["127.0.0.4", "127.0.0.1"])
 
     @mock.patch.dict(os.environ, MANIFEST_ADDRESS="localhost:9000")
     def test_a_failure_stops_the_server(self) -> None:

@@ -1,21 +1,65 @@
+import { isLoopback } from '../../base/loopback.ts';
 import { bestSource, sourcesTowards } from '../../base/own-address.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { Ending } from '../calls/ending.ts';
+import { sleep, systemFacilities } from '../calls/facilities.ts';
+
+/** A host agent that restarts is back within this time. */
+const agentRestartMs = 3_000;
+const retryMs = 250;
+
+/** An agent responds only after it has waited up to 5 s for the members. */
+const agentResponseMs = 10_000;
+
+interface AgentSelf {
+  readonly Config?: { readonly Server?: boolean };
+  readonly Member?: { readonly Addr?: string };
+}
 
 /**
  * Chooses the host at which other machines reach a server. `own_host.py` has the same rule for Python.
  * @param bound the address on which the server listens, if it is known
  * @param members the URLs or gRPC addresses of members
- * @throws RegistryError `service_unavailable` if this machine has no route to a member
+ * @throws RegistryError `service_unavailable` if this machine has no route to a member, or if its host agent may be down
  */
-export async function ownHost(bound: string | undefined, members: readonly string[]): Promise<string> {
+export async function ownHost(
+  bound: string | undefined,
+  members: readonly string[],
+  signal?: AbortSignal,
+): Promise<string> {
   if (bound && bound !== '0.0.0.0' && bound !== '::') return bound;
   if (process.env.MANIFEST_ADDRESS) return checkedHost(process.env.MANIFEST_ADDRESS);
+  const [only = ''] = members.length === 1 ? members : [];
+  const mayBeAgent = /^http:/i.test(only) && URL.canParse(only) && isLoopback(new URL(only).hostname);
+  const ofAgent = mayBeAgent && (await agentHost(only, signal));
+  if (ofAgent) return ofAgent;
   for (const family of bound === '0.0.0.0' ? ([4] as const) : ([4, 6] as const)) {
     const hosts = (await Promise.all(members.map((member) => sourcesTowards(member, family)))).flat();
     const host = bestSource(hosts) ?? hosts[0];
     if (host) return host;
   }
   const message = `The address of this service is unknown, because no route leads from its server to a member. Check the addresses of the members, or set MANIFEST_ADDRESS.`;
+  throw new RegistryError('service_unavailable', message);
+}
+
+/** Returns the address that the host agent at `url` advertises, or nothing if another program, such as a member, responds. */
+async function agentHost(url: string, signal?: AbortSignal): Promise<string | undefined> {
+  const untilMs = systemFacilities.monotonicMs() + agentRestartMs;
+  do {
+    const ending = new Ending([signal], agentResponseMs);
+    try {
+      const response = await fetch(new URL('/v1/agent/self', url), { redirect: 'manual', signal: ending.signal });
+      const self = (await response.json()) as AgentSelf | null;
+      return self?.Config?.Server === false ? self.Member?.Addr : undefined;
+    } catch (error) {
+      if (error instanceof SyntaxError) return undefined;
+    } finally {
+      ending.release();
+    }
+    await sleep(systemFacilities, retryMs, signal);
+    signal?.throwIfAborted();
+  } while (systemFacilities.monotonicMs() < untilMs);
+  const message = `No member or host agent responds at ${url}. Start it, or name the members in MANIFEST_URL.`;
   throw new RegistryError('service_unavailable', message);
 }
 

@@ -98,7 +98,7 @@ async function register(
 ): Promise<KeptRegistration> {
   const server = given && serverOf(given);
   const bound = server && (await boundAddress(server, signal));
-  const findHost = () => ownHost(bound?.address, members);
+  const findHost = () => ownHost(bound?.address, members, signal);
   const host = await (options.keepTrying ? untilFound(findHost, signal) : findHost());
   if (port) await waitForPort(host, port, signal);
   const address = `${host.includes(':') ? `[${host}]` : host}:${bound?.port ?? port}`;

@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
+import http.client
 import ipaddress
+import json
 import os
 import re
 import socket
+import time
+from contextlib import closing
 from typing import Optional, Sequence
 
 from ..address import Address
 from ..errors import UnavailableError, ValidationError
+
+#: A host agent that restarts is back within this time.
+_AGENT_RESTART_SECONDS = 3.0
+_RETRY_SECONDS = 0.25
+
+#: An agent responds only after it has waited up to 5 s for the members.
+_AGENT_RESPONSE_SECONDS = 10.0
 
 
 def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
@@ -18,6 +29,9 @@ def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
         return bound
     if named := os.environ.get("MANIFEST_ADDRESS"):
         return _checked_host(named)
+    may_be_agent = len(members) == 1 and members[0].scheme == "http" and members[0].is_loopback
+    if may_be_agent and (of_agent := _agent_host(members[0])):
+        return of_agent
     # Unlike Node.js, asyncio accepts no IPv4 connections on "::".
     families = {"0.0.0.0": [socket.AF_INET], "::": [socket.AF_INET6]}
     for family in families.get(bound or "", [socket.AF_INET, socket.AF_INET6]):
@@ -28,6 +42,23 @@ def own_host(bound: Optional[str], members: Sequence[Address]) -> str:
         "The address of this service is unknown, because no route leads from its server to a member. "
         "Check the addresses of the members, or set MANIFEST_ADDRESS.",
     )
+
+
+def _agent_host(local: Address) -> Optional[str]:
+    """Returns the address that the host agent advertises, or ``None`` if another program, such as a member, responds."""
+    until = time.monotonic() + _AGENT_RESTART_SECONDS
+    while time.monotonic() < until:
+        try:
+            with closing(http.client.HTTPConnection(local.host, local.port, timeout=_AGENT_RESPONSE_SECONDS)) as connection:
+                connection.request("GET", "/v1/agent/self")
+                body = json.load(connection.getresponse())
+            return str(body["Member"]["Addr"]) if body["Config"]["Server"] is False else None
+        except (ValueError, KeyError, TypeError):
+            return None
+        except (OSError, http.client.HTTPException):
+            time.sleep(_RETRY_SECONDS)
+    message = f"No member or host agent responds at {local}. Start it, or name the members in MANIFEST_URL."
+    raise UnavailableError("service_unavailable", message)
 
 
 def _checked_host(value: str) -> str:
