@@ -46,7 +46,7 @@ export function callerKeyOf({ caller }: Testimony): string {
 }
 
 /** Returns the called instance if it serves, and has not registered again. */
-function servingSubjectOf(catalog: ReadonlyCatalog, { name, id, lease_id }: Testimony): Outline | undefined {
+export function servingSubjectOf(catalog: ReadonlyCatalog, { name, id, lease_id }: Testimony): Outline | undefined {
   const instance = catalog.service(name)?.outlineOf(id);
   return instance?.leaseId === lease_id && standingOf(instance).serves ? instance : undefined;
 }

@@ -1,13 +1,14 @@
 /** Adds what callers have reported to an explanation of the present. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import type { Testimony } from '../../model/causes/call-reports.ts';
+import { currentMs, type Testimony } from '../../model/causes/call-reports.ts';
 import type { Explanation, Fact } from '../../model/causes/explanation.ts';
+import { statedVersion } from '../../model/nodes/instance-names.ts';
 import type { Environment } from '../../model/records.ts';
 import { failingCallsOf, namesEnvironment, type Verdict } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { callsClauseOf, describingCalls, labelIn } from '../verdict/call-texts.ts';
-import { append, callerKeyOf } from '../verdict/calls.ts';
+import { append, callerKeyOf, servingSubjectOf } from '../verdict/calls.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
 import type { Inquiry } from './investigation.ts';
 import { timeOf } from './sentences.ts';
@@ -49,10 +50,11 @@ export function* addingCalls(
 }
 
 function* findingFacts(
-  { catalog, calls }: Records,
+  records: Records,
   service: string,
   isAsked: (environment: Environment | undefined) => boolean,
 ): Sliced<readonly Fact[]> {
+  const { catalog, calls } = records;
   const byRegistration = new Map<string, Testimony[]>();
   for (const testimony of [...(calls?.witnesses.about(service) ?? [])]) {
     if (slice.isOver()) yield;
@@ -68,6 +70,13 @@ function* findingFacts(
       kind: 'effect',
       at: formatTimestamp(Math.round(latest.atMs)),
       service,
-      text: `At instance ${labelIn(catalog, latest)}, ${callsClauseOf(all)}.`,
+      text: `At instance ${labelIn(catalog, latest)}${versionClauseOf(records, latest)}, ${callsClauseOf(all)}.`,
     }));
+}
+
+/** A report has no version, so the listed version is named only for a current report about the same registration. */
+function versionClauseOf({ catalog, calls }: Records, testimony: Testimony): string {
+  const instance = calls && calls.nowMs - testimony.atMs < currentMs && servingSubjectOf(catalog, testimony);
+  const version = instance && statedVersion(instance.registration.version);
+  return version ? ` with version ${version}` : '';
 }

@@ -67,6 +67,14 @@ test('every report says who saw which instance fail', async () => {
   expect(await registry.metrics()).toMatch(/manifest_service_failed_calls\{service="billing".*\} 20/);
 });
 
+test('why names the version of an instance that fails its callers', async () => {
+  report('shop', { 'billing-1': '503' });
+  const { facts } = await whyOf(world, 'billing');
+  expect(facts.map(({ text }) => text)).toEqual([
+    'At instance billing-1 with version 1.0.0, 10 of 10 calls from shop got 503.',
+  ]);
+});
+
 test('gRPC carries the problem', () => {
   report('shop', { 'billing-1': '503' });
   const codec = messageOf<object>('manifest.v1.GetOverviewResponse');
