@@ -69,30 +69,55 @@ export function* weighingCalls(catalog: ReadonlyCatalog, { witnesses, nowMs }: C
         });
     }
   }
-  const findings = new Map<string, Finding[]>();
-  for (const heard of byCaller.values()) {
-    if (slice.isOver(heard.length)) yield;
-    if (heard.some(({ testimony }) => isAlarming(testimony, nowMs))) addFindings(findings, catalog, heard, nowMs);
-  }
+  const findings = yield* assigningRoles(catalog, [...byCaller.values()], nowMs);
   if (read >= sharing.fromTestimonies) shared.set(witnesses, { atMs: nowMs, findings });
   else shared.delete(witnesses);
   return findings;
 }
 
-/** @param heard the testimonies of one caller */
+/** @param callers the testimonies of each caller */
+function* assigningRoles(catalog: ReadonlyCatalog, callers: readonly Heard[][], nowMs: number): Sliced<Findings> {
+  const keyOf = ({ testimony, environment }: Heard) => `${testimony.name}/${environment ?? ''}`;
+  /** For each service in each environment, the addresses of the callers that do not reach it. */
+  const unreachedFrom = new Map<string, Set<string>>();
+  for (const heard of callers) {
+    if (slice.isOver(heard.length)) yield;
+    for (const each of aboutUnreached(heard))
+      unreachedFrom.set(keyOf(each), (unreachedFrom.get(keyOf(each)) ?? new Set<string>()).add(each.testimony.address));
+  }
+  const findings = new Map<string, Finding[]>();
+  for (const heard of callers) {
+    if (slice.isOver(heard.length)) yield;
+    if (!heard.some(({ testimony }) => isAlarming(testimony, nowMs))) continue;
+    const unreached = aboutUnreached(heard);
+    const services = new Set(unreached.map(({ testimony }) => testimony.name));
+    const isCutOff =
+      services.size > 1 &&
+      unreached.some(({ testimony }) => isAlarming(testimony, nowMs)) &&
+      // The network of one host cannot explain what callers on other hosts see too.
+      unreached.some((each) => unreachedFrom.get(keyOf(each))?.size === 1);
+    addFindings(findings, catalog, heard, isCutOff ? services : new Set(), nowMs);
+  }
+  return findings;
+}
+
+/** Returns one caller's testimonies about the services of which no instance has answered it. */
+function aboutUnreached(heard: readonly Heard[]): readonly Heard[] {
+  const reached = new Set(heard.flatMap(({ testimony }) => (isUnanswered(testimony) ? [] : testimony.name)));
+  return heard.filter(({ testimony }) => !reached.has(testimony.name));
+}
+
+/** @param cutOffFrom the services that the caller fails to reach because of its own network */
 function addFindings(
   findings: Map<string, Finding[]>,
   catalog: ReadonlyCatalog,
   heard: readonly Heard[],
+  cutOffFrom: ReadonlySet<string>,
   nowMs: number,
 ): void {
-  const unreached = new Set(heard.map(({ testimony }) => testimony.name));
-  for (const { testimony } of heard) if (!isUnanswered(testimony)) unreached.delete(testimony.name);
-  const isCutOff =
-    unreached.size > 1 && heard.some(({ testimony }) => unreached.has(testimony.name) && isAlarming(testimony, nowMs));
   for (const { testimony, environment } of heard) {
     const { name, caller, failures } = testimony;
-    if (isCutOff && unreached.has(name)) {
+    if (cutOffFrom.has(name)) {
       const own = catalog.service(caller.name)?.outlineOf(caller.id)?.registration.metadata ?? caller;
       append(findings, caller.name, { role: 'cut_off', testimony, environment: own.environment });
       append(findings, name, { role: 'excused', testimony, environment });

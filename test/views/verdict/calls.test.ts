@@ -30,7 +30,12 @@ beforeEach(() => {
   for (const each of ['billing/billing-1', 'billing/billing-2', 'stock/stock-1', 'shop/shop-1']) world.start(each);
 });
 
-function report(caller: string, outcomes: Record<string, CallFailure | undefined>, times = 2): void {
+function report(
+  caller: string,
+  outcomes: Record<string, CallFailure | undefined>,
+  times = 2,
+  address = '10.0.0.7',
+): void {
   const instances = Object.entries(outcomes).map(([id, failure]) => {
     const name = id.slice(0, -2);
     const lease_id = world.state.catalog.find(name, id)?.leaseId ?? 0;
@@ -38,11 +43,7 @@ function report(caller: string, outcomes: Record<string, CallFailure | undefined
   });
   for (let i = 0; i < times; i++) {
     world.calls.nowMs += 10_000;
-    world.calls.witnesses.add(
-      { caller: { name: caller, id: `${caller}-1` }, instances },
-      '10.0.0.7',
-      world.calls.nowMs,
-    );
+    world.calls.witnesses.add({ caller: { name: caller, id: `${caller}-1` }, instances }, address, world.calls.nowMs);
   }
 }
 
@@ -127,4 +128,14 @@ test.each(['shop', 'unregistered'])(
 test.each([undefined, '503'] as const)('a caller that gets a response is not cut off (failure: %s)', (failure) => {
   report('shop', { 'billing-1': 'timeout', 'billing-2': failure, 'stock-1': 'connection' });
   expect(problems()).toEqual(['billing failing_calls', 'stock failing_calls']);
+});
+
+test.each([
+  ['10.0.0.8', ['billing', 'stock']],
+  ['10.0.0.7', ['portal', 'shop']],
+])('if a second caller at %s does not reach the same services, %s need attention', (address, blamed) => {
+  const outcomes = { 'billing-1': 'timeout', 'billing-2': 'timeout', 'stock-1': 'timeout' } as const;
+  report('shop', outcomes);
+  report('portal', outcomes, 2, address);
+  expect(problems().sort()).toEqual(blamed.map((name) => `${name} failing_calls`));
 });
