@@ -198,9 +198,10 @@ function oldProcessText({ target, facilities }: Restart, stoppedByMs: number): s
   return `${target.label} has not registered again, so its old process may still be stopping`;
 }
 
-async function finish({ target, report }: Restart): Promise<Finished> {
+async function finish({ target, command, report }: Restart): Promise<Finished> {
   const result = await target.finish();
-  if (target.renewal !== 'seen')
+  // The advice after a reboot is to run `true`, which starts no process.
+  if (target.renewal !== 'seen' && command.join(' ') !== 'true')
     report(
       `warning: ${target.label} has shown no sign of a new process. If your command returns before the old process has ended, make it wait, or add an HTTP check that fails as soon as the process begins to stop`,
     );

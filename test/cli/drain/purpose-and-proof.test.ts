@@ -141,6 +141,13 @@ it('the heartbeats of the old process prove nothing while it stops', async () =>
   expect([run.end, run.lines.join()]).toEqual(['done', expect.not.stringContaining('no sign')]);
 });
 
+it('the command "true", which ends a drain after a reboot, needs no sign of a new process', async () => {
+  registry.register('b-1', { interfaces, checks: [checkOf('http', 'http')] });
+  const run = registry.start({ words: ['true'] });
+  await pass(26_000);
+  expect([run.end, run.lines.join()]).toEqual(['done', expect.not.stringContaining('no sign')]);
+});
+
 it.each([
   ['a warning if its port stays open', [], [expect.stringContaining('no sign of a new process')]],
   ['no warning if its port has closed', [host], []],

@@ -16,6 +16,7 @@ interface Start {
   readonly node?: string;
   readonly waitMs?: number;
   readonly request?: DrainRequest;
+  readonly words?: readonly string[];
   /** What the command does. It returns its exit code, or `null` if it cannot start. */
   readonly command?: () => number | null;
 }
@@ -190,7 +191,15 @@ export class ScriptedRegistry {
   }
 
   /** Starts a restart. Its `end` is `null` while it runs, and then `done` or its error. */
-  start({ name = 'billing', id = 'b-1', node, waitMs, request = {}, command = () => 0 }: Start = {}) {
+  start({
+    name = 'billing',
+    id = 'b-1',
+    node,
+    waitMs,
+    request = {},
+    words = ['restart'],
+    command = () => 0,
+  }: Start = {}) {
     const stopping = new AbortController();
     const run = { lines: [] as string[], commands: 0, end: null as unknown, stop: () => stopping.abort(143) };
     const shared = {
@@ -210,7 +219,7 @@ export class ScriptedRegistry {
       target: node ? new NodeTarget(node, shared) : new InstanceTarget({ name, id }, shared),
       patience: waitMs === undefined ? undefined : { waitMs, text: `${waitMs / 1_000}s`, follow },
       isForced: request.force === true,
-      command: ['restart'],
+      command: words,
       report: (line) => run.lines.push(line),
       async run() {
         run.commands++;
