@@ -144,7 +144,8 @@ describe.skipIf(obstacle).each([
     expect(await first.run('journalctl --boot --unit manifest --priority warning')).toContain('started, but not ready');
 
     await Promise.all(others.map((member) => member.boot()));
-    await eventually(first, cli('status')).toMatch(/^3 of 3 members/);
+    // The reboot has ended the transient socket of the service `probed`.
+    await eventually(first, cli('status')).toMatch(/^probed is down\..*\n3 of 3 members/s);
     await eventually(host, lookUp('pg')).toContain('"db-1"');
     expect(await first.run(cli('get probed'))).toContain('probed-1');
     for (const member of members)
