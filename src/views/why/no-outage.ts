@@ -1,7 +1,7 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { nearestName } from '../../base/text/nearest-name.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
-import type { Explanation } from '../../model/causes/explanation.ts';
+import { type Cause, causes, type Explanation } from '../../model/causes/explanation.ts';
 import { conditionOf } from '../../model/traffic.ts';
 import { type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
@@ -57,7 +57,8 @@ export function* explainingNoOutage(
     const rest = hasEarlier ? ' Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
     const recentGap = near.findLast(isGap);
     const but = recentGap ? ` But ${gapClauseOf(recentGap)}.` : '';
-    return answer(`${state}${calm}${but}${rest}`);
+    const cause = verdict && recordedCauseOf(verdict);
+    return { ...answer(`${state}${calm}${but}${rest}`), ...(cause && { cause }) };
   }
   const gap = near.findLast((event) => isGap(event) && atMs <= Date.parse(event.at));
   if (gap) {
@@ -83,6 +84,12 @@ export function* explainingNoOutage(
     ...(after ? [`A later outage began at ${timeOf(after.atMs)}.`] : []),
   ];
   return answer(sentences.join(' '));
+}
+
+/** The roster knows a failure from before this member's history, as on a member that has received a snapshot. */
+function recordedCauseOf({ state, failure, region }: Verdict): Cause | undefined {
+  if (!failure || region !== undefined || (state !== 'down' && state !== 'degraded')) return undefined;
+  return failure.node === undefined ? causes.find((cause) => cause === failure.kind) : 'node';
 }
 
 function* findingSimilar(catalog: ReadonlyCatalog, service: string): Sliced<string | null> {
