@@ -312,19 +312,20 @@ export class InstanceTarget implements RestartTarget {
   }
 
   async aftermath(): Promise<{ readonly state: string; readonly hint: string }> {
-    const { client, undoLine } = this.#restart;
+    const { client, undoLine, stopped } = this.#restart;
     const { name, id } = this.#key;
     const instances = await client.getInstances(name, {}, { timeoutMs: lastLookMs }).catch(() => null);
     const own = instances?.find((each) => each.id === id);
     // The old id has a drain, so a second run with it would stop an unrecognised successor without any guard.
     const mayHaveMoved = instances && own?.status !== 'up' && this.#newIdText(instances) !== '';
-    const rerun = mayHaveMoved
-      ? 'look up which id the process has now, and restart it only with that id'
+    const repetition = stopped?.aborted
+      ? 'if the command has done its work, as in a reboot, run this drain again with "true" as its command. Otherwise, repeat it unchanged'
       : 'repair the instance, and run this command again';
+    const rerun = mayHaveMoved ? 'look up which id the process has now, and restart it only with that id' : repetition;
     if (instances === null || (own ? own.draining : this.#state.phase !== 'waiting' && this.#state.drainedId === id))
       return {
         state: `${this.label} stays drained`,
-        hint: `${rerun}. If it works, end the drain with: ${undoLine([name, id])}`,
+        hint: `${rerun}. If the instance works, end the drain with: ${undoLine([name, id])}`,
       };
     const state = own ? 'has registered again without its drain' : 'is not registered, so it has no drain';
     return { state: `${this.label} ${state}`, hint: rerun };

@@ -300,6 +300,8 @@ describe('after the command', () => {
     run.stop();
     await pass(0);
     expect([run.end, registry.draining]).toMatchObject([{ exitCode: 143 }, ['b-1']]);
+    // A reboot sends such a signal, and repeating the command would reboot again.
+    expect(run.lines.at(-1)).toContain('with "true" as its command');
     expect(run.lines.at(-1)).toContain('UNDO');
   });
 });
