@@ -21,8 +21,13 @@ from support.scripted_server import INDEX, HangUp, Respond, ScriptedServer, Stay
 from chora_manifest_client import ManifestClient, ManifestError, UnavailableError, connections
 
 
-def open_descriptors() -> int:
-    return len(os.listdir("/dev/fd"))
+def open_files() -> Set[int]:
+    """Returns the inodes of open files and sockets. A count would change when an earlier test's socket closes."""
+    inodes = set()
+    for descriptor in os.listdir("/dev/fd"):
+        with contextlib.suppress(OSError):
+            inodes.add(os.fstat(int(descriptor)).st_ino)
+    return inodes
 
 
 class Compression(unittest.TestCase):
@@ -223,7 +228,7 @@ class Connections(unittest.TestCase):
             with ScriptedServer(Respond(204)) as good, ScriptedServer(HangUp()) as bad:
                 with ScriptedServer(StaySilent()) as silent:
                     gc.collect()
-                    before = open_descriptors()
+                    before = open_files()
                     client = ManifestClient([bad.url, silent.url, good.url], timeout=4.0)
 
                     def beat(client: ManifestClient = client) -> None:
@@ -240,9 +245,9 @@ class Connections(unittest.TestCase):
                         server._stopped.set()
                         server.close_connections()
                     deadline = time.monotonic() + 5
-                    while open_descriptors() > before and time.monotonic() < deadline:
+                    while open_files() - before and time.monotonic() < deadline:
                         time.sleep(0.01)
-                    self.assertEqual(open_descriptors(), before)
+                    self.assertEqual(open_files() - before, set())
 
     @unittest.skipUnless(hasattr(os, "fork"), "this system cannot fork")
     def test_a_forked_child_does_not_talk_on_its_parents_connections(self) -> None:
