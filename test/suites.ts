@@ -368,7 +368,6 @@ export const onRequest: readonly OnRequest[] = [
       'names a member that responds in commands and links',
       'offers a page at another member while its own hangs',
       'shows failed members while no services are registered',
-      'leads from instances that have not reported to their service',
     ],
     coveredBy: ['ui/outages', 'ui/membership', 'ui/feed', 'ui/service', 'ui/cluster', 'ui/warnings'],
     knownBug: null,

@@ -66,11 +66,12 @@ const columns: Readonly<Record<string, Column>> = {
   up: {
     title: 'Serving',
     class: 'number',
-    // Services that are partly up sort by their share, which is below 1. Fully healthy services follow, by their number
-    // of instances.
+    // Services that partly serve sort by their share, which is below 1. Services with instances that serve but have not
+    // reported since a restart follow. Fully healthy services come last, by their number of instances.
     key: (service, removed) => {
       const [serving, all] = [servingCount(service), service.instances + removed];
-      return serving === all ? all : serving / all;
+      if (serving !== all) return serving / all;
+      return service.instances_unknown > 0 ? 1 : 1 + all;
     },
     show: ({ instances, instances_unknown }, { removed, serving, colour }) =>
       serving === instances + removed ? (
