@@ -9,10 +9,10 @@ export function pauseEvery(steps: number): void {
 }
 
 /** The number of slices, if a millisecond passes between two readings of the clock. */
-export function slicesOfSlow(work: Sliced<unknown>): number {
+export function slicesOfSlow(work: Sliced<unknown>, inPause = () => {}): number {
   let nowMs = 0;
   const clock = { monotonicMs: () => nowMs++ };
   let slices = 1;
-  while (!slice.run(work, clock).done) slices++;
+  for (; !slice.run(work, clock).done; slices++) inPause();
   return slices;
 }

@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Catalog } from '../../src/registry/catalog/catalog.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
@@ -89,8 +90,14 @@ describe('a snapshot', () => {
     for (let i = 0; i < 50; i++) {
       machine.register('svc', `i-${i}`, { tags: Array.from({ length: 1_000 }, (_, tag) => `${i}-${tag}`) });
     }
-    const restoring = RegistryState.restoring(captureOf(machine.state));
-    expect(slicesOfSlow(restoring)).toBeGreaterThanOrEqual(10);
+    const added = vi.spyOn(Catalog.prototype, 'add');
+    onTestFinished(() => added.mockRestore());
+    const addedInSlices: number[] = [];
+    slicesOfSlow(RegistryState.restoring(captureOf(machine.state)), () => {
+      addedInSlices.push(added.mock.calls.length);
+      added.mockClear();
+    });
+    expect(addedInSlices.filter((count) => count > 0).length).toBeGreaterThanOrEqual(10);
   });
 
   test('is of one log index, although the state changes while it is encoded', () => {
