@@ -349,7 +349,9 @@ export class LocalReads {
     const staleness = this.#readiness.stalenessMs(options);
     const { check } = this.#requesterOf(options);
     const readyMs = this.#context.nowMs();
-    const atMs = await reads.refresh();
+    const timeoutMs = this.#readiness.timeoutMs(options);
+    const atMs = await reads.refresh(timeoutMs);
+    if (atMs === null) throw slowQuery(timeoutMs);
     // The value is read in a nested function, because the async function would keep it in memory while it waits.
     const bytes = () => bytesOf(reads.latest.value);
     await options.reserve?.(bytes());
@@ -424,12 +426,7 @@ export class LocalReads {
     const timeoutMs = this.#readiness.timeoutMs(options);
     const untilMs = this.#context.nowMs() + timeoutMs;
     const check = () => {
-      if (this.#context.nowMs() < untilMs && !options.isGone?.()) return;
-      throw new RegistryError(
-        'service_unavailable',
-        `The query did not end within ${timeoutMs} ms. Retry in a moment, ask another member, or narrow the query, for example to one service.`,
-        { retryAfterSeconds: 1 },
-      );
+      if (this.#context.nowMs() >= untilMs || options.isGone?.()) throw slowQuery(timeoutMs);
     };
     return { client: options.client, check };
   }
@@ -468,4 +465,12 @@ function* makingRecords(instances: readonly Instance[]): Sliced<InstanceRecord[]
     records.push(toRecord(instance));
   }
   return records;
+}
+
+function slowQuery(timeoutMs: number): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    `The query did not end within ${timeoutMs} ms. Retry in a moment, ask another member, or narrow the query, for example to one service.`,
+    { retryAfterSeconds: 1 },
+  );
 }

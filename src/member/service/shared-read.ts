@@ -47,11 +47,14 @@ export class SharedRead<T> {
   }
 
   /**
-   * Computes the result again if it is outdated.
-   * @returns a monotonic time at which `latest` was up to date
+   * Computes the result again if it is outdated. After a timeout, the work continues for the other callers.
+   * @returns a monotonic time at which `latest` was up to date, or `null` after the timeout
    */
-  refresh(): Promise<number> {
-    return this.#work.result();
+  refresh(timeoutMs: number): Promise<number | null> {
+    return new Promise((resolve, reject) => {
+      const cancel = this.#clock.after(timeoutMs, () => resolve(null));
+      void this.#work.result().then(resolve, reject).finally(cancel);
+    });
   }
 
   /**

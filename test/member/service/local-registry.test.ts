@@ -1,10 +1,11 @@
 import { createHook } from 'node:async_hooks';
-import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { History } from '../../../src/history/history.ts';
 import { GraphMaker } from '../../../src/model/dependency-graph.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { revisionAtFounding } from '../../../src/registry/founding-numbers.ts';
+import { Verdicts } from '../../../src/views/verdict/index.ts';
 import { patienceMs } from '../../harness/wait-for.ts';
 import { instancesOf } from '../../registry/instances.ts';
 import { RegistryWorld } from '../registry-world.ts';
@@ -550,6 +551,21 @@ describe('a read', () => {
     const last = slices;
     for (let turn = 0; turn < 3; turn++) await world.pass(1);
     expect(slices).toBe(last);
+  });
+
+  test('an overview ends at its timeout while the shared work goes on, so that a scrape gets the other metrics', async () => {
+    let isSlow = true;
+    const slow = vi.spyOn(Verdicts.prototype, 'findingCalls').mockImplementation(function* () {
+      while (isSlow) yield;
+      return new Map();
+    });
+    onTestFinished(() => {
+      isSlow = false;
+      slow.mockRestore();
+    });
+    await expect(world.registry.overview({ timeoutMs: 50 })).rejects.toThrow('The query did not end within 50 ms.');
+    isSlow = false;
+    expect((await world.registry.overview()).value.problems).toEqual([]);
   });
 
   test('reads before catch-up: that may be stale is refused while this member has never caught up, because nobody knows how old it is', async () => {
