@@ -19,7 +19,7 @@ const maxRemembered = 50_000;
 /** Returns the local instances of a service, as they are directly after the latest event. */
 export type ListedOf = (service: string) => Iterable<Outline>;
 
-export type ReadonlyRosters = Pick<Rosters, 'of' | 'unsettledServices'>;
+export type ReadonlyRosters = Pick<Rosters, 'of' | 'unsettledServices' | 'notableServices'>;
 
 const none: readonly Roster[] = [];
 
@@ -49,6 +49,14 @@ export class Rosters {
   unsettledServices(): Set<string> {
     const names = new Set<string>();
     for (const [name, rosters] of this.#byService) if (!rosters.every(isAtRest)) names.add(name);
+    return names;
+  }
+
+  /** Returns the unsettled services without the finished jobs, of which there can be tens of thousands. */
+  notableServices(): Set<string> {
+    const names = new Set<string>();
+    for (const [name, rosters] of this.#byService)
+      if (!rosters.every(isAtRest) && !rosters.every(isFinishedJob)) names.add(name);
     return names;
   }
 
@@ -238,6 +246,13 @@ function fieldsOf({ type, revision, atMs, instance, previous, reason }: Registry
 }
 
 const isAtRest = (roster: Roster): boolean => roster.isAtRest;
+
+/** Returns whether a service ran only briefly, and all its instances have stopped as planned. */
+function isFinishedJob({ serving, isLongRunning, last, starters, notes, relapses, vacancies }: Roster): boolean {
+  if (serving + starters.size + notes.size > 0 || isLongRunning || relapses.some(isFlapping)) return false;
+  if (last?.fate !== 'stopped' || last.minUp) return false;
+  return vacancies.all().every(({ kind, of }) => kind === 'planned' && of.fate === 'stopped');
+}
 
 function environmentOf({ registration }: Outline): Environment {
   return registration.metadata.environment ?? assumedEnvironment;

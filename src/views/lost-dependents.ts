@@ -18,7 +18,7 @@ export function* findingLostDependents(
   history: LocalEvents,
 ): Sliced<LostDependents> {
   const lost = new Map<string, Set<string>>();
-  for (const dependent of rosters.unsettledServices()) {
+  for (const dependent of rosters.notableServices()) {
     if (slice.isOver()) yield;
     if (catalog.has(dependent)) continue;
     const [last] = rosters.of(dependent).flatMap((roster) => (roster.last && removalOf(roster.last, history)) ?? []);

@@ -101,7 +101,7 @@ export function* makingOverview(
   const firstRevision = now.revision;
   const worst = new TopN<Candidate>(maxDetailedProblems, isWorse);
   const verdicts = new Verdicts({ catalog, history, nowMs: now.wallMs, ...surroundings });
-  const failing = surroundings.rosters.unsettledServices();
+  const failing = surroundings.rosters.notableServices();
   const lost = yield* verdicts.findingLostDependents();
   const { doubtful, serving } = yield* findingDoubtful(catalog);
   const reported = yield* verdicts.findingCalls();
@@ -117,7 +117,7 @@ export function* makingOverview(
   for (const service of servicesToCheck(catalog, failing, lost, [...doubtful, ...reported.keys()])) {
     if (checked.has(service)) continue;
     checked.add(service);
-    const hasFailed = failing.has(service);
+    const hasFailed = surroundings.rosters.of(service).some(({ isAtRest }) => !isAtRest);
     const dependencies = hasFailed ? dependenciesOf(catalog, service, history) : [];
     if (slice.isOver(hasFailed ? longStep : 1)) yield;
     const verdict = yield* verdicts.judging(service);

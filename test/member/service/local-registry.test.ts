@@ -553,6 +553,20 @@ describe('a read', () => {
     expect(slices).toBe(last);
   });
 
+  test('an overview judges a finished job only if another service needs it', async () => {
+    for (const name of ['job', 'needed-job']) {
+      world.machine.register(name, 'a');
+      world.machine.deregister(name, 'a');
+    }
+    world.machine.register('web', 'a', { dependencies: ['needed-job'] });
+    const judging = vi.spyOn(Verdicts.prototype, 'judging');
+    onTestFinished(() => judging.mockRestore());
+    expect((await world.registry.overview()).value.problems).toMatchObject([
+      { service: 'needed-job', kind: 'missing' },
+    ]);
+    expect(judging).not.toHaveBeenCalledWith('job');
+  });
+
   test('an overview ends at its timeout while the shared work goes on, so that a scrape gets the other metrics', async () => {
     let isSlow = true;
     const slow = vi.spyOn(Verdicts.prototype, 'findingCalls').mockImplementation(function* () {
