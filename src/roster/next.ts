@@ -19,6 +19,8 @@ export type Input = { readonly atMs: number } & (
   | ({ readonly type: 'arrival'; readonly version: string; readonly registeredAtMs: number } & Occupant)
   /** The instance does not serve after the event. `hasServed` says whether it did before. */
   | { readonly type: 'absence'; readonly seen: Sighting; readonly hasServed: boolean }
+  /** A source has begun to delete an instance that is unhealthy, and that did not serve before either. */
+  | { readonly type: 'eviction'; readonly seen: Sighting }
   /** A serving instance has registered again. `ended` is its former process, if that has ended without a word. */
   | { readonly type: 'renewal'; readonly version: string; readonly ended: Sighting | undefined }
   /** The roster learns of a listed instance that does not serve, and whose past is unknown. */
@@ -43,6 +45,9 @@ export function next(roster: Roster, input: Input, hasTwin: HasTwin): Vacancy | 
       else follow(roster, input.seen);
       if (roster.serving === 0 && !roster.isAtRest) keepAsLast(roster, input.seen);
       claim(roster, input.seen, hasTwin);
+      break;
+    case 'eviction':
+      evict(roster, input, hasTwin);
       break;
     case 'renewal':
       roster.relapses = roster.relapses.filter((series) => !isEndedBy(series, { ...input, registeredAtMs: atMs }));
@@ -126,6 +131,18 @@ function follow(roster: Roster, sighting: Sighting): void {
     if (roster.usual === 0 && before.fate === 'starting') roster.open(vacancyAfter(undefined, seen));
     else roster.notes.set({ of: seen });
   }
+}
+
+/**
+ * Kubernetes deletes the pods of a dead node by itself, so that deletion does not make their failure a planned loss. The
+ * vacancy only becomes the newest one, which the pod's successor closes.
+ */
+function evict(roster: Roster, { atMs, seen }: Extract<Input, { type: 'eviction' }>, hasTwin: HasTwin): void {
+  const vacancy = roster.vacancies.get(seen.id);
+  if (vacancy?.kind === 'failure' && vacancy.of.fate === 'unhealthy') {
+    roster.close(vacancy);
+    roster.open(vacancy);
+  } else next(roster, { type: 'absence', atMs, seen, hasServed: false }, hasTwin);
 }
 
 /** A failed instance that somebody takes away leaves the newest vacancy, so that its successor closes no other failure. */

@@ -10,7 +10,7 @@ import { type HasTwin, type Input, next } from './next.ts';
 import { isFlapping } from './relapses.ts';
 import { isGone, Roster, type Vacancy } from './roster.ts';
 import { ServingSites } from './serving-sites.ts';
-import { bootedHostsOf, isRemoval, sightingOf, sightingOfListed } from './sightings.ts';
+import { bootedHostsOf, isEviction, isRemoval, sightingOf, sightingOfListed } from './sightings.ts';
 import { linesOf, type StoredRoster, sortUnclaimed, withLine } from './stored-rosters.ts';
 
 /** All rosters together remember about this many instances that are no longer listed. No quota covers those. */
@@ -78,6 +78,7 @@ export class Rosters {
       return this.take({ ...fieldsOf(event), previous: null });
     }
     const roster = this.#rosterOf(instance);
+    if (isEviction(event)) return this.#tell(roster, { type: 'eviction', atMs, seen: sightingOf(event) });
     if (!serves) return this.#tell(roster, { type: 'absence', atMs, seen: sightingOf(event), hasServed });
     if (previous && hasServed) return this.#renew(roster, event, previous);
     const site = roster.isAtRest ? undefined : siteOf(registration);

@@ -11,7 +11,7 @@ import { claimOf } from '../model/nodes/name-claims.ts';
 import { nodeNameOf } from '../model/nodes/nodes.ts';
 import type { Outline } from '../model/outline.ts';
 import type { Environment } from '../model/records.ts';
-import { conditionOf, isTakenAsUp, standingOf } from '../model/traffic.ts';
+import { conditionOf, isServing, isTakenAsUp, standingOf } from '../model/traffic.ts';
 import type { Failure, Fate } from '../model/verdict.ts';
 import { failureOfInstance, lastSignMsOf, namesOf, unhealthySince } from './failures.ts';
 
@@ -56,6 +56,12 @@ export function isLoss({ type, reason }: RegistryEvent): boolean {
 /** Returns whether the source of an instance reports that it drains, as Kubernetes does for a pod that terminates. */
 export function isTerminating({ registration: { reported } }: Outline): boolean {
   return reported?.draining === true && !reported.maintenance;
+}
+
+/** Returns whether an event shows a listed instance as terminating and unhealthy, after it had already stopped serving. */
+export function isEviction(event: RegistryEvent): boolean {
+  const { instance, previous } = event;
+  return isTerminating(instance) && standingOf(instance).hasFailed && !isRemoval(event) && !isServing(previous);
 }
 
 export function sightingOf(event: RegistryEvent): Sighting {

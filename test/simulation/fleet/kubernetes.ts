@@ -11,7 +11,7 @@ const source = 'k8s';
 const namespace = 'shop';
 export const syncEveryMs = 1_000;
 
-/** A deleted pod is listed as terminating for this time. */
+/** A deleted pod is listed as terminating for this time, and for as long as its node is off and cannot confirm the end. */
 const terminationMs = 3_000;
 
 interface Pod {
@@ -20,6 +20,7 @@ interface Pod {
   readonly place: Place;
   deletedMs: number;
   isServing: boolean;
+  hasEnded?: boolean;
 }
 
 /** The pods of the fleet. The production code of the sync turns their EndpointSlices into a source. */
@@ -79,7 +80,8 @@ export class Kubernetes {
   #observe(pod: Pod): SliceEndpoint[] {
     const { name, address, place, deletedMs } = pod;
     const deletedForMs = this.#fleet.truth.nowMs - deletedMs;
-    if (deletedForMs > terminationMs) return [];
+    pod.hasEnded ||= deletedForMs > terminationMs && !place.has('power');
+    if (pod.hasEnded) return [];
     const terminating = deletedForMs >= 0;
     if (terminating) pod.isServing &&= deletedForMs <= syncEveryMs;
     else pod.isServing = probeOnHost(place).result.status !== 'critical' && !place.has('cut');
