@@ -36,7 +36,7 @@ export const fleetMutations: readonly Mutation[] = [
     file: 'src/views/why/outages.ts',
     search: '  if (open.length > 0) return yield* describingPartial(alarms, open, true);\n',
     replacement: '',
-    caughtBy: [stories],
+    caughtBy: [{ ...stories, named: 'four-different-losses' }],
   },
   {
     problem: null,
