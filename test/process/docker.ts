@@ -66,7 +66,10 @@ export class ComposeCluster {
   }
 
   async down(): Promise<void> {
-    await this.compose('down', '--volumes', '--rmi', 'local', '--timeout', '10');
+    await this.compose('down', '--volumes', '--timeout', '10');
+    // Compose would remove the images at the same time, which can fail because they share their parents.
+    const images = await run('docker', ['images', '--format', '{{.Repository}}', `${this.#project}*`]);
+    for (const image of images.split('\n').filter(Boolean)) await run('docker', ['rmi', image]);
     // Docker without BuildKit keeps an image of each build. The installed packages stay cached for the next run.
     const ofBuilds = 'label=org.opencontainers.image.title=chora-manifest build';
     await succeeds('docker', 'image', 'prune', '--force', '--filter', ofBuilds);
