@@ -186,6 +186,7 @@ export class Heartbeats {
   }
 
   #refusalOf(target: HeartbeatTarget, options: ServedOptions): RegistryError {
+    if (this.#leaseOf(target, options) !== null) return overtaken(target);
     const instance = this.#state().catalog.find(target.name, target.id);
     const isAllowed = instance && (!options.environments || isWithin(options.environments, instance.registration));
     if (isAllowed && instance.registration.confirms_handover && target.lease_id === undefined)
@@ -296,6 +297,15 @@ function resultsUnknown({ name, id }: HeartbeatTarget): RegistryError {
   return new RegistryError(
     'service_not_found',
     `The registry has restarted, and has no results for the checks of instance '${id}' of service '${name}'. Register it again.`,
+  );
+}
+
+/** A heartbeat that has used up its lookups is still valid. With `lease_mismatch`, its client could stop for good. */
+function overtaken({ name, id }: HeartbeatTarget): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    `Instance '${id}' of service '${name}' was registered again several times during this heartbeat. Repeat the heartbeat, and give each process its own id.`,
+    { retryAfterSeconds: 0 },
   );
 }
 

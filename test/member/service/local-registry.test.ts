@@ -336,11 +336,12 @@ describe('a heartbeat', () => {
     });
   });
 
-  test('that loses that race again and again gives up', async () => {
+  test('that loses that race again and again is told to retry, because it named no lease that could mismatch', async () => {
     await world.registry.register(record('one'));
     world.beforeApply = () => world.machine.register('svc', 'one');
-    await expect(world.registry.heartbeat(target)).rejects.toMatchObject({ code: 'lease_mismatch' });
+    await expect(world.registry.heartbeat(target)).rejects.toMatchObject({ code: 'service_unavailable' });
     expect(world.entries).toBeLessThan(10);
+    expect((await world.registry.heartbeats([target])).failed).toMatchObject([{ error: 'service_unavailable' }]);
   });
 
   test('late heartbeat: for an instance that is gone says when and why, and for one that never was says so', async () => {
