@@ -18,10 +18,10 @@ async function fullDisk(scene: Scene): Promise<ActiveFault> {
   const disk = smallDiskOf(cluster);
   const url = cluster.processes.url(member);
   await endsByItself(scene, member, /disk .*full/i, async () => {
-    // The member frees space by deleting its history, and its log is preallocated. Only the next snapshot
-    // needs space, so write entries that change nothing until one is due.
+    // The member deletes its history and postpones its snapshot, so it ends only when its preallocated log is used up.
+    // The condition of this write never holds, so the write fills the log and changes nothing.
     disk.fill();
-    await Promise.allSettled(Array.from({ length: 50 }, () => call(url, 'DELETE', '/v1/services/nobody/none')));
+    await call(url, 'PUT', '/v1/kv/nobody?cas=1', 'x'.repeat(200_000)).catch(() => null);
   });
   return {
     what: `${nameOf(member)}, until its last byte`,
