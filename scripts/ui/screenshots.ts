@@ -50,7 +50,7 @@ async function capture(browser: Browser, url: string, directory: string, names: 
 
 /** The pictures in `docs/images`. Each height ends a picture between two parts of its page. */
 const readmePictures = {
-  overview: { path: pages.overview, height: 686 },
+  overview: { path: pages.overview, height: 656 },
   graph: { path: pages['graph-service'], height: 721 },
 };
 const readmeLook = { viewport: { ...screens.desktop, height: 770 }, deviceScaleFactor: 2 };
