@@ -1,6 +1,6 @@
 /**
  * A caller that could not reach the registry must assume that its services could not either. So when the caller returns, it
- * keeps the instances that were lost only through silence, until those have had time to return too. The views of the client
+ * keeps the instances that the same cut may have taken from it, until those have had time to return too. The views of the client
  * and the host agent follow this rule, and `own_cut.py` repeats it for Python. Both clients pass
  * `test/client-cases/own-cut-cases.json`.
  */
@@ -23,6 +23,15 @@ const unreached = /^No (?:connection within|route to)/;
 
 export function countsAsCut({ fromMs, untilMs }: OwnCut): boolean {
   return untilMs - fromMs >= shortestCutMs;
+}
+
+/** Returns whether the caller's own cut can explain why an instance is out of traffic after this change. */
+export function isAwaitedAfter(change: Pick<ChangeEvent, 'type' | 'record'>): boolean {
+  const { source, status, datacenter, draining, matches } = change.record;
+  if (source === undefined || status !== 'unhealthy') return isSilentAfter(change);
+  // A source gives no reason, and Kubernetes also calls the pods of a cut-off node not ready. Another region does not share
+  // the cut, and a pod that is being deleted does not return.
+  return change.type !== 'deregistered' && matches !== false && datacenter === undefined && !draining;
 }
 
 /** Returns whether an instance is out of traffic after this change, although nothing has shown that it has failed. */

@@ -7,7 +7,7 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/native-names.ts';
 import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
-import { awaitedUntilMs, isSilentAfter, type OwnCut } from '../../model/own-cut.ts';
+import { awaitedUntilMs, isAwaitedAfter, type OwnCut } from '../../model/own-cut.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import { objectIn, type Reply } from '../forward/member-connection.ts';
 import { joined, type Part, partsOf } from './answer-parts.ts';
@@ -120,7 +120,7 @@ function absentIn(reply: Reply | null): Absent {
   const recordsOf = (fits: (change: PastChange) => boolean) =>
     [...latest.values()].filter(fits).map(({ record }) => record);
   return {
-    silent: recordsOf((change) => isSilentAfter(change) && !change.record.draining),
+    silent: recordsOf((change) => isAwaitedAfter(change) && !change.record.draining),
     drained: recordsOf(({ type, record }) => record.draining === true && type !== 'deregistered' && type !== 'expired'),
   };
 }

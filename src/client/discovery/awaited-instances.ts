@@ -1,4 +1,4 @@
-import { awaitedUntilMs, canExpire, countsAsCut, isSilentAfter, type OwnCut, standInOf } from '../../model/own-cut.ts';
+import { awaitedUntilMs, canExpire, countsAsCut, isAwaitedAfter, type OwnCut, standInOf } from '../../model/own-cut.ts';
 import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
 import type { Facilities } from '../calls/facilities.ts';
@@ -43,7 +43,7 @@ export class AwaitedInstances {
     const { record } = change;
     const sinceMs = this.sinceMsOf(record) ?? this.#cut.fromMs;
     const untilMs = this.#untilMs(record, sinceMs);
-    if (!before || !isTakenAsUp(before) || !(untilMs > this.#facilities.monotonicMs()) || !isSilentAfter(change)) {
+    if (!before || !isTakenAsUp(before) || !(untilMs > this.#facilities.monotonicMs()) || !isAwaitedAfter(change)) {
       this.forget(record);
       return null;
     }

@@ -9,7 +9,7 @@ import type { Place } from './truth.ts';
 
 const source = 'k8s';
 const namespace = 'shop';
-export const syncEveryMs = 1_000;
+const syncEveryMs = 1_000;
 
 /** A deleted pod is listed as terminating for this time, and for as long as its node is off and cannot confirm the end. */
 const terminationMs = 3_000;

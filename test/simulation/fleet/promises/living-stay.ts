@@ -3,7 +3,6 @@
 import { reconnectMs, tracesAt } from '../bounds.ts';
 import type { Caller } from '../callers.ts';
 import type { Fleet } from '../fleet.ts';
-import { syncEveryMs } from '../kubernetes.ts';
 import type { Place } from '../truth.ts';
 
 /** Judges the choices of one caller. */
@@ -39,9 +38,6 @@ export class LivingStay {
   #isOwed(place: Place): boolean {
     const { truth } = this.#fleet;
     if (tracesAt(truth, place, truth.nowMs).some((kind) => kind !== 'cut' && kind !== 'engine')) return false;
-    // Directly after a cut, Kubernetes itself still reports the pods as not ready.
-    const hasJustReturned = !place.has('cut') && place.since(truth.nowMs - 2 * syncEveryMs, ['cut']).length > 0;
-    if (place.service.health === 'pods' && hasJustReturned) return false;
     const { cuts } = this.#caller.machine;
     return place
       .since(truth.nowMs - reconnectMs, ['cut'])
