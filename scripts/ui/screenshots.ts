@@ -67,10 +67,10 @@ async function captureForReadme(browser: Browser, url: string, directory: string
   }
 }
 
-const { positionals } = parseArgs({ allowPositionals: true });
+const { positionals, values } = parseArgs({ allowPositionals: true, strict: false });
 const [directory, ...chosen] = positionals;
 const unknown = chosen.filter((name) => !(name in pages));
-if (directory === undefined || unknown.length > 0) {
+if (directory === undefined || unknown.length > 0 || Object.keys(values).length > 0) {
   console.error(`Usage: npm run tool -- screenshots DIRECTORY [PAGE…]\nPages: ${Object.keys(pages).join(', ')}`);
   process.exit(64);
 }
