@@ -103,8 +103,7 @@ export function* describingMinimum(
   if (serving >= minimum && size > minimum) return [];
   const latest = yield* takingLatest(events, isThere);
   const left = yield* findingUnreplaced(service, verdict, tombstones);
-  const blocks =
-    size > minimum ? [] : sentencesOnBlock(size, verdict.failed, yield* findingAbsent(catalog, latest, left));
+  const blocks = size > minimum ? [] : sentencesOnBlock(size, verdict, yield* findingAbsent(catalog, latest, left));
   if (serving >= minimum) return [`${needs}.`, ...blocks];
   const causes = verdict.serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
   return [
@@ -115,14 +114,12 @@ export function* describingMinimum(
 }
 
 /** A lower minimum would let a broken release continue, so it is not advised while an instance is absent or has failed. */
-function sentencesOnBlock(size: number, failed: number, absent: readonly Absence[]): readonly string[] {
+function sentencesOnBlock(size: number, verdict: EnvironmentVerdict, absent: readonly Absence[]): readonly string[] {
   const last = absent.at(-1);
   if (!last)
     return [
       `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}.`,
-      failed > 0
-        ? `Repair or replace the failed ${failed === 1 ? 'instance' : 'instances'} first.`
-        : 'Add an instance or lower min_up.',
+      adviceOnBlock(size, verdict),
     ];
   const labels = listOf(absent.map(({ label }) => label));
   return [
@@ -131,6 +128,13 @@ function sentencesOnBlock(size: number, failed: number, absent: readonly Absence
       : `Instances ${labels} left while they were drained, the last at ${timeOf(last.atWallMs)}, and have not returned.`,
     'Further drains wait until an instance returns or is added.',
   ];
+}
+
+function adviceOnBlock(size: number, { failed, served_before: usual = size }: EnvironmentVerdict): string {
+  if (failed > 0) return `Repair or replace the failed ${failed === 1 ? 'instance' : 'instances'} first.`;
+  // A clean stop can be a scale-in or the beginning of a reboot, and only the operator knows which.
+  if (usual > size) return `It usually has ${usual}. If it is meant to stay smaller, lower min_up.`;
+  return 'Add an instance or lower min_up.';
 }
 
 function* takingLatest(

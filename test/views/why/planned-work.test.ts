@@ -32,6 +32,13 @@ function metricsOf(name = 'api') {
   return { state: found?.state, ...Object.fromEntries(Object.entries(found?.instances ?? {}).filter(([, n]) => n)) };
 }
 
+test('the advice to lower a minimum allows for a stopped instance that may return, as in a reboot', () => {
+  stage.stop('api/c', 'stopped by SIGTERM');
+  expect(status()).toContain('It usually has 3. If it is meant to stay smaller, lower min_up.');
+  stage.wait(3_600);
+  expect(status()).toContain('Add an instance or lower min_up.');
+});
+
 describe('a release that does not start', () => {
   test('is named at once, and needs attention after 10 minutes', async () => {
     stage.drain('api/a');
