@@ -45,6 +45,10 @@ async function expect(name: string, count: number, flags: ExpectFlags, io: Comma
   const client = await clientFor(flags);
   const result = await client.expect({ name, count, environment });
   io.write((await renderData(result, flags.output)) ?? `${printable(resultText(result))}\n`);
+  // The number is already stored, so a failed read must not fail the command.
+  const explanation = await client.why(name, { environment }).catch(() => undefined);
+  if (explanation?.verdict?.needs_attention)
+    io.writeError(`warning: ${printable(`${name} still needs attention. ${explanation.summary}`)}\n`);
 }
 
 function resultText({ name, environment, count, serving }: ExpectationResult): string {

@@ -31,6 +31,20 @@ it('status begins with a lost service, and its advice ends the alarm in any shel
   expect((await cli('history', 'shop')).out).toBe('');
 });
 
+it('expect says so if the service still needs attention', async () => {
+  await using registry = await startMemberWith([]);
+  vi.stubEnv('MANIFEST_AUTH_TOKEN', adminToken);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const retire = () => run(['expect', 'web', '0', '--url', registry.url]);
+  const instance = { id: 'a', version: '1.0.0', interfaces: { CLI: 'x' } };
+  await registry.client.register({ ...instance, name: 'web' });
+  await registry.client.register({ ...instance, name: 'shop', metadata: { dependencies: ['web'] } });
+  await registry.client.deregister({ name: 'web', id: 'a' });
+  expect((await retire()).err).toContain('web still needs attention');
+  await registry.client.deregister({ name: 'shop', id: 'a' });
+  expect(await retire()).toMatchObject({ out: 'retired web in production\n', err: '' });
+});
+
 it('status begins with a vanished service, unless it is asked about another environment', () => {
   const vanished_services = [{ service: 'web', environment: 'staging', text: '' }];
   const overview = {
