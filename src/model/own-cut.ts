@@ -1,6 +1,6 @@
 /**
  * A caller that could not reach the registry must assume that its services could not either. So when the caller returns, it
- * keeps the instances that the same cut may have taken from it, until those have had time to return too. The views of the client
+ * keeps the instances that were lost only through silence, until those have had time to return too. The views of the client
  * and the host agent follow this rule, and `own_cut.py` repeats it for Python. Both clients pass
  * `test/client-cases/own-cut-cases.json`.
  */
@@ -25,15 +25,6 @@ export function countsAsCut({ fromMs, untilMs }: OwnCut): boolean {
   return untilMs - fromMs >= shortestCutMs;
 }
 
-/** Returns whether the caller's own cut can explain why an instance is out of traffic after this change. */
-export function isAwaitedAfter(change: Pick<ChangeEvent, 'type' | 'record'>): boolean {
-  const { source, status, datacenter, draining, matches } = change.record;
-  if (source === undefined || status !== 'unhealthy') return isSilentAfter(change);
-  // A source gives no reason, and Kubernetes also calls the pods of a cut-off node not ready. Another region does not share
-  // the cut, and a pod that is being deleted does not return.
-  return change.type !== 'deregistered' && matches !== false && datacenter === undefined && !draining;
-}
-
 /** Returns whether an instance is out of traffic after this change, although nothing has shown that it has failed. */
 export function isSilentAfter({ type, record }: Pick<ChangeEvent, 'type' | 'record'>): boolean {
   if (type === 'deregistered' || record.matches === false || isTakenAsUp(record)) return false;
@@ -43,6 +34,16 @@ export function isSilentAfter({ type, record }: Pick<ChangeEvent, 'type' | 'reco
   const hasFailed = ({ status, since }: CheckRecord) =>
     status === 'critical' || (record.presumed === 'unhealthy' && status === 'unknown' && since <= record.registered_at);
   return (record.checks ?? []).filter(hasFailed).every(showsSilence);
+}
+
+/**
+ * Returns whether the caller keeps this instance as a last resort, which means only while no other instance serves. A source
+ * does not say why an instance is unhealthy, and Kubernetes also calls the pods of a cut-off node not ready. Another region
+ * does not share the caller's cut, and a pod that drains is being deleted.
+ */
+export function isLastResortAfter({ type, record }: Pick<ChangeEvent, 'type' | 'record'>): boolean {
+  if (type === 'deregistered' || record.matches === false || record.draining) return false;
+  return record.source !== undefined && record.datacenter === undefined && record.status === 'unhealthy';
 }
 
 /** Returns whether a failed check shows only that its host and the registry did not reach each other. */

@@ -9,14 +9,14 @@ import { record } from '../client/scripted-watch.ts';
 
 type Given = Partial<InstanceRecord>;
 
-/** All times are in seconds. The only instance is unhealthy after 30 s, and removed after 60 s, with a heartbeat every 10 s. */
+/** All times are in seconds. An instance is unhealthy after 30 s, and removed after 60 s, with a heartbeat every 10 s. */
 interface Step {
   readonly at: number;
   /** A cut that began at this time ends with this step. */
   readonly cutSince?: number;
   readonly state?: readonly Given[];
   readonly event?: readonly [ChangeEvent['type'], Given];
-  /** The fields of the instance that the view returns then, with `null` for an absent field. */
+  /** The fields of each instance that the view returns then, with `null` for an absent field. */
   readonly shows: readonly object[];
 }
 

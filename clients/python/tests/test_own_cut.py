@@ -19,7 +19,7 @@ TTL = {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60}
 
 def events_of(step: Dict[str, Any], revision: int) -> List[WatchEvent]:
     def event(type: Any, given: Dict[str, Any]) -> WatchEvent:
-        whole: Any = record("web", "one", ttl=TTL, **given)
+        whole: Any = {**record("web", "one", ttl=TTL), **given}
         return WatchEvent(type=type, revision=revision, record=whole)
 
     if "event" in step:

@@ -7,8 +7,9 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import { nativeName } from '../../model/consul/native-names.ts';
 import type { HistoryPage, PastChange } from '../../model/history.ts';
 import { nodeCriticalSeconds } from '../../model/nodes/node-times.ts';
-import { awaitedUntilMs, isAwaitedAfter, type OwnCut } from '../../model/own-cut.ts';
+import { awaitedUntilMs, isLastResortAfter, isSilentAfter, type OwnCut } from '../../model/own-cut.ts';
 import type { WatchedRecord } from '../../model/records.ts';
+import { isTakenAsUp } from '../../model/traffic.ts';
 import { objectIn, type Reply } from '../forward/member-connection.ts';
 import { joined, type Part, partsOf } from './answer-parts.ts';
 import { serviceOf } from './known-service.ts';
@@ -33,8 +34,8 @@ export interface Reader {
   askAgain(): Promise<Answer | null>;
 }
 
-/** The instances that are out of traffic without a failure. It is `null` if the member has not told which those are. */
-type Absent = Readonly<Record<'silent' | 'drained', readonly WatchedRecord[]>> | null;
+/** The instances that have recently left the traffic. It is `null` if the member has not told which those are. */
+type Absent = Readonly<Record<'silent' | 'drained' | 'lastResorts' | 'notUp', readonly WatchedRecord[]>> | null;
 
 export class AwaitedParts {
   readonly #facilities: Facilities;
@@ -77,7 +78,7 @@ export class AwaitedParts {
     if (hasOnlyOthers && freshParts.some(({ isOf }) => !absent?.drained.some(isOf)))
       return { answer: fresh, isAwaiting: false };
     const nowMs = this.#facilities.monotonicMs();
-    const awaited = absent?.silent.filter((record) => nowMs < awaitedUntilMs(cut, record));
+    const awaited = absent && awaitedOf(absent, freshParts).filter((record) => nowMs < awaitedUntilMs(cut, record));
     const kept = lostOf(oldParts, freshParts).filter(({ isOf }) => awaited?.some(isOf) ?? nowMs < agentsDueAtMs(cut));
     if (kept.length === 0) return { answer: fresh, isAwaiting: false };
     const body = joined(target, old, kept, hasOnlyOthers ? [] : freshParts);
@@ -101,6 +102,14 @@ export class AwaitedParts {
   }
 }
 
+function awaitedOf(
+  { silent, drained, lastResorts, notUp }: NonNullable<Absent>,
+  fresh: readonly Part[],
+): readonly WatchedRecord[] {
+  const isOut = ({ isOf }: Part): boolean => notUp.some(isOf) || drained.some(isOf);
+  return lastResorts.length > 0 && fresh.every(isOut) ? [...silent, ...lastResorts] : silent;
+}
+
 /** Returns when the agents of the other hosts have had their time to return. */
 function agentsDueAtMs({ untilMs }: OwnCut): number {
   return untilMs + nodeCriticalSeconds * 1_000;
@@ -120,7 +129,9 @@ function absentIn(reply: Reply | null): Absent {
   const recordsOf = (fits: (change: PastChange) => boolean) =>
     [...latest.values()].filter(fits).map(({ record }) => record);
   return {
-    silent: recordsOf((change) => isAwaitedAfter(change) && !change.record.draining),
+    silent: recordsOf((change) => isSilentAfter(change) && !change.record.draining),
+    lastResorts: recordsOf(isLastResortAfter),
+    notUp: recordsOf(({ type, record }) => !isTakenAsUp(record) && type !== 'deregistered' && type !== 'expired'),
     drained: recordsOf(({ type, record }) => record.draining === true && type !== 'deregistered' && type !== 'expired'),
   };
 }

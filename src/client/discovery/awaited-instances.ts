@@ -1,7 +1,16 @@
-import { awaitedUntilMs, canExpire, countsAsCut, isAwaitedAfter, type OwnCut, standInOf } from '../../model/own-cut.ts';
-import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
-import { isTakenAsUp } from '../../model/traffic.ts';
+import {
+  awaitedUntilMs,
+  canExpire,
+  countsAsCut,
+  isLastResortAfter,
+  isSilentAfter,
+  type OwnCut,
+  standInOf,
+} from '../../model/own-cut.ts';
+import { assumedEnvironment, type ChangeEvent, type InstanceRecord, type WatchedRecord } from '../../model/records.ts';
+import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 import type { Facilities } from '../calls/facilities.ts';
+import type { InstanceTable } from './instance-table.ts';
 
 type Named = Pick<InstanceRecord, 'name' | 'id'>;
 
@@ -12,6 +21,8 @@ export class AwaitedInstances {
   readonly #onDue: () => void;
   /** What the registry says about each instance that the view still shows as up, and since when the view may be wrong. */
   readonly #awaited = new Map<string, { readonly record: WatchedRecord; readonly sinceMs: number }>();
+  /** The awaited instances that stay only while no other instance serves, by service and id. */
+  readonly #lastResorts = new Map<string, Map<string, WatchedRecord>>();
   #cut: OwnCut = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
   #dueAtMs = Number.POSITIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
@@ -43,11 +54,16 @@ export class AwaitedInstances {
     const { record } = change;
     const sinceMs = this.sinceMsOf(record) ?? this.#cut.fromMs;
     const untilMs = this.#untilMs(record, sinceMs);
-    if (!before || !isTakenAsUp(before) || !(untilMs > this.#facilities.monotonicMs()) || !isAwaitedAfter(change)) {
+    const isLastResort = isLastResortAfter(change) && !before?.draining;
+    const isInTime = untilMs > this.#facilities.monotonicMs();
+    if (!before || !isTakenAsUp(before) || !isInTime || !(isLastResort || isSilentAfter(change))) {
       this.forget(record);
       return null;
     }
     this.#awaited.set(keyOf(record), { record, sinceMs });
+    const lastResorts = this.#lastResorts.get(record.name);
+    if (isLastResort || lastResorts?.has(record.id))
+      this.#lastResorts.set(record.name, (lastResorts ?? new Map()).set(record.id, record));
     this.#wakeAt(untilMs);
     return standInOf(before, record);
   }
@@ -63,6 +79,24 @@ export class AwaitedInstances {
 
   forget(record: Named): void {
     this.#awaited.delete(keyOf(record));
+    const lastResorts = this.#lastResorts.get(record.name);
+    if (lastResorts?.delete(record.id) && lastResorts.size === 0) this.#lastResorts.delete(record.name);
+  }
+
+  /** Returns the changes of the last resorts in whose environment another instance of the table serves. */
+  takeReplaced(table: InstanceTable, names: Iterable<string> = this.#lastResorts.keys()): readonly WatchedRecord[] {
+    const replaced = [...names].flatMap((name) => {
+      const kept = [...(this.#lastResorts.get(name)?.values() ?? [])];
+      const served = [...new Set(kept.map(environmentOf))].filter((environment) =>
+        table.some(
+          name,
+          (each) => environmentOf(each) === environment && isServing(each) && !this.#awaited.has(keyOf(each)),
+        ),
+      );
+      return kept.filter((record) => served.includes(environmentOf(record)));
+    });
+    for (const record of replaced) this.forget(record);
+    return replaced;
   }
 
   /** Returns the changes that have been put off long enough. */
@@ -99,6 +133,10 @@ export class AwaitedInstances {
       this.#onDue();
     });
   }
+}
+
+function environmentOf({ metadata }: Pick<InstanceRecord, 'metadata'>): string {
+  return metadata.environment ?? assumedEnvironment;
 }
 
 function keyOf({ name, id }: Named): string {

@@ -27,6 +27,11 @@ export class InstanceTable {
     return this.#services.get(name)?.get(id) ?? null;
   }
 
+  some(name: string, fits: (record: InstanceRecord) => boolean): boolean {
+    for (const record of this.#services.get(name)?.values() ?? none) if (fits(record)) return true;
+    return false;
+  }
+
   set(record: InstanceRecord): void {
     const { name, id } = record;
     let service = this.#services.get(name);

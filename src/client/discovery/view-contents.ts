@@ -155,6 +155,7 @@ export class ViewContents {
     const { record } = event;
     const before = this.#unconfirmed.has(keyOf(record)) ? null : this.#held.find(record.name, record.id);
     this.#apply(this.#awaited.standIn(before, event) ?? record);
+    for (const replaced of this.#awaited.takeReplaced(this.#held, [record.name])) this.#apply(replaced);
   }
 
   /** Applies the losses of the instances that have not returned in time after the view's own cut. */
@@ -209,6 +210,11 @@ export class ViewContents {
         : this.#awaited.standInForMissing(before);
       if (standIn && this.#includes(standIn)) whole.set(standIn);
       else this.#awaited.forget(before);
+    }
+    for (const { name, id } of this.#awaited.takeReplaced(whole)) {
+      const record = this.#stillListed.find(name, id);
+      if (record && this.#includes(record)) whole.set(record);
+      else whole.delete(name, id);
     }
     this.#stillListed = new InstanceTable();
   }

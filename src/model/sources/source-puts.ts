@@ -10,8 +10,8 @@ import type { SourcePut } from './source-commands.ts';
 import type { SourceInstance } from './sources.ts';
 
 /**
- * Every record has lease times, but those of a source's instance have no effect. They are fixed, so that a put does not
- * depend on the options of the member that receives it.
+ * Every record has lease times, but those of a source's instance have no effect on the members. They are fixed, so that
+ * a put does not depend on the options of the member that receives it.
  */
 const unusedTtl: Ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
 

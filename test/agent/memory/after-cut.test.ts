@@ -104,6 +104,37 @@ test.each([
   expect((await next.send(passing)).text.includes('web-1')).toBe(isKept);
 });
 
+test.each([
+  ['keeps the pods if all have become unhealthy', ['up', 'up'], ['unhealthy', 'unhealthy'], '12'],
+  ['drops an unhealthy pod beside one that serves', ['up', 'up'], ['unhealthy', 'up'], '2'],
+  ['drops a former primary', ['up', 'unhealthy'], ['unhealthy', 'up'], '2'],
+] as const)('after its own cut, the agent %s', async (_, before, after, expected) => {
+  const { real, send, dnsPort, cutUntilExpiry } = await start();
+  const { sources } = real.member;
+  const report = async (statuses: readonly ('up' | 'unhealthy')[]) => {
+    const { lease_id } = await sources.open({ name: 'pods', kind: 'kubernetes', holder_id: '0123456789abcdef' });
+    const put = statuses.map((status, at) => {
+      const interfaces = { REST: `http://10.0.0.${at + 1}:80` };
+      return { name: 'web', id: `pods-${at}`, version: '1.0.0', interfaces, status };
+    });
+    await sources.change({ name: 'pods', lease_id, put, in_sync: true });
+  };
+  const healthy = async () => {
+    const entries: unknown[] = JSON.parse((await send('/v1/health/service/web')).text);
+    const texts = [
+      (await send(passing)).text,
+      JSON.stringify(entries.filter((each) => !JSON.stringify(each).includes('critical'))),
+      JSON.stringify(await askDns(dnsPort, queryOf('web.service.consul', 'A'))),
+    ];
+    return texts.map((text) => [...new Set(text.match(/(?<=10\.0\.0\.)\d/g))].sort().join(''));
+  };
+  await report(before);
+  await healthy();
+  await cutUntilExpiry(30_000);
+  await report(after);
+  expect(await healthy()).toEqual([expected, expected, expected]);
+});
+
 test('a drained instance does not take the place of the silent ones in DNS', async () => {
   const { real, dnsPort, cutUntilExpiry } = await start();
   const addresses = async () =>

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Dict, List, NamedTuple, Optional
+from typing import Dict, List, NamedTuple, Optional, Set
 
-from .own_cut import OwnCut, can_expire, is_silent, stand_in
+from .own_cut import OwnCut, can_expire, is_last_resort, is_silent, stand_in
 from .records import ServiceRecord
-from .rotation import is_taken_as_up
+from .rotation import is_serving, is_taken_as_up
 
 
 class Loss(NamedTuple):
@@ -25,6 +25,8 @@ class AwaitedInstances:
     def __init__(self, cut: OwnCut) -> None:
         self._cut = cut
         self.losses: Dict[str, Loss] = {}
+        #: The ids of the instances that stay only while no other instance serves.
+        self._last_resorts: Set[str] = set()
         #: No loss is due before this time.
         self.due_at = float("inf")
 
@@ -42,11 +44,25 @@ class AwaitedInstances:
         until = self._cut.awaited_until(record, since)
         if now >= until or not is_taken_as_up(before):
             return None
-        if not (can_expire(before, now - since) if latest is None else is_silent(latest)):
+        if latest is not None and is_last_resort(latest) and not before.get("draining"):
+            self._last_resorts.add(before["id"])
+        elif not (can_expire(before, now - since) if latest is None else is_silent(latest)):
             return None
         self.losses[before["id"]] = Loss(record, matches, since)
         self.due_at = min(self.due_at, until)
         return stand_in(before, record)
+
+    def take_replaced(self, instances: Dict[str, ServiceRecord]) -> List[Loss]:
+        """Returns the losses of the last resorts in whose environment another of these instances serves."""
+        kept = {key: _environment_of(self.losses[key].record) for key in self._last_resorts if key in self.losses}
+        served = {environment for environment in set(kept.values()) if self._is_served(environment, instances)}
+        self._last_resorts = {key for key, environment in kept.items() if environment not in served}
+        return [self.losses.pop(key) for key, environment in kept.items() if environment in served]
+
+    def _is_served(self, environment: str, instances: Dict[str, ServiceRecord]) -> bool:
+        # Many failures usually arrive in the order of the instances, so a search from the end finds a serving one sooner.
+        confirmed = (instances[key] for key in reversed(instances) if key not in self.losses)
+        return any(is_serving(record) and _environment_of(record) == environment for record in confirmed)
 
     def take_due(self, now: float) -> List[Loss]:
         # A view that is cut off again cannot know whether the instances have returned.
@@ -55,3 +71,7 @@ class AwaitedInstances:
         times = {key: self._cut.awaited_until(loss.record, loss.since) for key, loss in self.losses.items()}
         self.due_at = min((until for until in times.values() if until > now), default=float("inf"))
         return [self.losses.pop(key) for key, until in times.items() if until <= now]
+
+
+def _environment_of(record: ServiceRecord) -> str:
+    return str(record.get("metadata", {}).get("environment", "production"))

@@ -1,8 +1,7 @@
 """A cache that could not reach the registry must assume that its services could not either.
 
-So when the cache returns, it keeps the instances that the same cut may have taken from it, until those have had time to
-return too. ``src/model/own-cut.ts`` has the same rule for TypeScript, and both pass
-``test/client-cases/own-cut-cases.json``.
+So when the cache returns, it keeps the instances that were lost only through silence, until those have had time to return
+too. ``src/model/own-cut.ts`` has the same rule for TypeScript, and both pass ``test/client-cases/own-cut-cases.json``.
 """
 
 from __future__ import annotations
@@ -47,12 +46,20 @@ class OwnCut:
 
 
 def is_silent(record: ServiceRecord) -> bool:
-    """Returns whether an instance is out of traffic, and the view's own cut can explain that."""
-    # A source gives no reason, and Kubernetes also calls the pods of a cut-off node not ready. Another region does not share
-    # the cut, and a pod that is being deleted does not return.
+    """Returns whether an instance is out of traffic, although nothing has shown that it has failed."""
+    # A source reports the failures of its instances. Its own silence makes them ``unknown``.
     if "source" in record and record["status"] == "unhealthy":
-        return "datacenter" not in record and not record.get("draining")
+        return False
     return not is_taken_as_up(record) and not any(_shows_failure(check, record) for check in record.get("checks", ()))
+
+
+def is_last_resort(record: ServiceRecord) -> bool:
+    """Returns whether the view keeps this instance only while no other instance serves.
+
+    A source does not say why an instance is unhealthy, and Kubernetes also calls the pods of a cut-off node not ready. Another
+    region does not share the view's cut, and a pod that drains is being deleted.
+    """
+    return "source" in record and "datacenter" not in record and record["status"] == "unhealthy" and not record.get("draining")
 
 
 def can_expire(record: ServiceRecord, silent_seconds: float) -> bool:

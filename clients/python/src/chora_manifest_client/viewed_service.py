@@ -76,6 +76,7 @@ class ViewedService:
             stand_in = self._stand_in(key, latest.get(key), key in shown, now)
             if stand_in is not None:
                 shown[key] = stand_in
+        self._drop_replaced(shown)
         return list(shown.values())
 
     def put_off(self, record: ServiceRecord, matches: bool, revision: int, now: float) -> bool:
@@ -84,6 +85,7 @@ class ViewedService:
         if stand_in is None:
             return False
         self._instances[record["id"]] = stand_in
+        self._drop_replaced(self._instances)
         self._version += 1
         self.revision = revision
         self.drop_at = min(self.drop_at, self._awaited.due_at)
@@ -97,6 +99,13 @@ class ViewedService:
             self._awaited.losses.pop(key, None)
             return None
         return self._awaited.stand_in(before, latest, matches, now)
+
+    def _drop_replaced(self, instances: Dict[str, ServiceRecord]) -> None:
+        for record, matches, _ in self._awaited.take_replaced(instances):
+            if matches:
+                instances[record["id"]] = record
+            else:
+                instances.pop(record["id"], None)
 
     def stop_awaiting(self, deregistered: ServiceRecord) -> None:
         """Removes an instance that a whole state lacked, once the watch has shown that the instance did not expire."""
@@ -112,6 +121,7 @@ class ViewedService:
             self._drop([region_of(record)], record)
         else:
             self._instances[record["id"]] = record
+        self._drop_replaced(self._instances)
         self._version += 1
         self.revision = revision
 
