@@ -18,6 +18,12 @@ export interface OwnCut {
 /** A shorter interruption is an election or a move to another member, and must not delay the news of a failure. */
 const shortestCutMs = 5_000;
 
+/**
+ * A resumed watch does not mark the end of the missed changes. For this time after a cut, an instance that seems to serve may
+ * be one whose failure has not arrived yet.
+ */
+export const catchUpMs = 1_000;
+
 /** The outputs of a member's probe that did not reach the host. */
 const unreached = /^No (?:connection within|route to)/;
 

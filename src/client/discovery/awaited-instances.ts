@@ -1,6 +1,7 @@
 import {
   awaitedUntilMs,
   canExpire,
+  catchUpMs,
   countsAsCut,
   isLastResortAfter,
   isSilentAfter,
@@ -45,6 +46,11 @@ export class AwaitedInstances {
     return oldest?.sinceMs ?? null;
   }
 
+  /** Whether further changes from the time of the cut may still arrive. */
+  get isCatchingUp(): boolean {
+    return this.#facilities.monotonicMs() < this.#cut.untilMs + catchUpMs;
+  }
+
   sinceMsOf(record: Named): number | undefined {
     return this.#awaited.get(keyOf(record))?.sinceMs;
   }
@@ -65,6 +71,7 @@ export class AwaitedInstances {
     if (isLastResort || lastResorts?.has(record.id))
       this.#lastResorts.set(record.name, (lastResorts ?? new Map()).set(record.id, record));
     this.#wakeAt(untilMs);
+    if (isLastResort && this.isCatchingUp) this.#wakeAt(this.#cut.untilMs + catchUpMs);
     return standInOf(before, record);
   }
 
@@ -100,11 +107,13 @@ export class AwaitedInstances {
   }
 
   /** Returns the changes that have been put off long enough. */
-  takeDue(): readonly WatchedRecord[] {
+  takeDue(table: InstanceTable): readonly WatchedRecord[] {
     const nowMs = this.#facilities.monotonicMs();
     if (nowMs < this.#dueAtMs) return [];
     this.stopTimer();
-    const due: WatchedRecord[] = [];
+    const { isCatchingUp } = this;
+    if (isCatchingUp) this.#wakeAt(this.#cut.untilMs + catchUpMs);
+    const due = isCatchingUp ? [] : [...this.takeReplaced(table)];
     for (const { record, sinceMs } of this.#awaited.values()) {
       const untilMs = this.#untilMs(record, sinceMs);
       if (untilMs > nowMs) this.#wakeAt(untilMs);

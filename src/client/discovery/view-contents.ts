@@ -155,12 +155,13 @@ export class ViewContents {
     const { record } = event;
     const before = this.#unconfirmed.has(keyOf(record)) ? null : this.#held.find(record.name, record.id);
     this.#apply(this.#awaited.standIn(before, event) ?? record);
+    if (this.#awaited.isCatchingUp && (!isTakenAsUp(record) || record.draining)) return;
     for (const replaced of this.#awaited.takeReplaced(this.#held, [record.name])) this.#apply(replaced);
   }
 
   /** Applies the losses of the instances that have not returned in time after the view's own cut. */
   dropOverdue(): void {
-    for (const record of this.#awaited.takeDue()) this.#apply(record);
+    for (const record of this.#awaited.takeDue(this.#held)) this.#apply(record);
   }
 
   #apply({ changed: _, matches, status, ...facts }: WatchedRecord): void {

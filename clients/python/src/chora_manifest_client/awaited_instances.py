@@ -52,6 +52,13 @@ class AwaitedInstances:
         self.due_at = min(self.due_at, until)
         return stand_in(before, record)
 
+    def wait_for_missed_changes(self, now: float) -> bool:
+        """Returns whether further changes from the time of the cut may arrive, and makes the end of that time due."""
+        is_waiting = now < self._cut.caught_up_at and bool(self._last_resorts)
+        if is_waiting:
+            self.due_at = min(self.due_at, self._cut.caught_up_at)
+        return is_waiting
+
     def take_replaced(self, instances: Dict[str, ServiceRecord]) -> List[Loss]:
         """Returns the losses of the last resorts in whose environment another of these instances serves."""
         kept = {key: _environment_of(self.losses[key].record) for key in self._last_resorts if key in self.losses}

@@ -15,6 +15,10 @@ from .rotation import is_taken_as_up
 #: A shorter interruption is an election or a move to another member, and must not delay the news of a failure.
 _SHORTEST_SECONDS = 5.0
 
+#: A resumed watch does not mark the end of the missed changes. For this time after a cut, an instance that seems to serve may
+#: be one whose failure has not arrived yet.
+_CATCH_UP_SECONDS = 1.0
+
 _HEALTH = ("status", "presumed", "checks")
 _LEADERSHIP = ("leader", "leader_token")
 
@@ -30,6 +34,10 @@ class OwnCut:
     @property
     def is_failing(self) -> bool:
         return self._failing_since is not None
+
+    @property
+    def caught_up_at(self) -> float:
+        return self._ended_at + _CATCH_UP_SECONDS
 
     def note_failure(self, since: float) -> None:
         if self._failing_since is None:

@@ -10,7 +10,7 @@ from .nearest import region_of
 from .own_cut import OwnCut
 from .own_environment import used_records
 from .records import ServiceRecord
-from .rotation import list_order
+from .rotation import is_serving, list_order
 
 Records = Tuple[ServiceRecord, ...]
 
@@ -85,7 +85,8 @@ class ViewedService:
         if stand_in is None:
             return False
         self._instances[record["id"]] = stand_in
-        self._drop_replaced(self._instances)
+        if not self._awaited.wait_for_missed_changes(now):
+            self._drop_replaced(self._instances)
         self._version += 1
         self.revision = revision
         self.drop_at = min(self.drop_at, self._awaited.due_at)
@@ -121,7 +122,8 @@ class ViewedService:
             self._drop([region_of(record)], record)
         else:
             self._instances[record["id"]] = record
-        self._drop_replaced(self._instances)
+        if is_serving(record):
+            self._drop_replaced(self._instances)
         self._version += 1
         self.revision = revision
 
@@ -135,6 +137,8 @@ class ViewedService:
         """Removes the instances from before a loss of data or a cut that have been kept long enough."""
         for loss in self._awaited.take_due(now):
             self.change(loss.record, loss.matches, self.revision)
+        if not self._awaited.wait_for_missed_changes(now):
+            self._drop_replaced(self._instances)
         self._drop([region for region, times in self._missing.items() if now >= times.until])
 
     def _drop(self, regions: Sequence[str], *added: ServiceRecord) -> None:
