@@ -151,7 +151,7 @@ export const background: readonly string[] = [
   'views/verdict/histories',
 ];
 
-/** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP and TLS differ. */
+/** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP, TLS and heaps differ. */
 export const onEachNode: readonly string[] = [
   'api/admission/node-internals',
   'api/admission/socket-turns',
@@ -164,6 +164,7 @@ export const onEachNode: readonly string[] = [
   'base/runtime/young-generation',
   'client/calls/calls',
   'client/fake-timers',
+  'model/stored/logged-registration',
   'transport/grpc/grpc-transport',
   'transport/tls/peer-tls',
 ];

@@ -1,4 +1,5 @@
 import { RecentMap } from '../../base/recent-map.ts';
+import { copyOf } from '../../base/text/own-copy.ts';
 import type { Registration } from '../records.ts';
 import { estimateJsonMemory, estimateValues } from './memory-estimate.ts';
 
@@ -91,9 +92,9 @@ export function parsedWithEnd(start: string, end: End): Registration {
 function endIn(text: string): End | null {
   try {
     const { metadata, ttl, ...others } = JSON.parse(`{${text.slice(1)}`) as Partial<Registration>;
-    // The text is copied, because a substring keeps its whole source in memory, which can be a chunk of a snapshot.
     if (!metadata || !ttl || Object.keys(others).length > 0) return null;
-    return { metadata, ttl, text: structuredClone(text), metadataBytes: estimateValues(metadata) };
+    // The text can be a substring of a chunk of a snapshot.
+    return { metadata, ttl, text: copyOf(text), metadataBytes: estimateValues(metadata) };
   } catch {
     return null;
   }

@@ -1,3 +1,4 @@
+import { copyOf } from '../../base/text/own-copy.ts';
 import { type RegistrationTexts, textsOfRegistration } from '../../formats/instance-blocks.ts';
 import { owningNodeOf } from '../../model/access/node-limits.ts';
 import type { Instance } from '../../model/machine.ts';
@@ -142,9 +143,6 @@ function headOf({ name, id, version }: RegistrationOutline): string {
 function interfacesIn(middle: string): string | undefined {
   return /^:(\{(?:"[^"\\]*":"[^"\\]*",?)*\})/.exec(middle)?.[1];
 }
-
-/** A substring would keep its whole source in memory. */
-const copyOf = (text: string): string => Buffer.from(text).toString();
 
 /** What a registration can share with another one. */
 export type Shareable = Pick<PackedFields, 'profile' | 'end'>;
