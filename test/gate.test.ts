@@ -59,8 +59,8 @@ const testRunsIn = (calls: string) =>
 
 describe.skipIf(process.platform === 'win32')('.ci/run', () => {
   test.each([
-    [[], ['background', 'gate', 'main', 'node@22', 'node@24']],
-    [['main'], ['background', 'gate --project slow', 'main', 'node@22', 'node@24']],
+    [[], ['background', 'gate', 'main', 'node@22', 'node@24', 'node@26']],
+    [['main'], ['background', 'gate --project slow', 'main', 'node@22', 'node@24', 'node@26']],
     [['ui'], ['gate test/ui/']],
     [['process'], ['gate test/process/']],
   ])('with the arguments %j runs %j', (parameters, runs) => {
@@ -79,13 +79,14 @@ describe.skipIf(process.platform === 'win32')('.ci/run', () => {
     for (const text of ['chromium', 'haproxy', 'micromamba', 'npm run test:long']) expect(calls).toContain(text);
   });
 
-  test('on Node.js 24 runs the network tests on the older versions', () => {
+  test('on Node.js 24 runs the network tests on the other versions', () => {
     expect(testRunsIn(runGate(['main'], { node: 24 }).calls)).toEqual([
       'background',
       'gate --project slow',
       'main',
       'node@20',
       'node@22',
+      'node@26',
     ]);
   });
 

@@ -166,6 +166,7 @@ export const onEachNode: readonly string[] = [
   'client/fake-timers',
   'model/stored/logged-registration',
   'transport/grpc/grpc-transport',
+  'transport/peer-codec',
   'transport/tls/peer-tls',
 ];
 

@@ -8,7 +8,10 @@ export function copyOf(bytes: Uint8Array): Buffer {
   return own;
 }
 
+/** The size is measured, because the pool of Node.js 26 is a little larger than `Buffer.poolSize`. */
+const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength;
+
 /** Copies only bytes that lie in Node's buffer pool. */
 export function inOwnMemory(bytes: Buffer): Buffer {
-  return bytes.buffer.byteLength === Buffer.poolSize ? copyOf(bytes) : bytes;
+  return bytes.buffer.byteLength === poolBytes ? copyOf(bytes) : bytes;
 }
