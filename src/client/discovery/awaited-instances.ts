@@ -1,3 +1,4 @@
+import { environmentOf } from '../../model/drains/guard.ts';
 import {
   awaitedUntilMs,
   canExpire,
@@ -8,7 +9,7 @@ import {
   type OwnCut,
   standInOf,
 } from '../../model/own-cut.ts';
-import { assumedEnvironment, type ChangeEvent, type InstanceRecord, type WatchedRecord } from '../../model/records.ts';
+import type { ChangeEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { isServing, isTakenAsUp } from '../../model/traffic.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { InstanceTable } from './instance-table.ts';
@@ -44,6 +45,10 @@ export class AwaitedInstances {
   get sinceMs(): number | null {
     const [oldest] = this.#awaited.values();
     return oldest?.sinceMs ?? null;
+  }
+
+  hasLastResorts(name: string): boolean {
+    return this.#lastResorts.has(name);
   }
 
   /** Whether further changes from the time of the cut may still arrive. */
@@ -94,13 +99,15 @@ export class AwaitedInstances {
   takeReplaced(table: InstanceTable, names: Iterable<string> = this.#lastResorts.keys()): readonly WatchedRecord[] {
     const replaced = [...names].flatMap((name) => {
       const kept = [...(this.#lastResorts.get(name)?.values() ?? [])];
-      const served = [...new Set(kept.map(environmentOf))].filter((environment) =>
+      const shown = kept.flatMap(({ id }) => table.find(name, id) ?? []);
+      const served = [...new Set(shown.map(environmentOf))].filter((environment) =>
         table.some(
           name,
           (each) => environmentOf(each) === environment && isServing(each) && !this.#awaited.has(keyOf(each)),
         ),
       );
-      return kept.filter((record) => served.includes(environmentOf(record)));
+      const ids = new Set(shown.filter((each) => served.includes(environmentOf(each))).map(({ id }) => id));
+      return kept.filter(({ id }) => ids.has(id));
     });
     for (const record of replaced) this.forget(record);
     return replaced;
@@ -142,10 +149,6 @@ export class AwaitedInstances {
       this.#onDue();
     });
   }
-}
-
-function environmentOf({ metadata }: Pick<InstanceRecord, 'metadata'>): string {
-  return metadata.environment ?? assumedEnvironment;
 }
 
 function keyOf({ name, id }: Named): string {

@@ -154,8 +154,11 @@ export class ViewContents {
   change(event: ChangeEvent): void {
     const { record } = event;
     const before = this.#unconfirmed.has(keyOf(record)) ? null : this.#held.find(record.name, record.id);
-    this.#apply(this.#awaited.standIn(before, event) ?? record);
-    if (this.#awaited.isCatchingUp && (!isTakenAsUp(record) || record.draining)) return;
+    const standIn = this.#awaited.standIn(before, event);
+    this.#apply(standIn ?? record);
+    if (!this.#awaited.hasLastResorts(record.name)) return;
+    const isSuccessor = !standIn && isServing(this.#held.find(record.name, record.id));
+    if (this.#awaited.isCatchingUp && !isSuccessor) return;
     for (const replaced of this.#awaited.takeReplaced(this.#held, [record.name])) this.#apply(replaced);
   }
 

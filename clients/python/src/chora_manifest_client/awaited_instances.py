@@ -61,6 +61,8 @@ class AwaitedInstances:
 
     def take_replaced(self, instances: Dict[str, ServiceRecord]) -> List[Loss]:
         """Returns the losses of the last resorts in whose environment another of these instances serves."""
+        if not self._last_resorts:
+            return []
         kept = {key: _environment_of(self.losses[key].record) for key in self._last_resorts if key in self.losses}
         served = {environment for environment in set(kept.values()) if self._is_served(environment, instances)}
         self._last_resorts = {key for key, environment in kept.items() if environment not in served}
