@@ -46,8 +46,13 @@ test.each([
     ${tuning};
     const request = (n) => ({ n });
     const waiting = [];
-    for (let n = 0; n < 3e6; n++) waiting.push(request(n));
-    console.log(String(%InYoungGeneration(waiting.at(-1))));`;
+    let young = 0;
+    for (let n = 0; n < 3e6; n++) {
+      waiting.push(request(n));
+      // Each request is examined at once, because a later collection can make it old.
+      if (%InYoungGeneration(waiting[n])) young++;
+    }
+    console.log(String(young > 0.99 * waiting.length));`;
   const flags = ['--allow-natives-syntax', '--max-semi-space-size=1', '--no-concurrent-recompilation'];
   const loader = ['--input-type=module', '--import', './scripts/run-typescript.mjs'];
   expect(execFileSync(process.execPath, [...flags, ...loader, '-e', program], { encoding: 'utf8' })).toBe(
