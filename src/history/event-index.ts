@@ -1,3 +1,4 @@
+import { hashOfText } from '../base/hashes.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { datacenterOf, localDatacenter } from '../model/regions/datacenters.ts';
@@ -36,7 +37,7 @@ export function encodeIndexRow(page: readonly RegistryEvent[]): Buffer {
   for (const event of page) {
     const { name, id } = outlineOf(event).instance.registration;
     const prefix = isLocalEvent(event) ? '' : copyPrefix;
-    distinct.add(hashOf(prefix + name)).add(hashOf(prefix + id));
+    distinct.add(hashOfText(prefix + name)).add(hashOfText(prefix + id));
   }
   const hashes = page.some(isLocalEvent) ? [...distinct] : [...onlyCopies, ...distinct];
   const times = page.map(({ atMs }) => atMs);
@@ -84,7 +85,7 @@ export class IndexSearch {
     const hashed = this.#isLocal ? this.names : this.names.flatMap((name) => [name, copyPrefix + name]);
     this.#hashes = hashed.map((name) => {
       const bytes = Buffer.alloc(4);
-      bytes.writeInt32LE(hashOf(name));
+      bytes.writeInt32LE(hashOfText(name));
       return bytes;
     });
   }
@@ -107,14 +108,4 @@ function hasOnlyCopies(hashes: Buffer): boolean {
 /** Returns the query's time range in milliseconds. The start is inclusive, and the end is exclusive. */
 export function timesOf({ since, until }: Pick<HistoryQuery, 'since' | 'until'>): readonly [number, number] {
   return [since ? Date.parse(since) : Number.NEGATIVE_INFINITY, until ? Date.parse(until) : Number.POSITIVE_INFINITY];
-}
-
-/**
- * FNV-1a with 32 bits. It is stored, so it must not change.
- * @param ofPrefix the hash of a text that precedes `text`
- */
-export function hashOf(text: string, ofPrefix = 0x811c9dc5 | 0): number {
-  let hash = ofPrefix;
-  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
-  return hash;
 }

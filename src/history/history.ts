@@ -141,8 +141,10 @@ export class History {
     }
     const [first] = events;
     if (!first || !hasRoom()) return;
-    this.#recent = this.#recentFrom({ revision: first.revision - 1, wallMs: first.atMs });
-    for (const event of events.concat(recent.after(startRevision, Number.POSITIVE_INFINITY))) this.#recent.add(event);
+    // The new object takes effect only when it is complete, so an error in a stored event changes nothing.
+    const recalled = this.#recentFrom({ revision: first.revision - 1, wallMs: first.atMs });
+    for (const event of events.concat(recent.after(startRevision, Number.POSITIVE_INFINITY))) recalled.add(event);
+    this.#recent = recalled;
     this.#beforeRecall = mayHaveReaders ? recent : null;
     this.#filters = new RecentMap(maxRememberedFilters);
     this.#pages = null;

@@ -1,10 +1,10 @@
+import { hashOfText } from '../base/hashes.ts';
 import { RecentMap } from '../base/recent-map.ts';
 import { OneAtATime } from '../base/runtime/one-at-a-time.ts';
 import { lowerBound } from '../base/sorted-keys.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { InstanceFilter } from '../model/service.ts';
 import { outlineOf } from '../registry/catalog/packed-events.ts';
-import { hashOf } from './event-index.ts';
 import { everyEvent, type Topic, type TopicKind, topicsFor, visitTopics } from './watching.ts';
 
 /*
@@ -30,12 +30,12 @@ const searchesPerSort = 500;
 
 const markBits = -eventsPerSection;
 
-const markOf = (topic: Topic): number => hashOf(topic) & markBits;
+const markOf = (topic: Topic): number => hashOfText(topic) & markBits;
 
 const hashOfKind: Readonly<Record<TopicKind, number>> = {
-  service: hashOf('service '),
-  tag: hashOf('tag '),
-  dependency: hashOf('dependency '),
+  service: hashOfText('service '),
+  tag: hashOfText('tag '),
+  dependency: hashOfText('dependency '),
 };
 
 /** Every watch by tag or dependency must check the events with this mark. */
@@ -169,7 +169,7 @@ export class TopicIndex {
 function marksOf(event: RegistryEvent): readonly number[] {
   const marks: number[] = [];
   visitTopics(event, (kind, name) => {
-    if (marks.length <= maxTopics) marks.push(hashOf(name, hashOfKind[kind]) & markBits);
+    if (marks.length <= maxTopics) marks.push(hashOfText(name, hashOfKind[kind]) & markBits);
   });
   return marks.length <= maxTopics ? marks : [...marks.slice(0, 1), manyTopics];
 }

@@ -1,3 +1,4 @@
+import { ReportGuard } from '../base/report-guard.ts';
 import { Scheduler } from '../base/runtime/scheduler.ts';
 import type { AuditService } from '../model/access/audit.ts';
 import { RegistryError } from '../model/errors.ts';
@@ -11,6 +12,7 @@ import type { OpenedStorage } from '../storage/storage.ts';
 import type { PeerMessage } from '../transport/transport.ts';
 import { encodeBackup } from './backup/backup.ts';
 import type { MemberFacilities } from './context/facilities.ts';
+import { guardMetrics, logGuardedErrors } from './context/guarded-errors.ts';
 import type { MemberContext } from './context/member-context.ts';
 import { memberInstance } from './context/members-service.ts';
 import type { MemberSettings } from './context/settings.ts';
@@ -80,8 +82,10 @@ export class Member {
   static async start(settings: MemberSettings, facilities: MemberFacilities): Promise<Member> {
     const { opened, state } = await loadData(settings, facilities);
     await facilities.archive?.open();
-    const member = new Member(settings, facilities, opened, state);
-    member.#recallLater = await recallHistory(member.#parts.history, state);
+    const guard = new ReportGuard();
+    const metrics = guardMetrics(facilities.metrics, guard);
+    const member = new Member(settings, { ...facilities, metrics }, guard, opened, state);
+    member.#recallLater = await recallHistory(member.#parts.history, state, guard);
     await facilities.transport.start(
       { clusterId: settings.clusterId, nodeId: settings.nodeId, incarnation: opened.identity.incarnation },
       {
@@ -102,6 +106,7 @@ export class Member {
   private constructor(
     settings: MemberSettings,
     facilities: MemberFacilities,
+    guard: ReportGuard,
     opened: OpenedStorage,
     state: RegistryState,
   ) {
@@ -126,6 +131,7 @@ export class Member {
       facilities,
       raft,
       scheduler: facilities.scheduler ?? new Scheduler(facilities.clock),
+      guard,
       state,
       standing: raft.standing(),
       leadsSinceMs: null,
@@ -293,7 +299,8 @@ export class Member {
     this.#coreMs += this.#settings.tickMs;
     this.#reportMissedTicks();
     this.#parts.founding.tick();
-    this.#parts.adviceLog.tick(nowMs);
+    const { guard } = this.#context;
+    guard.run('status', () => this.#parts.adviceLog.tick(nowMs));
     if (!this.#parts.founding.isFounded) return;
     // Raft gets only one tick, however late the timer is. After a pause, the leader's waiting messages are then read
     // before an election can start.
@@ -310,14 +317,14 @@ export class Member {
     }
     if (!this.#hasCaughtUp) this.#parts.replica.stored.tick();
     if (this.#recallLater && hasUsableState(this.#parts.replica)) {
-      this.#recallLater().catch((error) => this.#context.fail(error));
+      void this.#recallLater();
       this.#recallLater = null;
     }
     this.#parts.checks.tick(elapsedMs);
     this.#parts.snapshots.tick();
-    this.#parts.localCluster.tick();
+    guard.run('status', () => this.#parts.localCluster.tick());
     objectCache.tick(elapsedMs);
-    this.#parts.historyCopier?.tick(nowMs, () => this.#peers());
+    guard.run('history', () => this.#parts.historyCopier?.tick(nowMs, () => this.#peers()));
     if (nowMs - this.#lastReportMs >= reportEveryMs) {
       this.#lastReportMs = nowMs;
       this.#report();
@@ -325,6 +332,8 @@ export class Member {
       this.#parts.membership.tick();
       this.#parts.levels.tick();
       this.#parts.notes.tick();
+      guard.run('roster', () => this.#parts.aligner.tick());
+      for (const each of [guard, this.#context.state.guard]) logGuardedErrors(each, this.#facilities);
     }
     this.#parts.replica.turn();
   }
@@ -352,8 +361,7 @@ export class Member {
   }
 
   #sendReport(): void {
-    const testimonies = this.#parts.local.witnesses.takeNews(this.#facilities.clock.wallMs());
-    const report = { ...this.#parts.localCluster.ownReport(), testimonies };
+    const report = this.#parts.localCluster.reportForPeers();
     for (const peer of this.#peers()) this.#send(peer, report);
   }
 

@@ -1,9 +1,7 @@
 import { memoryBudget } from '../base/runtime/memory-budget.ts';
 import type { Sliced } from '../base/slices.ts';
-import { eventsPerPage } from '../history/archive/archive-pages.ts';
 import { HistoryCopier } from '../history/archive/history-copier.ts';
 import { History } from '../history/history.ts';
-import { isLocalEvent } from '../history/local-events.ts';
 import { adviceOf } from '../model/advice/findings.ts';
 import type { RegistryError } from '../model/errors.ts';
 import type { RegistryEvent } from '../model/machine.ts';
@@ -11,6 +9,7 @@ import type { Entry } from '../raft/types.ts';
 import { outlineOf } from '../registry/catalog/packed-events.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import { CheckKeeper } from './checks/check-keeper.ts';
+import { logGuardedErrors } from './context/guarded-errors.ts';
 import type { MemberContext } from './context/member-context.ts';
 import { LeaseKeeper } from './leases/lease-keeper.ts';
 import { PauseDetector } from './leases/pause-detector.ts';
@@ -20,12 +19,14 @@ import { Proposals } from './log/proposals.ts';
 import { Quotas } from './log/quotas.ts';
 import { Replica } from './log/replica.ts';
 import type { AppliedWrite, StateMachine } from './log/replicated-log.ts';
+import { RosterAligner } from './log/roster-aligner.ts';
 import { SnapshotKeeper } from './log/snapshot-keeper.ts';
 import { FoundingDriver } from './membership/founding-driver.ts';
 import { LevelKeeper } from './membership/level-keeper.ts';
 import { MembershipKeeper } from './membership/membership-keeper.ts';
 import { OperatorRequests } from './membership/operator-requests.ts';
 import { SlowLeader } from './membership/slow-leader.ts';
+import { Observers } from './observers.ts';
 import type { KeyWaiters } from './service/key-waiters.ts';
 import { LocalKeys } from './service/local-keys.ts';
 import { LocalRegistry } from './service/local-registry.ts';
@@ -56,6 +57,7 @@ export class Parts implements StateMachine {
   readonly membership: MembershipKeeper;
   readonly levels: LevelKeeper;
   readonly notes: ClusterNotes;
+  readonly aligner: RosterAligner;
   readonly pauses: PauseDetector;
   readonly history: History;
   readonly watches: WatchHub;
@@ -76,11 +78,13 @@ export class Parts implements StateMachine {
   readonly replacements = new ReplacementDetector();
   readonly operators: OperatorRequests;
   readonly #context: MemberContext;
+  readonly #observers: Observers;
 
   constructor(context: MemberContext, opened: OpenedStorage) {
     const { settings, facilities, nowMs } = context;
     const { clock, logger, archive } = facilities;
     this.#context = context;
+    this.#observers = new Observers(context, this);
     // `LocalCluster` is created first, because other parts need its reports. It refers to all parts, but uses them only
     // after the member has started.
     this.localCluster = new LocalCluster(context, this);
@@ -101,6 +105,7 @@ export class Parts implements StateMachine {
     this.leases = new LeaseKeeper(context, this.served);
 
     this.notes = new ClusterNotes(context);
+    this.aligner = new RosterAligner(context);
     this.proposals = new Proposals(context, { quotas, levels, notes: this.notes, leases: this.leases });
     this.snapshots = new SnapshotKeeper(context);
     const { proposals, snapshots } = this;
@@ -111,7 +116,7 @@ export class Parts implements StateMachine {
     this.history = new History(context.state.position, context.scheduler, limits, archive, () =>
       context.state.clusterEvents(),
     );
-    this.watches = new WatchHub(this.history, context.scheduler, limits.queuedEvents);
+    this.watches = new WatchHub(this.history, context.scheduler, limits.queuedEvents, context.guard);
     this.historyCopier = archive && new HistoryCopier(archive, context);
     this.checks = new CheckKeeper(context, this.replica, this.localCluster, (update) =>
       this.local.update(update, { isMember: true }),
@@ -149,60 +154,30 @@ export class Parts implements StateMachine {
     const applying = this.#context.state.applying(entry.index, decoded);
     let step = applying.next();
     for (; !step.done; step = applying.next()) {
-      for (const event of step.value) this.#notice(event);
-      this.#noticeLocks();
+      this.#notice(step.value);
       yield;
     }
     const { requestId, result, events } = step.value;
-    for (const event of events) this.#notice(event);
-    this.#noticeLocks();
+    this.#notice(events);
     // The first entry sets the revision at which the cluster was founded.
-    if (entry.index === 1) this.#resetHistory();
-    if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster' || result.type === 'expected')
-      this.watches.clusterChanged();
-    if (decoded.command.type === 'transact-keys') this.keys.applied(decoded.command);
+    if (entry.index === 1) this.#observers.resetHistory();
+    this.#observers.applied(decoded.command, result);
     return requestId === null ? null : { requestId, command: decoded.command, result };
   }
 
-  #noticeLocks(): void {
-    for (const change of this.#context.state.takeLockChanges()) {
-      if (change.type === 'lease-begun') this.leases.begun(change.lease);
-      else if (change.type === 'claim') this.locks.changed(change);
-      else if (change.type === 'session') this.sessions.changed(change.id);
-      else this.keys.waiters.changed({ key: change.key, isPrefix: false });
-    }
-  }
-
-  #notice(event: RegistryEvent): void {
-    this.history.append(event);
-    if (this.replica.caughtUpAtMs === null && event.revision % eventsPerPage === 0)
-      this.#context.facilities.archive?.postpone();
-    this.watches.applied(event);
-    const { type, instance, previous } = outlineOf(event);
-    // These parts follow registrations, and reading the instance of a change of status would parse it.
-    if (type === 'status') this.snapshots.statusChanged();
-    else {
-      this.local.applied(event);
-      this.replacements.applied(event);
-      this.proposals.changed(event);
-    }
-    const { metrics } = this.#context.facilities;
-    if (previous?.leaseId !== instance.leaseId) {
+  /** The parts that this method calls itself decide what enters the log, so their errors stop the member. */
+  #notice(events: readonly RegistryEvent[]): void {
+    for (const event of events) {
+      const { type, instance, previous } = outlineOf(event);
+      if (type === 'status') this.snapshots.statusChanged();
+      else this.proposals.changed(event);
+      if (previous?.leaseId === instance.leaseId) continue;
       this.leases.registered(event.instance);
       this.checks.registered(event.instance);
-      return;
     }
-    // After a start, the member replays log entries whose expiries the metrics have already counted.
-    if (this.replica.caughtUpAtMs === null) return;
-    // The metrics count local leases, so that the loss of another region does not look like a mass expiry here.
-    if (!isLocalEvent(event)) return;
-    if (type === 'expired') metrics.expired('removed', 1);
-    else if (type === 'status' && instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
-  }
-
-  #resetHistory(): void {
-    this.history.reset(this.#context.state.position);
-    this.watches.skipToLatest();
+    const lockChanges = this.#context.state.takeLockChanges();
+    for (const change of lockChanges) if (change.type === 'lease-begun') this.leases.begun(change.lease);
+    this.#observers.changed(events, lockChanges);
   }
 
   /** Ends the watches and blocking reads that may miss changes. See `WatchHub.cutOff`. */
@@ -218,13 +193,10 @@ export class Parts implements StateMachine {
   }
 
   async restore(): Promise<void> {
-    this.#context.state = await this.snapshots.restored();
-    this.#resetHistory();
-    this.watches.clusterChanged();
-    this.local.restored();
-    this.keys.restored();
-    this.locks.restored();
-    this.sessions.restored();
+    const state = await this.snapshots.restored();
+    logGuardedErrors(this.#context.state.guard, this.#context.facilities);
+    this.#context.state = state;
+    this.#observers.restored();
     this.checks.restored();
     this.#context.facilities.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }

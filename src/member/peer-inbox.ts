@@ -42,6 +42,7 @@ export function receive(
       break;
     case 'member-report': {
       localCluster.heard(from, message, machine);
+      parts.aligner.heard(message);
       replica.lag.heard(message, context.nowMs());
       // The index of a data directory that replaces a lost one is not recorded. If the lost directory returned, it
       // would be told that it had acknowledged these entries.
@@ -58,7 +59,7 @@ export function receive(
       break;
     case 'history-request':
     case 'history-page':
-      parts.historyCopier?.receive(from, message);
+      context.guard.run('history', () => parts.historyCopier?.receive(from, message));
       return;
     case 'confirm-checks':
     case 'checks-confirmed':

@@ -1,4 +1,5 @@
 import type { Random } from '../base/clock.ts';
+import type { ReportGuard } from '../base/report-guard.ts';
 import { Scheduler } from '../base/runtime/scheduler.ts';
 import { inOneGo } from '../base/slices.ts';
 import type { History } from '../history/history.ts';
@@ -45,13 +46,20 @@ export async function loadData(
  * whether there is room, unless its rosters must be built from the events.
  * @returns the postponed work, which is due when the state is usable
  */
-export async function recallHistory(history: History, state: RegistryState): Promise<(() => Promise<void>) | null> {
+export async function recallHistory(
+  history: History,
+  state: RegistryState,
+  guard: ReportGuard,
+): Promise<(() => Promise<void>) | null> {
   const sinceMs = state.position.wallMs - 2 * lapseMs;
+  const recall = (mayHaveReaders: boolean) =>
+    history.recall(sinceMs, { mayHaveReaders }).catch((error) => guard.caught('history', error));
   if (state.position.featureLevel >= rostersLevel && state.catalog.size > history.limits.historyEvents)
-    return () => history.recall(sinceMs, { mayHaveReaders: true });
-  await history.recall(sinceMs);
+    return () => recall(true);
+  await recall(false);
   const { recent } = history;
-  inOneGo(state.recallingRosters(recent.after(recent.startRevision, Number.POSITIVE_INFINITY).filter(isLocalEvent)));
+  const events = () => recent.after(recent.startRevision, Number.POSITIVE_INFINITY).filter(isLocalEvent);
+  guard.run('roster', () => inOneGo(state.recallingRosters(events())));
   return null;
 }
 

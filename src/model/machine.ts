@@ -237,6 +237,24 @@ export interface NoteClusterCommand {
   readonly silence?: SilenceNote | undefined;
 }
 
+/** The rosters of the services whose names have the hash `part`, modulo `parts`. */
+export interface RosterPart {
+  readonly part: number;
+  readonly parts: number;
+  /** The rosters as the lines of a snapshot. A service of this part without a line has no roster. */
+  readonly lines: readonly string[];
+  /** The services whose rosters were too large for the part. */
+  readonly omitted: readonly string[];
+}
+
+/** Replaces a part of each member's rosters by those of the leader, unless they have changed since the leader read them. */
+export interface AlignRostersCommand extends RosterPart {
+  readonly type: 'align-rosters';
+  /** The revision, and the number of the latest event of the registry itself, at which the leader read its rosters. */
+  readonly revision: number;
+  readonly clusterEvent: number;
+}
+
 /** This command only records its stamp, so that the lease clock survives a change of leader in an idle cluster. */
 export interface AdvanceClockCommand {
   readonly type: 'advance-clock';
@@ -313,6 +331,7 @@ export type Command =
   | OpenTermCommand
   | AdvanceClockCommand
   | NoteClusterCommand
+  | AlignRostersCommand
   | RaiseLevelCommand;
 
 /** The result of applying a command, which is the same on every member. */

@@ -4,6 +4,7 @@ import type { CheckUpdate } from '../model/compat.ts';
 import type { RestartRun } from '../model/drains/runs.ts';
 import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands.ts';
 import type {
+  AlignRostersCommand,
   CheckReport,
   Command,
   ExpectCommand,
@@ -22,7 +23,7 @@ import type { WireTokenBodies } from './token-rows.ts';
 /** The leader creates these commands itself, and accepts none of them from another member. */
 type LeaderCommand = Extract<
   Command,
-  { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' | 'note-cluster' }
+  { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' | 'note-cluster' | 'align-rosters' }
 >;
 
 /** The commands that any member may send to the leader. */
@@ -84,6 +85,7 @@ export interface WireBodies extends WireSourceBodies, WireTokenBodies {
     }[];
   };
   readonly expect?: Omit<ExpectCommand, 'type' | 'actor'>;
+  readonly alignRosters?: Omit<AlignRostersCommand, 'type'>;
   readonly setCheck?: CheckUpdate;
   readonly reportChecks?: { readonly reports: readonly CheckReport[] };
   readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;

@@ -208,6 +208,13 @@ const table: Table = {
     }),
     check: ({ name, environment, count }) => void parseExpectation({ name, environment, count }),
   },
+  'align-rosters': {
+    field: 'alignRosters',
+    level: 13,
+    toWire: (command) => command,
+    fromWire: (body) => ({ ...body, type: 'align-rosters' }),
+    check: null,
+  },
   'record-audit': {
     field: 'recordAudit',
     level: 9,

@@ -7,7 +7,7 @@ import { statusOfChecks } from '../model/checks/checks.ts';
 import { electionOf } from '../model/locks/election-groups.ts';
 import type { Instance } from '../model/machine.ts';
 import { holdersOf } from '../model/maintenance.ts';
-import { isNodeInstance } from '../model/nodes/nodes.ts';
+import { standsForNodes } from '../model/nodes/nodes.ts';
 import type { Environment } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
 import { isGone } from '../roster/roster.ts';
@@ -187,9 +187,9 @@ function assertDrains({ state, instances, assert }: Inspection): void {
 
 function assertRosters({ state, assert }: Inspection): void {
   for (const service of state.catalog.allServices()) {
+    if (standsForNodes(service.name)) continue;
     let uncounted = 0;
-    for (const instance of service.instances())
-      if (isServing(instance) && !isNodeInstance(instance.registration)) uncounted++;
+    for (const instance of service.instances()) if (isServing(instance)) uncounted++;
     for (const roster of state.rosters.of(service.name)) {
       uncounted -= roster.serving;
       for (const { of } of roster.vacancies.all()) {

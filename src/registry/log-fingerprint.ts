@@ -1,10 +1,11 @@
+import { mix } from '../base/hashes.ts';
 import type { Stamp } from '../model/machine.ts';
 
 /**
  * Fingerprints are kept for this many recent entries. A follower that is further behind is compared after it catches
  * up.
  */
-const keptEntries = 4_096;
+export const keptEntries = 4_096;
 
 /**
  * A running hash over the time stamps of all applied log entries. Two leaders do not write the same stamps for long. So
@@ -38,13 +39,4 @@ export class LogFingerprint {
     if (index < this.#firstIndex || index > this.#lastIndex || index <= this.#lastIndex - keptEntries) return null;
     return this.#recent[index % keptEntries] ?? null;
   }
-}
-
-/**
- * Mixes `part` into the hash. Both steps are invertible, so two hashes that differ stay different when equal entries
- * follow.
- */
-function mix(value: number, part: number): number {
-  const product = Math.imul(value ^ part, 0x9e3779b1);
-  return product ^ (product >>> 15);
 }

@@ -1,3 +1,4 @@
+import { hashOfText } from '../base/hashes.ts';
 import { checkCounts, parsed } from '../formats/stored-values.ts';
 import type { CommandRefusal, CommandResult } from '../model/machine.ts';
 import { stepsOf } from './keys/key-encoding.ts';
@@ -25,15 +26,9 @@ const beforeType = Buffer.from(',"result":{"type":"');
 const refused = Buffer.from('refused');
 const [lineBreak, quote, backslash, zero] = [0x0a, 0x22, 0x5c, 0x30];
 
-const emptyHash = 0x811c9dc5 | 0;
+/** These compute `hashOfText` from the bytes of an id in ASCII. */
+const emptyHash = hashOfText('');
 const hashWith = (hash: number, code: number): number => Math.imul(hash ^ code, 0x01000193);
-
-/** Returns the hash FNV-1a of a request id. */
-export function hashOfId(requestId: string): number {
-  let hash = emptyHash;
-  for (let at = 0; at < requestId.length; at++) hash = hashWith(hash, requestId.charCodeAt(at));
-  return hash;
-}
 
 export class RequestLine implements RememberedRequest {
   readonly atLeaseMs: number;
@@ -89,7 +84,7 @@ export class RequestPacker {
   lineOf(request: RememberedRequest): RequestLine {
     if (request instanceof RequestLine) return request;
     const text = textOfRequest(request);
-    const line = new RequestLine(text, 0, Buffer.byteLength(text), hashOfId(request.requestId), request.atLeaseMs);
+    const line = new RequestLine(text, 0, Buffer.byteLength(text), hashOfText(request.requestId), request.atLeaseMs);
     this.#lines.push(line);
     this.#bytes += line.bytes;
     if (this.#bytes >= pageBytes) {
@@ -148,7 +143,7 @@ function hasAt(chunk: Buffer, begin: number, part: Buffer): boolean {
 /** Parses and validates the whole request. @throws Error if it is damaged */
 export function checkRequest(request: RememberedRequest): void {
   const { requestId, atLeaseMs } = requestIn(textOfRequest(request));
-  if (request instanceof RequestLine && (hashOfId(requestId) !== request.idHash || atLeaseMs !== request.atLeaseMs))
+  if (request instanceof RequestLine && (hashOfText(requestId) !== request.idHash || atLeaseMs !== request.atLeaseMs))
     throw new Error('The snapshot is damaged: a request has two ids or two times.');
 }
 

@@ -3,6 +3,12 @@ export interface Occupant {
   readonly site?: string | undefined;
 }
 
+/** A set keeps the sums of these numbers over its items, so that reading them takes constant time. */
+export interface Measures<Item> {
+  bytesOf(item: Item): number;
+  digestOf(item: Item): number;
+}
+
 /** A slot is emptied instead of being taken out of the lists, which keeps a deletion cheap. */
 interface Slot<Item> {
   item: Item | undefined;
@@ -17,6 +23,14 @@ export class Places<Item extends { readonly of: Occupant }> {
   /** The slots in their order, by site. The key `undefined` has all slots. The first search builds this index. */
   #lists: Map<string | undefined, Slot<Item>[]> | undefined;
   #emptySlots = 0;
+  /** The sums of the items' measures. */
+  bytes = 0;
+  digest = 0;
+  readonly #measures: Measures<Item> | undefined;
+
+  constructor(measures?: Measures<Item>) {
+    this.#measures = measures;
+  }
 
   get size(): number {
     return this.#byId?.size ?? 0;
@@ -52,7 +66,9 @@ export class Places<Item extends { readonly of: Occupant }> {
   /** An item keeps the position of an earlier one with its id and its site. Any other item becomes the newest. */
   set(item: Item): void {
     const known = this.#byId?.get(item.of.id);
-    if (known && known.item?.of.site === item.of.site) {
+    this.#measure(item, 1);
+    if (known?.item && known.item.of.site === item.of.site) {
+      this.#measure(known.item, -1);
       known.item = item;
       return;
     }
@@ -65,13 +81,20 @@ export class Places<Item extends { readonly of: Occupant }> {
 
   delete(id: string): void {
     const slot = this.#byId?.get(id);
-    if (!slot) return;
+    if (!slot?.item) return;
+    this.#measure(slot.item, -1);
     slot.item = undefined;
     this.#byId?.delete(id);
     if (this.size === 0) this.#byId = undefined;
     if (++this.#emptySlots <= this.size) return;
     this.#lists = undefined;
     this.#emptySlots = 0;
+  }
+
+  #measure(item: Item, sign: 1 | -1): void {
+    if (!this.#measures) return;
+    this.bytes += sign * this.#measures.bytesOf(item);
+    this.digest = (this.digest + sign * this.#measures.digestOf(item)) | 0;
   }
 
   #index(slot: Slot<Item>): void {

@@ -1,3 +1,4 @@
+import type { ReportGuard } from '../base/report-guard.ts';
 import { type Sliced, slice } from '../base/slices.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Outline } from '../model/outline.ts';
@@ -8,7 +9,11 @@ import { isRemoval } from './sightings.ts';
 /** Builds the rosters of an earlier time, from the instances of that time and the events that followed. */
 export class Replay {
   readonly #listed = new Map<string, Map<string, Outline>>();
-  readonly rosters = new Rosters((service) => this.#listed.get(service)?.values() ?? []);
+  readonly rosters: Rosters;
+
+  constructor(guard?: ReportGuard) {
+    this.rosters = new Rosters((service) => this.#listed.get(service)?.values() ?? [], guard);
+  }
 
   /** @param initial the instances that the service had before its first event */
   *beginning(service: string, initial: Iterable<Outline>, atMs: number): Sliced<void> {
@@ -35,7 +40,7 @@ export class Replay {
  * Returns the rosters of the services that have events, for a snapshot of a feature level that stores no rosters.
  * @param events the latest local events before the state that `listedOf` shows, with the oldest first
  */
-export function* recalling(events: readonly RegistryEvent[], listedOf: ListedOf): Sliced<Rosters> {
+export function* recalling(events: readonly RegistryEvent[], listedOf: ListedOf, guard: ReportGuard): Sliced<Rosters> {
   const initial = new Map<string, Map<string, Outline>>();
   for (const { instance, previous } of events.toReversed()) {
     if (slice.isOver()) yield;
@@ -45,7 +50,7 @@ export function* recalling(events: readonly RegistryEvent[], listedOf: ListedOf)
     if (previous) listed.set(id, previous);
     else listed.delete(id);
   }
-  const replay = new Replay();
+  const replay = new Replay(guard);
   for (const [name, listed] of initial) yield* replay.beginning(name, listed.values(), events[0]?.atMs ?? 0);
   for (const event of events) {
     if (slice.isOver()) yield;

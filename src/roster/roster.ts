@@ -11,9 +11,11 @@
  * `starters` and `notes`; a vacancy that was closed never opens again.
  */
 
+import { hashOfText, mix } from '../base/hashes.ts';
 import type { Environment } from '../model/records.ts';
 import type { Failure, VacancyKind } from '../model/verdict.ts';
-import { Places } from './places.ts';
+import { bytesOfFailure, bytesOfSeries, bytesOfSighting, bytesPerRoster } from './footprint.ts';
+import { type Measures, Places } from './places.ts';
 import type { Series } from './relapses.ts';
 import type { Sighting } from './sightings.ts';
 
@@ -39,6 +41,12 @@ export interface Vacancy extends Entry {
   readonly failure?: Failure | undefined;
 }
 
+/** The quotas cover a listed instance, so only the sightings of departed instances count for the memory. */
+const measures: Measures<Entry & Partial<Vacancy>> = {
+  bytesOf: ({ of, failure }) => (isGone(of) ? bytesOfSighting(of) + bytesOfFailure(failure) : 0),
+  digestOf: ({ of, kind = '', sinceMs = 0 }) => mix(mix(mix(hashOfText(kind), of.revision), of.atMs), sinceMs),
+};
+
 export class Roster {
   readonly service: string;
   /** Instances without an environment belong to the roster of production. */
@@ -50,13 +58,13 @@ export class Roster {
   /** The list has the time at which each serving instance above the usual number will count. */
   surplus: number[] = [];
   /** Change the vacancies only through `open` and `close`. */
-  readonly vacancies = new Places<Vacancy>();
+  readonly vacancies = new Places<Vacancy>(measures);
   /** The vacancies that a starting instance can take, because their instances have left without a failure. */
   readonly unclaimed = new Places<Vacancy>();
   /** The instances that have not served yet, and that start in no vacancy. */
-  readonly starters = new Places<Entry>();
+  readonly starters = new Places<Entry>(measures);
   /** The failures that have left no vacancy. They are only mentioned. */
-  readonly notes = new Places<Entry>();
+  readonly notes = new Places<Entry>(measures);
   relapses: readonly Series[] = [];
   /** While nothing serves, this is the latest sighting. Its minimum outlives the last instance. */
   last: Sighting | undefined;
@@ -64,10 +72,15 @@ export class Roster {
   departed = 0;
   /** Time changes nothing in this roster before this moment. */
   dueMs = 0;
+  /** What this roster has added to the totals of its `RosterTable`. */
+  countedBytes = 0;
+  countedDigest = 0;
+  readonly #nameHash: number;
 
   constructor(service: string, environment: Environment) {
     this.service = service;
     this.environment = environment;
+    this.#nameHash = mix(hashOfText(service), hashOfText(environment)) >> 1;
   }
 
   /** The number of instances that usually serve. */
@@ -78,6 +91,23 @@ export class Roster {
   /** Whether the roster knows nothing that the catalog does not show. */
   get isAtRest(): boolean {
     return this.vacancies.size + this.starters.size + this.notes.size + this.relapses.length === 0 && !this.last?.minUp;
+  }
+
+  /** The estimated heap of what this roster keeps of instances that are no longer listed. */
+  get departedBytes(): number {
+    let bytes = this.vacancies.bytes + this.notes.bytes + (this.last ? bytesOfSighting(this.last) : 0);
+    for (const series of this.relapses) bytes += bytesOfSeries(series);
+    return bytes && bytes + bytesPerRoster;
+  }
+
+  /** A hash of all that decides a verdict. It takes constant time, because it is computed after each change. */
+  get digest(): number {
+    let digest = mix(mix(mix(this.#nameHash, this.serving), this.servingSinceMs), Number(this.isLongRunning));
+    digest = mix(mix(mix(digest, this.vacancies.digest), this.starters.digest), this.notes.digest);
+    digest = mix(mix(mix(digest, this.surplus.length), this.last?.revision ?? 0), this.last?.minUp ?? 0);
+    for (const { sinceMs, failures } of this.relapses) digest = mix(mix(digest, sinceMs), failures.length);
+    // V8 stores a number of 31 bits without an object on every platform.
+    return digest >> 1;
   }
 
   /** Adds a vacancy, or replaces the one of the same instance. */

@@ -1,71 +1,96 @@
-import { type Sliced, slice } from '../base/slices.ts';
+import { ReportGuard } from '../base/report-guard.ts';
+import { inOneGo, type Sliced, slice } from '../base/slices.ts';
 import { siteOf } from '../model/drains/addresses.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
-import { isNodeInstance, standsForNodes } from '../model/nodes/nodes.ts';
-import type { EventOutline } from '../model/outline.ts';
-import { type Outline, wholeOf } from '../model/outline.ts';
+import type { Instance, RegistryEvent, RosterPart } from '../model/machine.ts';
+import { standsForNodes } from '../model/nodes/nodes.ts';
+import { type EventOutline, type Outline, wholeOf } from '../model/outline.ts';
 import { assumedEnvironment, type Environment } from '../model/records.ts';
 import { isServing, isTakenAsUp } from '../model/traffic.ts';
+import { maxDepartedBytes, shortSite } from './footprint.ts';
+import { forgettingOldest } from './forgetting.ts';
 import { type HasTwin, type Input, next } from './next.ts';
 import { isFlapping } from './relapses.ts';
-import { isGone, Roster, type Vacancy } from './roster.ts';
+import { isGone, type Roster, type Vacancy } from './roster.ts';
+import { countParts, encodePart, isInPart } from './roster-parts.ts';
+import { RosterTable } from './roster-table.ts';
 import { ServingSites } from './serving-sites.ts';
 import { bootedHostsOf, isEviction, isRemoval, sightingOf, sightingOfListed } from './sightings.ts';
-import { linesOf, type StoredRoster, sortUnclaimed, withLine } from './stored-rosters.ts';
-
-/** All rosters together remember about this many instances that are no longer listed. No quota covers those. */
-const maxRemembered = 50_000;
+import { addLine, parseRosterLine, type RosterLine, sortUnclaimed } from './stored-rosters.ts';
 
 /** Returns the local instances of a service, as they are directly after the latest event. */
 export type ListedOf = (service: string) => Iterable<Outline>;
 
 export type ReadonlyRosters = Pick<Rosters, 'of' | 'unsettledServices' | 'notableServices'>;
 
-const none: readonly Roster[] = [];
-
 /**
  * Keeps the rosters of all services, and tells each of them the events that concern it. Equal events and times give equal
  * rosters. Only the reports read them: no command's result depends on a roster, so a rule can change without a feature level.
+ *
+ * No method throws. After an error, the rosters of that service are dropped, and begin again from the catalog in the next
+ * second. Beginning at once would take quadratic time if every event of a large service failed.
  */
 export class Rosters {
   readonly #listedOf: ListedOf;
-  readonly #byService = new Map<string, readonly Roster[]>();
-  /** The rosters that time can still change. */
-  readonly #ageing = new Set<Roster>();
+  readonly #guard: ReportGuard;
+  readonly #table = new RosterTable();
   readonly #sites = new Map<string, ServingSites>();
-  #remembered = 0;
+  /** The services whose rosters were dropped after an error. */
+  readonly #failed = new Set<string>();
+  #mayBeginAgain = false;
   #second = 0;
 
-  constructor(listedOf: ListedOf) {
+  constructor(listedOf: ListedOf, guard = new ReportGuard()) {
     this.#listedOf = listedOf;
+    this.#guard = guard;
   }
 
   /** Returns the rosters of a service, one for each of its environments. They change with the next event. */
   of(service: string): readonly Roster[] {
-    return this.#byService.get(service) ?? none;
+    return this.#table.of(service);
+  }
+
+  /** The estimated heap of all that the rosters keep of instances that are no longer listed. */
+  get departedBytes(): number {
+    return this.#table.departedBytes;
+  }
+
+  /** Members with different digests at the same log index have different rosters. */
+  get digest(): number {
+    return this.#table.digest;
   }
 
   /** Returns the services about which a roster knows more than the catalog shows. */
   unsettledServices(): Set<string> {
     const names = new Set<string>();
-    for (const [name, rosters] of this.#byService) if (!rosters.every(isAtRest)) names.add(name);
+    for (const [name, rosters] of this.#table.byService) if (!rosters.every(isAtRest)) names.add(name);
     return names;
   }
 
   /** Returns the unsettled services without the finished jobs, of which there can be tens of thousands. */
   notableServices(): Set<string> {
     const names = new Set<string>();
-    for (const [name, rosters] of this.#byService)
+    for (const [name, rosters] of this.#table.byService)
       if (!rosters.every(isAtRest) && !rosters.every(isFinishedJob)) names.add(name);
     return names;
   }
 
   /** Takes the event of a local instance. @returns the vacancy that the event has closed */
   take(event: RegistryEvent): Vacancy | undefined {
-    if (!concernsRosters(event)) return undefined;
+    let service: string | undefined;
+    try {
+      if (!concernsRosters(event)) return undefined;
+      service = event.instance.registration.name;
+      // The name alone decides, because an update can turn the instance of a node into an ordinary one, and back.
+      if (standsForNodes(service)) return void this.#boot(bootedHostsOf(event), event.atMs);
+      return this.#failed.has(service) ? undefined : this.#take(event);
+    } catch (error) {
+      return void this.#fail(service, error);
+    }
+  }
+
+  #take(event: RegistryEvent): Vacancy | undefined {
     const { instance, previous, atMs } = event;
     const { registration } = instance;
-    if (isNodeInstance(registration)) return void this.#boot(bootedHostsOf(event), atMs);
     const [hasServed, serves] = [isServing(previous), !isRemoval(event) && isServing(instance)];
     this.#sites.get(registration.name)?.take(event);
     if (previous && environmentOf(previous) !== environmentOf(instance)) {
@@ -81,7 +106,7 @@ export class Rosters {
     if (isEviction(event)) return this.#tell(roster, { type: 'eviction', atMs, seen: sightingOf(event) });
     if (!serves) return this.#tell(roster, { type: 'absence', atMs, seen: sightingOf(event), hasServed });
     if (previous && hasServed) return this.#renew(roster, event, previous);
-    const site = roster.isAtRest ? undefined : siteOf(registration);
+    const site = roster.isAtRest ? undefined : shortSite(siteOf(registration));
     return this.#tell(roster, {
       type: 'arrival',
       atMs,
@@ -104,7 +129,8 @@ export class Rosters {
 
   #boot(hosts: readonly string[], atMs: number): void {
     if (hosts.length === 0) return;
-    for (const roster of this.#ageing) if (roster.unclaimed.size > 0) this.#tell(roster, { type: 'boot', atMs, hosts });
+    for (const roster of this.#table.ageing)
+      if (roster.unclaimed.size > 0) this.#tell(roster, { type: 'boot', atMs, hosts });
   }
 
   /** Sets the usual number of a service in an environment. The number 0 retires the service. */
@@ -114,7 +140,9 @@ export class Rosters {
     count: number,
     now: Pick<RegistryEvent, 'atMs' | 'revision'>,
   ): void {
-    this.#tell(this.#roster(service, environment), { type: 'expect', count, atMs: now.atMs, revision: now.revision });
+    if (this.#failed.has(service)) inOneGo(this.seeding(service, now.atMs));
+    const input = { type: 'expect', count, atMs: now.atMs, revision: now.revision } as const;
+    this.#tell(this.#table.ensure(service, environment), input);
   }
 
   /** Call this before the events of each new time. The rosters age at most once in each second. */
@@ -123,90 +151,185 @@ export class Rosters {
     if (second === this.#second) return;
     const hasGoneBack = second < this.#second;
     this.#second = second;
-    for (const roster of hasGoneBack ? this.#all() : this.#ageing)
+    this.#mayBeginAgain = this.#failed.size > 0;
+    for (const roster of hasGoneBack ? [...this.#table.byService.values()].flat() : this.#table.ageing)
       if (hasGoneBack || nowMs >= roster.dueMs) this.#tell(roster, { type: 'time', atMs: nowMs });
-    if (this.#remembered > maxRemembered) this.#forgetOldest();
+  }
+
+  /** Whether `tidying` has work. The state machine asks after each `pass`. */
+  get needsTidying(): boolean {
+    return this.#mayBeginAgain || this.departedBytes > maxDepartedBytes;
+  }
+
+  /** Begins the dropped rosters again, and forgets the oldest departures if they take too much memory. */
+  *tidying(nowMs: number): Sliced<void> {
+    if (this.#mayBeginAgain) for (const service of [...this.#failed]) yield* this.seeding(service, nowMs);
+    this.#mayBeginAgain = false;
+    if (this.departedBytes <= maxDepartedBytes) return;
+    try {
+      yield* forgettingOldest(this.#table, (roster) => this.#changed(roster));
+    } catch (error) {
+      this.#fail(undefined, error);
+      // The limit must hold even if the choice of the oldest fails.
+      for (const service of this.unsettledServices()) yield* this.seeding(service, nowMs);
+    }
   }
 
   /** Begins the rosters of a service whose past is unknown, from its listed instances. */
   *seeding(service: string, nowMs: number): Sliced<void> {
-    for (const instance of this.#listedOf(service)) {
-      if (slice.isOver()) yield;
-      if (standsForNodes(service) && isNodeInstance(wholeOf(instance.registration))) continue;
-      const roster = this.#rosterOf(instance);
-      if (!isServing(instance))
-        this.#tell(roster, {
-          type: 'listed',
-          atMs: nowMs,
-          seen: sightingOfListed({ ...instance, registration: wholeOf(instance.registration) }, nowMs),
-        });
-      else if (roster.serving++ === 0 || instance.registeredAtMs < roster.servingSinceMs)
+    this.#drop(service);
+    this.#failed.delete(service);
+    if (standsForNodes(service)) return;
+    try {
+      for (const instance of this.#listedOf(service)) {
+        if (slice.isOver()) yield;
+        if (this.#failed.has(service)) return;
+        this.#seed(this.#rosterOf(instance), instance, nowMs);
+      }
+    } catch (error) {
+      this.#fail(service, error);
+    }
+  }
+
+  #seed(roster: Roster, instance: Outline, nowMs: number): void {
+    if (isServing(instance)) {
+      if (roster.serving++ === 0 || instance.registeredAtMs < roster.servingSinceMs)
         roster.servingSinceMs = instance.registeredAtMs;
+      this.#table.changed(roster);
+    } else {
+      const seen = sightingOfListed({ ...instance, registration: wholeOf(instance.registration) }, nowMs);
+      this.#tell(roster, { type: 'listed', atMs: nowMs, seen });
     }
   }
 
-  stored(): StoredRoster[] {
-    return this.#all().flatMap(linesOf);
+  /** Returns the lines of a snapshot. After an error there are none, and a reader begins all rosters from its catalog. */
+  *storing(): Sliced<RosterLine[]> {
+    try {
+      return yield* this.#table.storing();
+    } catch (error) {
+      this.#fail(undefined, error);
+      return [];
+    }
   }
 
-  /** Replaces the rosters of the services that the lines name. */
-  *restoring(lines: readonly StoredRoster[], nowMs: number): Sliced<void> {
+  /**
+   * Replaces the rosters of the services that the lines name, and of the further `services`. The catalog must be complete,
+   * because it has the last word on which instances serve.
+   */
+  *restoring(lines: readonly RosterLine[], services: Iterable<string>, nowMs: number): Sliced<void> {
     this.#second = Math.floor(nowMs / 1_000);
-    let roster: Roster | undefined;
-    for (const [at, line] of lines.entries()) {
-      if (slice.isOver(1 + (line.vacancies?.length ?? 0))) yield;
-      if (line.service !== lines[at - 1]?.service) for (const old of this.of(line.service)) this.#remove(old);
-      roster = withLine(roster, line);
-      if (line.service === lines[at + 1]?.service && line.environment === lines[at + 1]?.environment) continue;
-      sortUnclaimed(roster);
-      this.#add(roster);
-      roster = undefined;
+    const replaced = new Set(services);
+    for (const { service } of lines) if (service !== undefined) replaced.add(service);
+    for (const service of replaced) {
+      this.#drop(service);
+      this.#failed.delete(service);
+    }
+    for (const line of lines) {
+      this.#restoreLine(line);
+      if (slice.isOver('error' in line ? 1 : 1 + (line.vacancies?.length ?? 0))) yield;
+    }
+    for (const service of replaced) {
+      if (this.of(service).length > 0 && !standsForNodes(service)) yield* this.#recounting(service, nowMs);
+      if (this.of(service).length === 0 || standsForNodes(service)) yield* this.seeding(service, nowMs);
+      if (slice.isOver()) yield;
     }
   }
 
-  #all(): Roster[] {
-    return [...this.#byService.values()].flat();
+  #restoreLine(line: RosterLine): void {
+    try {
+      if ('error' in line) throw line.error;
+      if (!this.#failed.has(line.service)) addLine(this.#table.ensure(line.service, line.environment), line);
+    } catch (error) {
+      this.#fail(line.service, error);
+    }
+  }
+
+  *#recounting(service: string, nowMs: number): Sliced<void> {
+    try {
+      const notServing = new Set<string>();
+      const counts = new Map<Environment, number>();
+      for (const instance of this.#listedOf(service)) {
+        if (slice.isOver()) yield;
+        const environment = environmentOf(instance);
+        if (isServing(instance)) counts.set(environment, (counts.get(environment) ?? 0) + 1);
+        else notServing.add(instance.registration.id);
+      }
+      for (const environment of counts.keys()) this.#table.ensure(service, environment);
+      for (const roster of this.of(service)) {
+        const stray = roster.vacancies.all().find(({ of }) => !isGone(of) && !notServing.has(of.id));
+        if (stray) throw new Error(`The vacancy of '${stray.of.id}' does not fit the catalog.`);
+        const serving = counts.get(roster.environment) ?? 0;
+        if (roster.serving === 0 && serving > 0) roster.servingSinceMs = nowMs;
+        roster.serving = serving;
+        roster.surplus = roster.surplus.slice(0, serving);
+        sortUnclaimed(roster);
+        this.#changed(roster);
+      }
+    } catch (error) {
+      this.#fail(service, error);
+    }
+  }
+
+  /** Returns how many parts `encodePart` needs for all rosters. */
+  countParts(): number {
+    return countParts(this.#table.byService);
+  }
+
+  encodePart(part: number, parts: number): RosterPart | null {
+    return encodePart(this.#table.byService, part, parts);
+  }
+
+  /**
+   * Takes over a part of the leader's rosters.
+   * @param isUnchanged returns whether a service has had no event since the leader encoded the part
+   */
+  *aligning(part: RosterPart, isUnchanged: (service: string) => boolean, nowMs: number): Sliced<void> {
+    const omitted = new Set(part.omitted);
+    const isCovered = (service: string) => isInPart(service, part) && !omitted.has(service) && isUnchanged(service);
+    const services: string[] = [];
+    for (const service of [...this.#table.byService.keys(), ...this.#failed]) {
+      if (isCovered(service)) services.push(service);
+      if (slice.isOver()) yield;
+    }
+    const lines = part.lines.map(parseRosterLine).filter(({ service }) => service === undefined || isCovered(service));
+    yield* this.restoring(lines, services, nowMs);
   }
 
   #rosterOf(instance: Outline): Roster {
-    return this.#roster(instance.registration.name, environmentOf(instance));
-  }
-
-  #roster(service: string, environment: Environment): Roster {
-    for (const roster of this.of(service)) if (roster.environment === environment) return roster;
-    return this.#add(new Roster(service, environment));
-  }
-
-  #add(roster: Roster): Roster {
-    this.#byService.set(roster.service, this.of(roster.service).concat(roster));
-    this.#ageing.add(roster);
-    this.#remembered += rememberedBy(roster);
-    return roster;
-  }
-
-  #remove(roster: Roster): void {
-    const others = this.of(roster.service).filter((each) => each !== roster);
-    if (others.length > 0) this.#byService.set(roster.service, others);
-    else this.#byService.delete(roster.service);
-    this.#ageing.delete(roster);
-    this.#remembered -= rememberedBy(roster);
+    return this.#table.ensure(instance.registration.name, environmentOf(instance));
   }
 
   #tell(roster: Roster, input: Input): Vacancy | undefined {
-    this.#remembered -= rememberedBy(roster);
-    const closed = next(roster, input, this.#hasTwin);
-    this.#changed(roster);
-    return closed;
+    // An error in another environment has dropped this roster too.
+    if (this.#failed.has(roster.service)) return void this.#table.remove(roster);
+    try {
+      this.#table.willChange(roster);
+      const closed = next(roster, input, this.#hasTwin);
+      if (roster.serving < 0) throw new Error('More instances have stopped serving than had begun.');
+      this.#changed(roster);
+      return closed;
+    } catch (error) {
+      return void this.#fail(roster.service, error);
+    }
   }
 
   #changed(roster: Roster): void {
-    this.#remembered += rememberedBy(roster);
-    if (roster.dueMs === Number.POSITIVE_INFINITY) this.#ageing.delete(roster);
-    else this.#ageing.add(roster);
-    if (!roster.isAtRest) return;
+    this.#table.changed(roster);
     // The index of sites survives the short rests between the steps of a rollout.
-    if (roster.dueMs > 0 || roster.serving === 0) this.#sites.delete(roster.service);
-    if (roster.serving === 0) this.#remove(roster);
+    if (roster.isAtRest && (roster.dueMs > 0 || roster.serving === 0)) this.#sites.delete(roster.service);
+  }
+
+  #fail(service: string | undefined, error: unknown): void {
+    if (service !== undefined) {
+      this.#drop(service);
+      this.#failed.add(service);
+    }
+    this.#guard.caught('roster', error, service);
+  }
+
+  #drop(service: string): void {
+    for (const roster of this.of(service)) this.#table.remove(roster);
+    this.#sites.delete(service);
   }
 
   readonly #hasTwin: HasTwin = ({ service }, occupant) => {
@@ -215,24 +338,6 @@ export class Rosters {
     this.#sites.set(service, sites);
     return sites.hasOtherThan(occupant);
   };
-
-  /** In the first round, each roster keeps what its alarm rests on. So counts become too low before any alarm ends. */
-  #forgetOldest(): void {
-    const latestMsOf = (roster: Roster): number => (roster.last ?? roster.vacancies.newest()?.of)?.atMs ?? 0;
-    const rosters = this.#all()
-      .filter(rememberedBy)
-      .map((roster) => ({ roster, latestMs: latestMsOf(roster) }));
-    rosters.sort((one, other) => one.latestMs - other.latestMs);
-    for (const keepsAlarm of [true, false]) {
-      for (const { roster } of rosters) {
-        if (this.#remembered <= maxRemembered * 0.8) return;
-        if (!this.of(roster.service).includes(roster)) continue;
-        this.#remembered -= rememberedBy(roster);
-        forgetDeparted(roster, keepsAlarm);
-        this.#changed(roster);
-      }
-    }
-  }
 }
 
 /** A restart of the registry gives every instance two events that change no roster. */
@@ -257,18 +362,4 @@ function isFinishedJob({ serving, isLongRunning, last, starters, notes, relapses
 
 function environmentOf({ registration }: Outline): Environment {
   return registration.metadata.environment ?? assumedEnvironment;
-}
-
-/** A series takes about half the memory of a sighting. */
-function rememberedBy({ departed, notes, relapses, last }: Roster): number {
-  return departed + notes.size + relapses.length / 2 + Number(last !== undefined);
-}
-
-function forgetDeparted(roster: Roster, keepsAlarm: boolean): void {
-  const departed = roster.vacancies.all().filter(({ of }) => isGone(of));
-  const kept = departed.findLast(({ kind }) => kind === 'failure') ?? (roster.isLongRunning && departed.at(-1));
-  for (const vacancy of departed) if (!keepsAlarm || vacancy !== kept) roster.close(vacancy);
-  for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
-  roster.relapses = keepsAlarm ? roster.relapses.filter(isFlapping) : [];
-  if (!keepsAlarm) roster.last = undefined;
 }

@@ -2,6 +2,7 @@ import { siteOfOutline } from '../model/drains/addresses.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Outline } from '../model/outline.ts';
 import { isServing } from '../model/traffic.ts';
+import { shortSite } from './footprint.ts';
 import type { Occupant } from './places.ts';
 import { isRemoval } from './sightings.ts';
 
@@ -27,7 +28,7 @@ export class ServingSites {
   }
 
   #add(instance: Outline): void {
-    const site = isServing(instance) ? siteOfOutline(instance) : undefined;
+    const site = isServing(instance) ? shortSite(siteOfOutline(instance)) : undefined;
     if (site === undefined) return;
     this.#siteOfId.set(instance.registration.id, site);
     this.#count(site, 1);

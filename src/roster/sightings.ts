@@ -14,6 +14,7 @@ import type { Environment } from '../model/records.ts';
 import { conditionOf, isServing, isTakenAsUp, standingOf } from '../model/traffic.ts';
 import type { Failure, Fate } from '../model/verdict.ts';
 import { failureOfInstance, lastSignMsOf, namesOf, unhealthySince } from './failures.ts';
+import { withShortTexts } from './footprint.ts';
 
 const briefMs = 60_000;
 
@@ -73,7 +74,7 @@ export function sightingOf(event: RegistryEvent): Sighting {
   const restart = holders.find((holder) => holder === 'restart' || holder === 'node-restart');
   const label = instanceLabel(registration);
   const crash = fate === 'crashed' ? ({ kind: 'crash', ...namesOf({ id, label }), reason } as const) : undefined;
-  return {
+  return withShortTexts({
     id,
     label: label === id ? undefined : label,
     site: siteOf(registration),
@@ -89,7 +90,7 @@ export function sightingOf(event: RegistryEvent): Sighting {
     registeredAtMs,
     lastSignMs: lastSignMsOf(event),
     minUp: minUpOf(metadata) || undefined,
-  };
+  });
 }
 
 /** Describes a listed instance that does not serve, and whose events are unknown. */

@@ -1,9 +1,11 @@
 /** The form of a roster in a snapshot. */
 
-import { checkCounts, parsed } from '../formats/stored-values.ts';
 import type { Environment } from '../model/records.ts';
+import { environments } from '../model/validation/registration-schemas.ts';
+import { fates, vacancyKinds } from '../model/verdict.ts';
+import { shortFailure, withShortTexts } from './footprint.ts';
 import type { Series } from './relapses.ts';
-import { type Entry, Roster, type Vacancy } from './roster.ts';
+import type { Entry, Roster, Vacancy } from './roster.ts';
 import type { Sighting } from './sightings.ts';
 
 /** A large roster takes several lines, so that no line takes long to write or to read. */
@@ -23,6 +25,14 @@ export interface StoredRoster {
   readonly starters?: readonly Entry[] | undefined;
   readonly notes?: readonly Entry[] | undefined;
 }
+
+/** A line that could not be read. It names its service if that much was readable. */
+export interface InvalidRoster {
+  readonly service: string | undefined;
+  readonly error: unknown;
+}
+
+export type RosterLine = StoredRoster | InvalidRoster;
 
 export function linesOf(roster: Roster): StoredRoster[] {
   const { service, environment, serving, servingSinceMs, last, surplus, relapses } = roster;
@@ -51,9 +61,8 @@ function partOf<Item>(items: readonly Item[], first: number): Item[] | undefined
   return first < items.length ? items.slice(first, first + itemsPerLine) : undefined;
 }
 
-/** @param begun the roster as far as its earlier lines describe it */
-export function withLine(begun: Roster | undefined, line: StoredRoster): Roster {
-  const roster = begun ?? new Roster(line.service, line.environment);
+/** Adds what a line says to the roster that the earlier lines describe. */
+export function addLine(roster: Roster, line: StoredRoster): void {
   roster.serving = line.serving;
   roster.servingSinceMs = line.servingSinceMs;
   roster.isLongRunning = line.isLongRunning === true;
@@ -63,7 +72,6 @@ export function withLine(begun: Roster | undefined, line: StoredRoster): Roster 
   for (const vacancy of line.vacancies ?? []) roster.open(vacancy);
   for (const starter of line.starters ?? []) roster.starters.set(starter);
   for (const note of line.notes ?? []) roster.notes.set(note);
-  return roster;
 }
 
 /** The lines have the vacancies in the order of their opening, but `unclaimed` has them in the order of their departures. */
@@ -74,18 +82,51 @@ export function sortUnclaimed({ unclaimed }: Roster): void {
   }
 }
 
-/** @throws Error if the line is damaged */
-export function storedRosterIn(text: string): StoredRoster {
-  const line = parsed<StoredRoster>(text);
-  const { service, environment, serving, servingSinceMs, surplus = [], relapses = [], last } = line;
-  const { vacancies = [], starters = [], notes = [] } = line;
-  const hasLists =
-    [surplus, relapses, vacancies, starters, notes].every(Array.isArray) &&
-    relapses.every((series) => Array.isArray(series?.failures));
-  const sightings = hasLists && [...vacancies, ...starters, ...notes].map((entry) => entry?.of).concat(last ?? []);
-  const texts = [service, environment, ...(sightings || []).flatMap((seen) => [seen?.id, seen?.fate])];
-  if (!sightings || texts.some((each) => typeof each !== 'string'))
-    throw new Error('The snapshot is damaged: a roster is not valid.');
-  checkCounts(serving, servingSinceMs, ...surplus, ...sightings.map(({ atMs }) => atMs));
-  return line;
+/** Never throws, because a roster must not make a snapshot unreadable. It shortens the long texts that 0.5.0 has stored. */
+export function parseRosterLine(text: string): RosterLine {
+  let service: string | undefined;
+  try {
+    const line: StoredRoster = JSON.parse(text);
+    if (typeof line.service === 'string') service = line.service;
+    const { environment, serving, servingSinceMs, last, surplus = [], relapses = [] } = line;
+    check(service !== undefined && environments.includes(environment), 'service or environment');
+    check([serving, servingSinceMs, ...surplus].every(isCount), 'count or time');
+    check(relapses.every(isSeries), 'series of failures');
+    return {
+      ...line,
+      last: last && checkedSighting(last),
+      vacancies: line.vacancies?.map(checkedVacancy),
+      starters: line.starters?.map(checkedEntry),
+      notes: line.notes?.map(checkedEntry),
+    };
+  } catch (error) {
+    return { service, error };
+  }
+}
+
+function check(isValid: boolean, what: string): void {
+  if (!isValid) throw new Error(`A stored roster has an invalid ${what}.`);
+}
+
+const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
+const isText = (value: unknown): boolean => typeof value === 'string';
+
+function isSeries({ version, sinceMs, failures }: Series): boolean {
+  return isText(version) && isCount(sinceMs) && failures.every(({ id, atMs }) => isText(id) && isCount(atMs));
+}
+
+function checkedSighting(seen: Sighting): Sighting {
+  const { id, version, fate, atMs, revision } = seen;
+  check(isText(id) && isText(version) && fate in fates && isCount(atMs) && isCount(revision), 'instance');
+  return withShortTexts(seen);
+}
+
+function checkedEntry({ of }: Entry): Entry {
+  return { of: checkedSighting(of) };
+}
+
+function checkedVacancy(vacancy: Vacancy): Vacancy {
+  const { of, kind, sinceMs, failure } = vacancy;
+  check(vacancyKinds.includes(kind) && isCount(sinceMs), 'vacancy');
+  return { ...vacancy, of: checkedSighting(of), failure: failure && shortFailure(failure) };
 }

@@ -69,6 +69,7 @@ describe('the metrics', () => {
     const { types, samples } = parse(await metrics.render());
     expect(Object.fromEntries(types)).toEqual({
       manifest_services_total: 'gauge',
+      manifest_report_errors_total: 'counter',
       manifest_xds_streams: 'gauge',
       manifest_xds_responses_total: 'counter',
       manifest_xds_rejections_total: 'counter',

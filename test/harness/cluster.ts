@@ -266,7 +266,11 @@ export class Cluster {
       member.child.kill('SIGCONT');
       await this.kill(i, 'SIGKILL');
     }
+    const logs = this.members.flatMap(({ logFile }) => (existsSync(logFile) ? readFileSync(logFile, 'utf8') : []));
     rmSync(this.directory, { recursive: true, force: true });
+    // A member survives an error in a report or a snapshot, and only logs it.
+    const bug = logs.flatMap((log) => log.split('\n')).find((line) => line.includes('please report this bug'));
+    if (bug) throw new AssertionFailure(`A member has logged a bug: ${bug}`);
   }
 }
 

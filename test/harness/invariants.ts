@@ -1,3 +1,4 @@
+import { ReportGuard } from '../../src/base/report-guard.ts';
 import { brokenInvariants } from '../../src/registry/invariants.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 
@@ -11,14 +12,28 @@ function fail(message: string): never {
   throw new Error(message);
 }
 
-/** Makes every state machine of the process check its invariants from now on. */
+/** Makes every state machine of the process check its invariants from now on, and reports the errors that a guard catches. */
 export function checkInvariants(report: (message: string) => void = fail): void {
+  ReportGuard.inspect = (part, error) =>
+    report(`The guard has caught an error in the ${part}. ${(error as Error).stack}`);
   RegistryState.inspect = (state, executor, after) => {
     const records = state.storedInstances + state.bareLeases.size + state.keys.used.keys;
     const interval = after === 'snapshot' ? 1 : Math.max(1, Math.ceil(records / recordsPerEntry));
     if (records > mostRecords || state.appliedIndex % interval !== 0) return;
     const [broken] = brokenInvariants(state, executor);
     if (broken) report(`An invariant is broken after the ${after} with index ${state.appliedIndex}. ${broken}`);
+  };
+}
+
+/** Lets the guards of this process behave as in production. @returns a function that undoes this */
+export function tolerateGuardedErrors(): () => void {
+  const [ofGuards, ofStates] = [ReportGuard.inspect, RegistryState.inspect];
+  ReportGuard.inspect = undefined;
+  // A dropped roster breaks the invariants until it has begun again.
+  RegistryState.inspect = undefined;
+  return () => {
+    ReportGuard.inspect = ofGuards;
+    RegistryState.inspect = ofStates;
   };
 }
 

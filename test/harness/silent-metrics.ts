@@ -8,4 +8,5 @@ export const silentMetrics: MemberMetrics = {
   leaderChanged() {},
   snapshotTaken() {},
   forwarded() {},
+  reportFailed() {},
 };

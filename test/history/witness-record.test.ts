@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { WitnessRecord } from '../../src/history/witness-record.ts';
 import { type CallReport, isAlarming } from '../../src/model/causes/call-reports.ts';
+import { heapUsed } from '../garbage.ts';
 
 function report(id: string, failures = 10, name = 'shop', lease_id = 1): CallReport {
   return {
@@ -30,6 +31,26 @@ test('members agree on 2,000 callers that change their member with each report',
     }
     expect(members.map((member) => alarms(member, nowMs))).toEqual([expected, expected, expected]);
   }
+});
+
+test('a full record with the longest texts takes at most the 16 MB that the manual states', () => {
+  const records = [new WitnessRecord()];
+  const text = (n: number, length: number) => Buffer.from(`${n}`.padEnd(length, 'x')).toString();
+  for (let n = 0; n < 8_000; n++) {
+    const calls = {
+      name: text(n, 64),
+      id: text(n, 128),
+      lease_id: 2 ** 50,
+      calls: 1,
+      failures: 1,
+      failure: '503',
+    } as const;
+    const caller = { name: text(n, 64), id: text(n, 128), environment: 'development' } as const;
+    records[0]?.add({ caller, instances: [calls] }, text(n, 64), 2e12, { client: text(n, 64), sender: text(n, 64) });
+  }
+  const before = heapUsed();
+  records.pop();
+  expect(before - heapUsed()).toBeLessThan(16e6);
 });
 
 test('a late testimony from a member with a wrong clock completes an alarm', () => {

@@ -68,6 +68,8 @@ export class MemoryCluster {
   readonly removed = new Map<string, number>();
   /** Changes of leader that the metrics of each member counted since its start. */
   readonly leaderChanges = new Map<string, number>();
+  /** The errors that the metrics of all members have counted, by the part that only feeds reports. */
+  readonly reportErrors = new Map<string, number>();
   /** Members have these probes from their next start on. Without probes, they reject checks that are probed. */
   probes: Probes | undefined;
   readonly #settings: Partial<MemberSettings>;
@@ -110,6 +112,7 @@ export class MemoryCluster {
           metrics: {
             ...silentMetrics,
             leaderChanged: () => void this.leaderChanges.set(id, (this.leaderChanges.get(id) ?? 0) + 1),
+            reportFailed: (part, count) => void this.reportErrors.set(part, (this.reportErrors.get(part) ?? 0) + count),
             expired: (to, count) => {
               if (to === 'removed') this.removed.set(id, (this.removed.get(id) ?? 0) + count);
             },

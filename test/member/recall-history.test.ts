@@ -15,7 +15,7 @@ test.each([
   for (const id of ['a', 'b']) machine.register('web', id);
   const history = new History(machine.state.position, new Scheduler(systemClock), { historyEvents });
   const recall = vi.spyOn(history, 'recall');
-  const later = await recallHistory(history, machine.state);
+  const later = await recallHistory(history, machine.state, machine.state.guard);
   expect(recall).toHaveBeenCalledTimes(recallsAtStart);
   await later?.();
   expect(recall).toHaveBeenCalledTimes(1);

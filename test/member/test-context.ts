@@ -1,4 +1,5 @@
 import { pino } from 'pino';
+import { ReportGuard } from '../../src/base/report-guard.ts';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock, systemRandom } from '../../src/base/runtime/system-facilities.ts';
 import type { MemberFacilities } from '../../src/member/context/facilities.ts';
@@ -72,6 +73,7 @@ export function testContext({ settings, facilities, raft, ...rest }: ContextOver
     },
     raft: (raft ?? emptyRaft) as RaftCore,
     scheduler: new Scheduler(facilities?.clock ?? systemClock),
+    guard: new ReportGuard(),
     state: new RegistryState(),
     standing: emptyRaft.standing(),
     leadsSinceMs: null,

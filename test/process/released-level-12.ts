@@ -29,7 +29,7 @@ export async function expectRowsAndRosters(directory: string): Promise<void> {
   const [snapshot = ''] = readdirSync(snapshots);
   const stored = await captureIn(join(snapshots, snapshot));
   expect(stored.header.format).toBeGreaterThanOrEqual(12);
-  expect(stored.rosters.filter(({ service }) => service.includes('in-log'))).toEqual([]);
+  expect(stored.rosters.filter(({ service }) => service?.includes('in-log'))).toEqual([]);
   expectRows(stored);
 
   await saveBackup(join(directory, 'replayed.snapshot'), await backUpDirectory(join(directory, 'node-1')));

@@ -63,6 +63,15 @@ const makers: Record<Command['type'], () => Command> = {
     ...(random.boolean() ? { leaderlessMs: random.oneOf([0, 5_000]) } : {}),
   }),
   'advance-clock': () => ({ type: 'advance-clock' }),
+  'align-rosters': () => ({
+    type: 'align-rosters',
+    part: random.integer(100),
+    parts: random.integer(100),
+    lines: [random.text()],
+    omitted: [random.text()],
+    revision: random.count(),
+    clusterEvent: random.count(),
+  }),
   'note-cluster': () => ({
     type: 'note-cluster',
     ...(random.boolean()
@@ -244,6 +253,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     leaderlessMs: 4_000,
     members: [{ id: 'node-1', role: 'voter', generation: 1 }],
   },
+  'align-rosters': { part: 1, parts: 2, lines: ['{}'], omitted: ['web'], revision: 3, clusterEvent: 4 },
   'note-cluster': {
     members: [{ id: 'node-1', role: 'voter', generation: 1 }],
     slowClock: { sinceMs: 1, untilMs: 2, slowest: 'node-2' },

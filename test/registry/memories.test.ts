@@ -3,7 +3,12 @@ import { memoryBudget } from '../../src/base/runtime/memory-budget.ts';
 import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import type { Tombstone } from '../../src/model/machine.ts';
 import { maxIdCharacters, maxNameCharacters } from '../../src/model/validation/registration-schemas.ts';
-import { defaultRegistryLimits, Tombstones } from '../../src/registry/memories.ts';
+import {
+  defaultRegistryLimits,
+  maxDepartureBytes,
+  maxTombstoneBytes,
+  Tombstones,
+} from '../../src/registry/memories.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 
 const tombstone = (id: string, atLeaseMs: number): Tombstone => ({
@@ -49,6 +54,26 @@ test('a tombstone with the drain of a restart does not age', () => {
   tombstones.add({ ...removal, id: 'other' });
   tombstones.forget(100 * defaultRegistryLimits.tombstoneMs);
   expect(tombstones.all()).toMatchObject([{ id: 'restarted' }]);
+});
+
+test.each([
+  [12, 2_000],
+  [13, 1_000],
+])('at feature level %i, long names of nodes leave %i of 2,000 removals of each kind', (featureLevel, kept) => {
+  const tombstones = new Tombstones(defaultRegistryLimits);
+  // With these names, about 1,000 removals fit into each limit.
+  const nodeOf = (limit: number) => 'n'.repeat(limit / 1_000 - 350);
+  for (let i = 0; i < 2_000; i++) {
+    const removal = tombstone(`i-${i}`, 0);
+    tombstones.add({ ...removal, node: nodeOf(maxTombstoneBytes) });
+    const departure = { name: 'svc', id: removal.id, metadata: {}, leaseId: i, lifeMs: 0, atLeaseMs: 0 };
+    tombstones.addDeparture({ ...departure, node: nodeOf(maxDepartureBytes) });
+  }
+  tombstones.forget(0, featureLevel);
+  for (const list of [tombstones.all(), tombstones.departures()]) {
+    expect(list.length / kept).toBeCloseTo(1, 1);
+    expect(list.at(-1)?.id).toBe('i-1999');
+  }
 });
 
 test('tombstones with drains leave room for new instances in the smallest supported heap', () => {

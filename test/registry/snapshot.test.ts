@@ -173,7 +173,7 @@ describe('a snapshot', () => {
         hash = contentOf(stateOf(decodeCapture(damaged)));
       } catch (error) {
         // Only tests check the invariants. A state that breaks one differs from the true one.
-        if (String(error).includes('An invariant is broken')) continue;
+        if (/An invariant is broken|The guard has caught an error/.test(String(error))) continue;
         // To parse the version of each instance would take seconds, and files have checksums.
         expect(String(error)).toMatch(/^Error: The snapshot (is|has|does)|^TypeError: Invalid Version/);
         continue;

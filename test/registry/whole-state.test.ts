@@ -7,6 +7,7 @@ import { expect, test, vi } from 'vitest';
 import { inOneGo, slice } from '../../src/base/slices.ts';
 import { commandTypes } from '../../src/registry/command-table.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
+import { rostersLevel } from '../../src/registry/levels.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { sectionNames } from '../../src/registry/snapshot.ts';
 import { bytesOf, captureOf, instancesIn, throughSnapshot } from '../harness/machine-driver.ts';
@@ -52,6 +53,7 @@ const skipped = new Set([
   'InstanceDrains.#tombstones',
   'RegistryState.#requests',
   'RegistryState.#fingerprint',
+  'RegistryState.#rosterDigests',
   'CommandExecutor.#catalog',
   'CommandExecutor.rosters',
   'Copies.#catalogs',
@@ -78,6 +80,10 @@ function stateIn(state: RegistryState) {
     departures,
     requests: requests.map(({ requestId, atLeaseMs, result }) => ({ requestId, atLeaseMs, result })),
     rosters,
+    ...(state.position.featureLevel >= rostersLevel && {
+      rosterDigest: state.rosterDigestAt(state.appliedIndex),
+      rosterBytes: state.rememberedBytes.rosters,
+    }),
     fingerprint,
   };
 }
@@ -123,8 +129,10 @@ test('the random log changes the state with every type of command (test/registry
     ...changedByEveryEntry.flatMap((name) => [`RegistryState.${name}`, `CommandExecutor.${name}`]),
   ]);
   const textOf = (state: RegistryState) => JSON.stringify([contentsOf(state, ignored), captureOf(state).instances]);
-  // This type has nothing but its stamp.
-  const withoutEffect = new Set<string>(commandTypes.filter((type) => type !== 'advance-clock'));
+  // The first of these types has nothing but its stamp, and the second changes only the rosters.
+  const withoutEffect = new Set<string>(
+    commandTypes.filter((type) => type !== 'advance-clock' && type !== 'align-rosters'),
+  );
   const log = new RandomLog(1);
   const state = new RegistryState();
   for (let index = 1; index <= 1_000; index++) {

@@ -1,4 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { type GuardedPart, guardedParts } from '../../base/report-guard.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { MemberMetrics } from '../../member/context/member-metrics.ts';
@@ -46,6 +47,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   readonly #elections: Counter;
   readonly #leaderChanges: Counter;
   readonly #snapshots: Histogram;
+  readonly #reportErrors: Counter<'part'>;
   readonly #forwarded: Counter;
   readonly #heartbeats: SuccessWindow;
   /** The token of the latest scrape, with which a gateway asks the members for their health. */
@@ -99,6 +101,13 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     });
     // The counters start at 0, because Prometheus does not see the first increase of a counter that was missing.
     for (const to of ['unhealthy', 'removed']) this.#expiries.inc({ to }, 0);
+    this.#reportErrors = new Counter({
+      name: 'manifest_report_errors_total',
+      help: 'Errors in a part that only feeds reports, after which that part began again',
+      labelNames: ['part'],
+      registers,
+    });
+    for (const part of guardedParts) this.#reportErrors.inc({ part }, 0);
     this.#rejections = new Counter({
       name: 'manifest_access_denied_total',
       help: 'Requests without a valid token, or without the right that they need',
@@ -250,6 +259,10 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
 
   forwarded(count: number): void {
     this.#forwarded.inc(count);
+  }
+
+  reportFailed(part: GuardedPart, count: number): void {
+    this.#reportErrors.inc({ part }, count);
   }
 }
 

@@ -7,7 +7,7 @@ import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { firstIndexAfterBackup, indexOfRevision } from '../../model/consul/indexes.ts';
 import { decodeMembership } from '../../raft/membership.ts';
 import { revisionAtFounding } from '../../registry/founding-numbers.ts';
-import { latestLevel } from '../../registry/levels.ts';
+import { latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
 import {
   CaptureDecoder,
   type CaptureHeader,
@@ -107,7 +107,7 @@ export async function readBackupFile(
   }
 }
 
-/** The file gets its name when it is complete and verified. @throws the reason of `signal` as soon as it aborts */
+/** The file gets its name when it has been read back as a restore would read it. @throws the reason of `signal` as soon as it aborts */
 export async function saveBackup(
   file: string,
   parts: AsyncIterable<Uint8Array>,
@@ -119,7 +119,8 @@ export async function saveBackup(
   const write = async () => {
     await writeFile(handle, parts);
     await handle.sync();
-    const backup = await readBackup(draft);
+    const describe = (problem: string) => `${file} was not saved, because it could not be restored. ${problem}`;
+    const backup = await withFile(draft, (written) => verifyContents(written, describe));
     await beforeNaming?.(backup);
     await new DiskFiles(dirname(file)).rename(basename(draft), basename(file));
     return backup;
@@ -198,18 +199,27 @@ async function openUnused(files: Files): Promise<DurableStorage> {
   throw new UsedDirectoryError(`${files.place} has the data of ${nodeId}.`, nodeId);
 }
 
-/** A member trusts the texts of its own snapshot. So each record of a backup is read once before it becomes that snapshot. */
-async function verifyContents(file: BackupFile): Promise<void> {
+/**
+ * Reads each record of a backup once, in slices, because a member trusts the texts of its own snapshot. Of a backup from a
+ * later release, it can verify only the checksums.
+ * @param describe returns the message of the error for a problem
+ */
+async function verifyContents(file: BackupFile, describe: (problem: string) => string): Promise<Backup> {
   const decoder = new CaptureDecoder();
-  const verify = (read: () => void): void => {
+  let isKnownLevel = true;
+  const verify = async (read: () => unknown): Promise<void> => {
     try {
-      read();
+      if (isKnownLevel) await read();
     } catch (error) {
-      throw new BackupError(`${file.path} cannot be restored. ${(error as Error).message} Use another backup.`);
+      if (!(error instanceof UnsupportedLevelError)) throw new BackupError(describe((error as Error).message));
+      isKnownLevel = false;
     }
   };
-  await readBackupFile(file, (chunk) => verify(() => decoder.push(chunk)));
-  verify(() => decoder.finish());
+  const backup = await readBackupFile(file, (chunk) =>
+    verify(() => processScheduler.inSlices(decoder.checking(chunk))),
+  );
+  await verify(() => decoder.checkComplete());
+  return backup;
 }
 
 export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
@@ -219,7 +229,7 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
       `The backup has feature level ${backup.header.format}, and this release supports levels up to ${latestLevel}. Restore it with the release that the cluster ran, or with a later one.`,
     );
   }
-  await verifyContents(file);
+  await verifyContents(file, (problem) => `${file.path} cannot be restored. ${problem} Use another backup.`);
   const numbers = numbersOfRestore(backup.header, wallMs);
   const storage = await openUnused(files);
   try {

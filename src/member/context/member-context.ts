@@ -1,3 +1,4 @@
+import type { ReportGuard } from '../../base/report-guard.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import type { Command } from '../../model/machine.ts';
 import type { NodeId, RaftCore, RaftStanding } from '../../raft/types.ts';
@@ -12,6 +13,8 @@ export interface MemberContext {
   readonly facilities: MemberFacilities;
   readonly raft: RaftCore;
   readonly scheduler: Scheduler;
+  /** Catches the errors of the parts that only feed reports. The state has a guard of its own. */
+  readonly guard: ReportGuard;
   /** The registry's state. Do not keep a reference to it, because a snapshot from the leader replaces the object. */
   state: RegistryState;
   /** The member's Raft role, term, leader and membership as of the last call of `noticeStanding`. */

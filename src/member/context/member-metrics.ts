@@ -1,3 +1,5 @@
+import type { GuardedPart } from '../../base/report-guard.ts';
+
 /**
  * Counters and histograms that a member updates when something happens. Values that can be read at any time are gauges
  * over the member's status instead.
@@ -13,4 +15,6 @@ export interface MemberMetrics {
   snapshotTaken(durationMs: number, sizeBytes: number): void;
   /** Counts the commands that a follower forwarded to this member. */
   forwarded(count: number): void;
+  /** Counts the errors that the `ReportGuard` has caught. */
+  reportFailed(part: GuardedPart, count: number): void;
 }

@@ -1,12 +1,14 @@
 import { inGroups } from '../../base/lazy-list.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
+import { inOneGo } from '../../base/slices.ts';
+import { errorText } from '../../base/text/error-text.ts';
 import { checksum } from '../../codec/checksum.ts';
 import { memberIds } from '../../raft/membership.ts';
 import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../../raft/snapshot-transfer.ts';
 import type { Entry, NodeId, SnapshotMeta } from '../../raft/types.ts';
 import { columnsLevel, latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
 import { RegistryState } from '../../registry/registry-state.ts';
-import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
+import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
 import type { SnapshotAck, SnapshotChunk } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -19,6 +21,8 @@ const windowChunks = 8;
 const chunksPerTurn = 4;
 const maxStalls = 5;
 const stallMs = 1_000;
+/** After a snapshot was discarded, even a follower that needs one waits this long for the next attempt. */
+const afterDiscardMs = 10_000;
 
 interface Transfer {
   readonly reader: SnapshotReader;
@@ -64,6 +68,8 @@ export class SnapshotKeeper {
   #currentWallMs: number;
   /** Index of a snapshot that could not be read. */
   #unreadableIndex: number | null = null;
+  /** Set if this member could not read the last snapshot that it wrote. */
+  #discarded: { readonly reason: string; readonly atMs: number } | null = null;
   #waitingChunks = 0;
   #taking = false;
   #closed = false;
@@ -89,6 +95,11 @@ export class SnapshotKeeper {
     return this.#room.reserveBytes;
   }
 
+  /** Why this member has discarded the last snapshot that it wrote; `null` if it has kept that snapshot. */
+  get discardReason(): string | null {
+    return this.#discarded?.reason ?? null;
+  }
+
   /** Counts an applied entry towards the next snapshot. */
   applied(entry: Entry): void {
     const { facilities, state } = this.#context;
@@ -111,6 +122,7 @@ export class SnapshotKeeper {
 
   takeIfDue(): void {
     if (this.#taking || this.#closed || this.#isReceiving()) return;
+    if (this.#discarded && this.#context.nowMs() < this.#discarded.atMs + afterDiscardMs) return;
     if (this.#waiting.size > 0) this.#serveWaiting();
     if (this.#waiting.size === 0 && !this.#mayBegin()) return;
     if (this.#transfers.size > 0 && this.#unreadableIndex !== this.current?.index) {
@@ -206,12 +218,7 @@ export class SnapshotKeeper {
       if (this.#isPostponed) return this.#discardReception();
     }
     const writer = await this.#storage.stageSnapshot(meta);
-    for (const chunks of inGroups(encodeCapture(capture, settings.snapshotChunkBytes), chunksPerTurn)) {
-      await Promise.all(chunks.map((chunk) => writer.append(chunk)));
-      // The pause lets requests and heartbeats run.
-      await new Promise<void>((resolve) => clock.after(0, resolve));
-      if (this.#closed || raft.status().snapshotIndex >= index) return writer.abort();
-    }
+    if (!(await this.#write(capture, writer))) return writer.abort();
     const keepAfterIndex = Math.max(raft.status().logStart.index, index - settings.keepEntries);
     const stored = await this.#storage.commitSnapshot(writer, keepAfterIndex);
     this.#currentWallMs = capture.header.wallMs;
@@ -219,6 +226,40 @@ export class SnapshotKeeper {
     metrics.snapshotTaken(clock.monotonicMs() - startedMs, stored.sizeBytes);
     logger.info({ index, sizeBytes: stored.sizeBytes, chunks: stored.chunkCount }, 'took a snapshot');
     this.#context.wake();
+  }
+
+  /**
+   * Writes a snapshot, and checks each chunk as the next start will. With a snapshot that it cannot read, this member
+   * could never start again. The previous snapshot and the log have the same data, so it keeps those instead.
+   * @returns whether the snapshot may replace the current one
+   */
+  async #write(capture: RegistryCapture, writer: SnapshotWriter): Promise<boolean> {
+    const { facilities, raft, settings } = this.#context;
+    const decoder = new CaptureDecoder(settings.featureLevel, 'own');
+    for (const chunks of inGroups(encodeCapture(capture, settings.snapshotChunkBytes), chunksPerTurn)) {
+      for (const chunk of chunks) if (!this.#passes(() => inOneGo(decoder.checking(chunk)))) return false;
+      await Promise.all(chunks.map((chunk) => writer.append(chunk)));
+      // The pause lets requests and heartbeats run.
+      await new Promise<void>((resolve) => facilities.clock.after(0, resolve));
+      if (this.#closed || raft.status().snapshotIndex >= capture.header.appliedIndex) return false;
+    }
+    if (!this.#passes(() => decoder.checkComplete())) return false;
+    this.#discarded = null;
+    return true;
+  }
+
+  #passes(check: () => void): boolean {
+    try {
+      check();
+      return true;
+    } catch (error) {
+      this.#discarded = { reason: errorText(error), atMs: this.#context.nowMs() };
+      this.#context.facilities.logger.error(
+        { err: error },
+        'discarded a new snapshot that this member could not read; it keeps the previous one and the log; please report this bug',
+      );
+      return false;
+    }
   }
 
   /** Begins to send the current snapshot to the followers that the Raft core names. */

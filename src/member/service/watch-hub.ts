@@ -1,3 +1,4 @@
+import { ReportGuard } from '../../base/report-guard.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { type Sliced, slice } from '../../base/slices.ts';
 import { memoryReplacedBy } from '../../history/event-history.ts';
@@ -65,8 +66,10 @@ export class WatchHub {
    */
   readonly #deliveries = new Set<{ readonly replacedBytes: number; readonly outdated: () => void }>();
   #closed: RegistryError | null = null;
+  readonly #guard: ReportGuard;
 
-  constructor(history: History, scheduler: Scheduler, queuedEvents = 1_000) {
+  constructor(history: History, scheduler: Scheduler, queuedEvents = 1_000, guard = new ReportGuard()) {
+    this.#guard = guard;
     this.history = history;
     this.queuedEvents = queuedEvents;
     this.#scheduler = scheduler;
@@ -153,9 +156,21 @@ export class WatchHub {
   /**
    * Offers the new events to the subscribed watches, in order. With thousands of watches, this takes several slices.
    */
-  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
   *#offering(): Sliced<void> {
     this.#isOffering = true;
+    try {
+      yield* this.#offeringAll();
+    } catch (error) {
+      // It is unknown which watches have missed an event. Their clients reconnect, and continue at their own revisions.
+      this.#offeredRevision = this.history.recent.lastRevision;
+      this.cutOff(true);
+      this.#guard.caught('listeners', error);
+    }
+    this.#isOffering = false;
+  }
+
+  // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+  *#offeringAll(): Sliced<void> {
     while (this.#offeredRevision < this.history.recent.lastRevision || this.#clusterNewsAt !== null) {
       if (
         this.#clusterNewsAt !== null &&
@@ -182,7 +197,6 @@ export class WatchHub {
       // The revision differs if a snapshot replaced the state between two slices.
       if (this.#offeredRevision === event.revision - 1) this.#offeredRevision = event.revision;
     }
-    this.#isOffering = false;
   }
 
   #isUrgent(event: RegistryEvent): boolean {

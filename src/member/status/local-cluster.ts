@@ -72,7 +72,7 @@ export interface ObservedParts extends Stores {
     'isServing' | 'findings' | 'clusterIdentity' | 'founders' | 'isRestored' | 'isWaiting'
   >;
   readonly replica: Pick<Replica, 'caughtUpAtMs' | 'isFarBehind' | 'isDiskStalled' | 'writeAgeMs' | 'stored'>;
-  readonly snapshots: Pick<SnapshotKeeper, 'current' | 'reserveBytes'>;
+  readonly snapshots: Pick<SnapshotKeeper, 'current' | 'reserveBytes' | 'discardReason'>;
   readonly leases: Pick<LeaseKeeper, 'report'>;
   readonly watches: {
     readonly watchers: number;
@@ -126,9 +126,11 @@ export class LocalCluster implements ClusterService, Reports {
   heard(from: NodeId, report: MemberReport, machine = ''): void {
     this.#copies.heard(from, machine, this.#context.nowMs());
     this.#reports.heard(from, report, machine);
-    this.#parts.local.refusals.heard(report.refusedHeartbeats ?? []);
+    const { refusals, witnesses } = this.#parts.local;
+    const { guard, facilities } = this.#context;
     const aheadMs = this.#reports.of(from)?.clockAheadMs;
-    this.#parts.local.witnesses.heard(report.testimonies ?? [], this.#context.facilities.clock.wallMs(), aheadMs);
+    guard.run('status', () => refusals.heard(report.refusedHeartbeats ?? []));
+    guard.run('status', () => witnesses.heard(report.testimonies ?? [], facilities.clock.wallMs(), aheadMs));
   }
 
   /** Notes that the process of a peer has ended. */
@@ -199,12 +201,13 @@ export class LocalCluster implements ClusterService, Reports {
 
   /** Returns the report about this member that it sends to the other members. */
   ownReport(): MemberReport {
-    const { settings, facilities, state, leadsSinceMs } = this.#context;
+    const { settings, facilities, state, leadsSinceMs, guard } = this.#context;
     const { replica, snapshots, leases, quotas } = this.#parts;
     const raft = this.#context.raft.status();
     const snapshot = snapshots.current;
-    const dataFindings = [...this.#diagnoseData(), ...this.credentialFindings()];
-    const clientFindings = diagnoseClients(settings.nodeId, this.#parts, quotas.rejection);
+    const dataFindings = guard.run('status', () => [...this.#diagnoseData(), ...this.credentialFindings()]) ?? [];
+    const clientFindings =
+      guard.run('status', () => diagnoseClients(settings.nodeId, this.#parts, quotas.rejection)) ?? [];
     return {
       type: 'member-report',
       busiestClient: this.#context.scheduler.backlog.busiestClient,
@@ -216,6 +219,7 @@ export class LocalCluster implements ClusterService, Reports {
       appliedIndex: raft.appliedIndex,
       unsyncedEntries: Math.max(0, raft.appliedIndex - raft.stableIndex),
       fingerprint: state.fingerprintAt(raft.appliedIndex) ?? 0,
+      rosterDigest: state.rosterDigestAt(raft.appliedIndex),
       version: settings.version,
       uptimeSeconds: Math.floor((this.#context.nowMs() - this.#startedMs) / 1_000),
       restAddress: settings.restAddress,
@@ -247,6 +251,13 @@ export class LocalCluster implements ClusterService, Reports {
     };
   }
 
+  /** Adds the reports of callers that the other members have not got yet. */
+  reportForPeers(): MemberReport {
+    const { guard, facilities } = this.#context;
+    const testimonies = guard.run('status', () => this.#parts.local.witnesses.takeNews(facilities.clock.wallMs()));
+    return { ...this.ownReport(), testimonies: testimonies ?? [] };
+  }
+
   #recent(timesMs: readonly number[]): readonly number[] {
     return timesMs.filter((atMs) => atMs > this.#context.nowMs() - countedMs);
   }
@@ -266,6 +277,8 @@ export class LocalCluster implements ClusterService, Reports {
     if (missing.length > 0) findings.push(finding('missing-files', self, missing));
     // A failed history is reported only if no files are missing, because its advice is to restart the member.
     else if (historyFailure !== null) findings.push(finding('history-failed', self, historyFailure));
+    const { discardReason } = this.#parts.snapshots;
+    if (discardReason) findings.push(finding('snapshots-discarded', self, discardReason));
     if (facilities.areBackupsFailing?.()) findings.push(finding('backups-failing', self));
     else if (facilities.keepsFewerBackups?.()) findings.push(finding('backups-deleted', self));
     const { probeProblem } = this.#parts.checks;

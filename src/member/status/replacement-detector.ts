@@ -1,4 +1,4 @@
-import { hashOf } from '../../history/event-index.ts';
+import { hashOfText } from '../../base/hashes.ts';
 import type { Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
 import type { ConsulService } from '../../model/compat.ts';
@@ -55,7 +55,7 @@ export class ReplacementDetector {
     const known = this.#byInstance.get(key);
     const earlier = known?.replacements.slice(1 - maxReplacementsPerId) ?? [];
     const [from, to] = [endpointOf(before), endpointOf(now)];
-    const replacement = { atMs, from: hashOf(from), to: hashOf(to) };
+    const replacement = { atMs, from: hashOfText(from), to: hashOfText(to) };
     const isReturn = earlier.some((each) => each.from === replacement.to);
     const endpoints = isReturn ? [from, to].sort() : (known?.endpoints ?? []);
     this.#byInstance.delete(key);

@@ -233,6 +233,8 @@ const describe = {
     `First save a backup with "chora-manifest snapshot save", and then replace ${id}, or restore the backup if a majority of the members lost files.`,
   'history-failed': ([id], failure: string) =>
     `The history of ${id} cannot be stored (${failure}). Solve the problem and restart ${id} soon, or it loses its stored history.`,
+  'snapshots-discarded': ([id], reason: string) =>
+    `${id} cannot read the snapshots that it writes (${reason}), so it discards them and its log keeps growing. No data is lost. Report this bug with the log of ${id}, and watch its disk.`,
   'backups-failing': ([id]) =>
     `${id} cannot save backups. Check the space and the permissions of its --backup-dir, and read its log.`,
   'backups-deleted': ([id]) =>

@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { processScheduler } from '../../../src/base/runtime/scheduler.ts';
@@ -9,6 +10,9 @@ import { type DataDisk, dataDiskOf } from '../../../src/member/backup/backup-roo
 import { BackupSchedule } from '../../../src/member/backup/backup-schedule.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { encodeCapture } from '../../../src/registry/snapshot.ts';
+import { encodeSnapshotFile } from '../../../src/storage/snapshot-file.ts';
+import { captureOf } from '../../harness/machine-driver.ts';
 import { membership } from '../../storage/samples.ts';
 import { HandClock } from '../hand-clock.ts';
 
@@ -48,6 +52,24 @@ async function checkHourly(schedule: BackupSchedule, hours: number): Promise<voi
     clock.pause(hourMs);
   }
 }
+
+test('a backup that could not be restored replaces no good one', async () => {
+  const schedule = newSchedule(undefined, 1);
+  await checkHourly(schedule, 1);
+  const good = files();
+  const capture = captureOf(new RegistryState());
+  const tombstones = [{ name: 'web', id: 'a', leaseId: -1, cause: 'expired', atWallMs: 0, atLeaseMs: 0 }] as const;
+  const parts = encodeSnapshotFile(
+    { index: 0, term: 0, membership },
+    encodeCapture({ ...capture, tombstones }),
+    origin,
+  );
+  source.backUp = async () => Readable.from(parts);
+  await schedule.check();
+  expect(files()).toEqual(good);
+  expect(schedule.cannotSave).toBe(true);
+  expect(warnings).toEqual([expect.stringMatching(/was not saved, because it could not be restored.*'-1'/)]);
+});
 
 test('keeps the newest backups, and a restart neither postpones nor repeats one', async () => {
   await checkHourly(newSchedule(), 3);

@@ -288,7 +288,8 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'A backup with a damaged record is restored',
     file: 'src/member/backup/backup-files.ts',
-    search: '  await verifyContents(file);\n',
+    search: // biome-ignore lint/suspicious/noTemplateCurlyInString: This is a quote of the source.
+      '  await verifyContents(file, (problem) => `${file.path} cannot be restored. ${problem} Use another backup.`);\n',
     replacement: '',
     caughtBy: [{ test: 'test/member/backup/later-release.test.ts' }],
   },

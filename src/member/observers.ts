@@ -1,0 +1,105 @@
+import { eventsPerPage } from '../history/archive/archive-pages.ts';
+import { isLocalEvent } from '../history/local-events.ts';
+import type { Command, CommandResult, RegistryEvent } from '../model/machine.ts';
+import { outlineOf } from '../registry/catalog/packed-events.ts';
+import type { LockChange } from '../registry/locks/bare-leases.ts';
+import type { MemberContext } from './context/member-context.ts';
+import type { Parts } from './parts.ts';
+
+/**
+ * Passes what the log has changed to the parts of a member that decide nothing in the replicated state. No method throws.
+ * A part that fails starts over from the present state, as it does after a snapshot from the leader.
+ */
+export class Observers {
+  readonly #context: MemberContext;
+  readonly #parts: Parts;
+
+  constructor(context: MemberContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Takes the results of one slice of an entry. The events must reach up to the state's revision. */
+  changed(events: readonly RegistryEvent[], lockChanges: readonly LockChange[]): void {
+    const { guard } = this.#context;
+    try {
+      for (const event of events) this.#record(event);
+    } catch (error) {
+      guard.caught('history', error);
+      this.resetHistory();
+    }
+    try {
+      for (const event of events) this.#tellListeners(event);
+      for (const change of lockChanges) this.#wakeWaiters(change);
+    } catch (error) {
+      guard.caught('listeners', error);
+      this.#resetListeners();
+    }
+  }
+
+  /** Call this when an entry is applied completely. */
+  applied(command: Command, result: CommandResult): void {
+    const { watches, keys } = this.#parts;
+    try {
+      if (command.type === 'open-term' || command.type === 'note-cluster' || result.type === 'expected')
+        watches.clusterChanged();
+      if (command.type === 'transact-keys') keys.applied(command);
+    } catch (error) {
+      this.#context.guard.caught('listeners', error);
+      this.#resetListeners();
+    }
+  }
+
+  /** Call this when a snapshot has replaced the state. */
+  restored(): void {
+    this.resetHistory();
+    this.#resetListeners();
+  }
+
+  /** Begins the history at the present state. Each watch that has missed an event then gets the whole state again. */
+  resetHistory(): void {
+    const { history, watches } = this.#parts;
+    const { guard, state } = this.#context;
+    guard.run('history', () => history.reset(state.position));
+    guard.run('history', () => watches.skipToLatest());
+  }
+
+  #resetListeners(): void {
+    const { watches, local, keys, locks, sessions } = this.#parts;
+    const { guard } = this.#context;
+    guard.run('listeners', () => watches.clusterChanged());
+    for (const listener of [local, keys, locks, sessions]) guard.run('listeners', () => listener.restored());
+  }
+
+  #record(event: RegistryEvent): void {
+    const { history, replica, watches } = this.#parts;
+    history.append(event);
+    if (replica.caughtUpAtMs === null && event.revision % eventsPerPage === 0)
+      this.#context.facilities.archive?.postpone();
+    watches.applied(event);
+  }
+
+  #tellListeners(event: RegistryEvent): void {
+    const { local, replacements, replica } = this.#parts;
+    const { type, instance, previous } = outlineOf(event);
+    // These parts follow registrations, and reading the instance of a change of status would parse it.
+    if (type !== 'status') {
+      local.applied(event);
+      replacements.applied(event);
+    }
+    // After a start, the member replays log entries whose expiries the metrics have already counted.
+    if (previous?.leaseId !== instance.leaseId || replica.caughtUpAtMs === null) return;
+    // The metrics count local leases, so that the loss of another region does not look like a mass expiry here.
+    if (!isLocalEvent(event)) return;
+    const { metrics } = this.#context.facilities;
+    if (type === 'expired') metrics.expired('removed', 1);
+    else if (type === 'status' && instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
+  }
+
+  #wakeWaiters(change: LockChange): void {
+    const { locks, sessions, keys } = this.#parts;
+    if (change.type === 'claim') locks.changed(change);
+    else if (change.type === 'session') sessions.changed(change.id);
+    else if (change.type !== 'lease-begun') keys.waiters.changed({ key: change.key, isPrefix: false });
+  }
+}

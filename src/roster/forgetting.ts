@@ -1,0 +1,52 @@
+/** Keeps the rosters within their limit of memory. */
+
+import { type Sliced, slice, sorting } from '../base/slices.ts';
+import { maxDepartedBytes } from './footprint.ts';
+import { isFlapping } from './relapses.ts';
+import { isGone, type Roster } from './roster.ts';
+import type { RosterTable } from './roster-table.ts';
+
+/** Finding the oldest rosters takes a pass over all of them, so each pass frees more than it must. */
+const keptBytes = maxDepartedBytes * 0.8;
+
+/** In the first round, each roster keeps what its alarm rests on. So counts become too low before any alarm ends. */
+export function* forgettingOldest(table: RosterTable, changed: (roster: Roster) => void): Sliced<void> {
+  const oldestFirst = yield* findingOldest(table);
+  for (const keepsAlarm of [true, false]) {
+    for (const roster of oldestFirst) {
+      if (table.departedBytes <= keptBytes) return;
+      if (slice.isOver()) yield;
+      if (roster.countedBytes === 0) continue;
+      table.willChange(roster);
+      yield* forgettingDeparted(roster, keepsAlarm);
+      changed(roster);
+    }
+  }
+}
+
+/** The names break ties, because the order in the table can differ between members. */
+function* findingOldest(table: RosterTable): Sliced<Roster[]> {
+  const dated: { roster: Roster; latestMs: number; name: string }[] = [];
+  for (const rosters of table.byService.values()) {
+    if (slice.isOver()) yield;
+    for (const roster of rosters) {
+      if (roster.countedBytes === 0) continue;
+      const latestMs = (roster.last ?? roster.vacancies.all().at(-1)?.of)?.atMs ?? 0;
+      dated.push({ roster, latestMs, name: `${roster.service} ${roster.environment}` });
+    }
+  }
+  const sorted = yield* sorting(dated, (a, b) => a.latestMs - b.latestMs || (a.name < b.name ? -1 : 1));
+  return sorted.map(({ roster }) => roster);
+}
+
+function* forgettingDeparted(roster: Roster, keepsAlarm: boolean): Sliced<void> {
+  const departed = roster.vacancies.all().filter(({ of }) => isGone(of));
+  const kept = departed.findLast(({ kind }) => kind === 'failure') ?? (roster.isLongRunning && departed.at(-1));
+  for (const vacancy of departed) {
+    if (!keepsAlarm || vacancy !== kept) roster.close(vacancy);
+    if (slice.isOver()) yield;
+  }
+  for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
+  roster.relapses = keepsAlarm ? roster.relapses.filter(isFlapping) : [];
+  if (!keepsAlarm) roster.last = undefined;
+}
