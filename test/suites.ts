@@ -21,6 +21,7 @@ export const firstProcesses: readonly string[] = ['process/readme', 'process/pyt
 
 /** These files try many combinations, random inputs or attacks. `npm test` and `npm run check` leave them out. */
 export const searches: readonly string[] = [
+  'api/accepted-requests',
   'api/admission/full-heap',
   'api/grpc/protocol/http2-attacks',
   'api/http/fast-path',

@@ -1,4 +1,5 @@
 import type { Mutation } from '../mutation.ts';
+import { acceptedRequestMutations } from './accepted-requests.ts';
 import { agentMutations } from './agents.ts';
 import { apiMutations } from './apis.ts';
 import { checkMutations } from './checks.ts';
@@ -41,6 +42,7 @@ const layers = [
   registryMutations,
   presumptionMutations,
   verdictMutations,
+  acceptedRequestMutations,
   fleetMutations,
   ownCutMutations,
   apiMutations,
