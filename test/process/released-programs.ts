@@ -23,6 +23,13 @@ export const commitOfLevelTen = 'c83a7da6d484c72c79139407ea8620a654b591aa';
 /** This is the release 0.4.0, whose feature level is 11. */
 export const commitOfLevelEleven = '5fa78befd5fb6e4c980584f42b3120637f412b57';
 
+/** This is the release 0.5.0, whose feature level is 12. */
+export const commitOfLevelTwelve = '774d2de977f55a776e85c1b2115aca6c4907dd59';
+
+/** The gate's upgrade starts from this release. */
+export const latestReleasedVersion = '0.5.0';
+export const latestReleasedLevel = 12;
+
 /** Builds a commit once, with the packages that are installed now. @returns the path of its program */
 export async function buildRelease(commit: string): Promise<string> {
   const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);

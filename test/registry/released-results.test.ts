@@ -1,9 +1,12 @@
-/** The latest release keeps each instance as objects. Its results are the truth for the rows. */
+/**
+ * At the feature level of a release, this build must do exactly what that release does, because both run in one cluster
+ * during an upgrade. Release 0.4.0 keeps each instance as objects, so its results are also the truth for the rows.
+ */
 
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { InstanceFilter } from '../../src/model/service.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
@@ -12,24 +15,12 @@ import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { encodeCapture, RegistryCapture } from '../../src/registry/snapshot.ts';
 import { bytesOf, captureOf, decodeCapture, stateOf } from '../harness/machine-driver.ts';
 import { isLongRun } from '../long-run.ts';
-import { checkOut, commitOfLevelEleven } from '../process/released-programs.ts';
+import { checkOut, commitOfLevelEleven, commitOfLevelTwelve } from '../process/released-programs.ts';
 import { RandomLog } from './random-commands.ts';
-
-const releasedLevel = 11;
-const directory = mkdtempSync(join(tmpdir(), 'manifest-results-'));
-let released: { RegistryState: typeof RegistryState; encodeCapture: typeof encodeCapture };
-
-beforeAll(async () => {
-  await checkOut(commitOfLevelEleven, directory);
-  symlinkSync(join(import.meta.dirname, '../../node_modules'), join(directory, 'node_modules'));
-  const load = (name: string) => import(join(directory, `src/registry/${name}.ts`));
-  released = { ...(await load('registry-state')), ...(await load('snapshot')) };
-});
-afterAll(() => rmSync(directory, { recursive: true }));
 
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-function atReleasedLevel(bytes: Uint8Array): Uint8Array {
+function atLevel(releasedLevel: number, bytes: Uint8Array): Uint8Array {
   const { requestId, stamp, command } = decodeCommand(bytes);
   if (levelOf(command) > releasedLevel) return encodeCommand('', { type: 'advance-clock' }, stamp);
   const isTooNew = 'featureLevel' in command && Number(command.featureLevel) > releasedLevel;
@@ -68,25 +59,43 @@ function answersOf({ catalog, storedBytes }: RegistryState, filters: readonly In
 
 const seeds = Array.from({ length: isLongRun ? 20 : 1 }, (_, at) => at + 1);
 
-test.each(seeds)('a random log gives the results, events, searches and snapshots of 0.4.0 (seed %i)', (seed) => {
-  const log = new RandomLog(seed);
-  const [truth, steady] = [new released.RegistryState(), new RegistryState()];
-  let restarted = new RegistryState();
-  let restarts = 0;
-  for (let index = 1; index <= 2_000; index++) {
-    const bytes = atReleasedLevel(log.next(steady));
-    const expected = plain(truth.apply(index, bytes));
-    for (const state of [steady, restarted]) expect(plain(state.apply(index, bytes))).toEqual(expected);
-    if (index % 100 !== 0) continue;
-    const snapshot = Buffer.concat([...released.encodeCapture(inOneGo(truth.capturing()))]);
-    expect(bytesOf(captureOf(restarted)).toString()).toBe(snapshot.toString());
-    if (truth.position.featureLevel === releasedLevel) {
-      const columns = columnsOf(restarted);
-      expect(columns.toString()).toBe(columnsOf(steady).toString());
-      restarted = stateOf(withFormat(decodeCapture(columns, 1_000, restarts++ % 2 ? 'own' : undefined), releasedLevel));
+describe.each([
+  ['0.4.0', 11, commitOfLevelEleven],
+  ['0.5.0', 12, commitOfLevelTwelve],
+])('compared with %s at the feature level %i', (_, releasedLevel, commit) => {
+  const directory = mkdtempSync(join(tmpdir(), 'manifest-results-'));
+  let released: { RegistryState: typeof RegistryState; encodeCapture: typeof encodeCapture };
+
+  beforeAll(async () => {
+    await checkOut(commit, directory);
+    symlinkSync(join(import.meta.dirname, '../../node_modules'), join(directory, 'node_modules'));
+    const load = (name: string) => import(join(directory, `src/registry/${name}.ts`));
+    released = { ...(await load('registry-state')), ...(await load('snapshot')) };
+  });
+  afterAll(() => rmSync(directory, { recursive: true }));
+
+  test.each(seeds)('a random log gives the same results, events, searches and snapshots (seed %i)', (seed) => {
+    const log = new RandomLog(seed);
+    const [truth, steady] = [new released.RegistryState(), new RegistryState()];
+    let restarted = new RegistryState();
+    let restarts = 0;
+    for (let index = 1; index <= 2_000; index++) {
+      const bytes = atLevel(releasedLevel, log.next(steady));
+      const expected = plain(truth.apply(index, bytes));
+      for (const state of [steady, restarted]) expect(plain(state.apply(index, bytes))).toEqual(expected);
+      if (index % 100 !== 0) continue;
+      const snapshot = Buffer.concat([...released.encodeCapture(inOneGo(truth.capturing()))]);
+      expect(bytesOf(captureOf(restarted)).toString()).toBe(snapshot.toString());
+      if (truth.position.featureLevel === releasedLevel) {
+        const columns = columnsOf(restarted);
+        expect(columns.toString()).toBe(columnsOf(steady).toString());
+        restarted = stateOf(
+          withFormat(decodeCapture(columns, 1_000, restarts++ % 2 ? 'own' : undefined), releasedLevel),
+        );
+      }
+      const filters = filtersFor(truth);
+      expect(answersOf(restarted, filters)).toEqual(answersOf(truth, filters));
     }
-    const filters = filtersFor(truth);
-    expect(answersOf(restarted, filters)).toEqual(answersOf(truth, filters));
-  }
-  expect(restarts).toBeGreaterThan(10);
+    expect(restarts).toBeGreaterThan(10);
+  });
 });

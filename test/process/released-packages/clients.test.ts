@@ -8,7 +8,7 @@ import type * as Rest from '../../../src/client/index.ts';
 import { Cluster, clusterSecret, freePorts } from '../../harness/cluster.ts';
 import { outputOf, runPython, startPython } from '../../harness/python.ts';
 import { call, registration } from '../../harness/rest.ts';
-import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, programOf } from './packages.ts';
+import { buildPackage, builds, buildsWithLevels, commandOf, importFrom, programOf, recentBuilds } from './packages.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -90,7 +90,7 @@ test.each(Object.entries(builds))('the command line of %s works', async (build, 
     for (const line of ['services', 'history']) expect(await run(line)).toContain(name);
     // Before 0.3.0, the command verifies the backup, which it cannot do for a later feature level. `docs/upgrade.md` warns of this.
     const saved = run(`snapshot save ${join(cluster.directory, name)}`, secret);
-    if (build === 'level 10' || build === 'level 11') expect(await saved).toContain('node-1');
+    if (recentBuilds.some((recent) => recent === build)) expect(await saved).toContain('node-1');
     else await expect(saved).rejects.toThrow('this release supports levels up to');
   }
   await run(`deregister ${name} a`);

@@ -11,7 +11,8 @@ import { contentOf, currentArchive } from '../../harness/released-data.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { expectExternalNodes, expectInvitations } from '../released-level-11.ts';
 import { expectDepartures } from '../released-level-12.ts';
-import { buildPackage, builds, commandOf, programOf, recentBuilds } from './packages.ts';
+import { latestReleasedLevel } from '../released-programs.ts';
+import { buildPackage, builds, commandOf, latestRelease, programOf, recentBuilds } from './packages.ts';
 
 test.each(Object.entries(builds))('the data and the backup that the build of %s writes open', async (build, commit) => {
   const old = await buildPackage(commit);
@@ -69,7 +70,7 @@ test.each(recentBuilds)(
     };
     execFileSync('tar', ['-xzf', currentArchive, '--no-same-owner', '-C', cluster.directory]);
     await startFrom('backup.snapshot');
-    // The old release does not know the event of this request.
+    // Releases before 0.5.0 do not know the event of this request.
     await commandOf(projectDirectory, ['expect', 'spare-in-log', '2'], env);
     for (const [line, shown] of Object.entries({
       list: 'external-in-log',
@@ -93,7 +94,7 @@ test.each(recentBuilds)(
 );
 
 test('after the level has risen, the latest release refuses the data, and returns with the backup from before', async () => {
-  const old = await buildPackage(builds['level 11']);
+  const old = await buildPackage(latestRelease);
   const cluster = await Cluster.start({ nodes: 1, program: programOf(old), env: patientRequests });
   onTestFinished(() => cluster.stop());
   const at = (name: string) => join(cluster.directory, name);
@@ -115,14 +116,14 @@ test('after the level has risen, the latest release refuses the data, and return
 
   cluster.startMember(0);
   expect(await cluster.exited(0)).toBeGreaterThan(0);
-  await expect.poll(() => cluster.lastWords(0)).toContain('supports levels up to 11');
+  await expect.poll(() => cluster.lastWords(0)).toContain(`supports levels up to ${latestReleasedLevel}`);
   await startNew();
   expect(await contentOf(cluster.url(0))).toMatchObject([{ id: 'before' }, { id: 'later' }]);
   await cluster.kill(0, 'SIGTERM');
 
   rmSync(at('node-1'), { recursive: true });
   const restore = (id: string) => commandOf(old, ['snapshot', 'restore', at(id), '--data-dir', at('node-1')], env);
-  await expect(restore('later')).rejects.toThrow('supports levels up to 11');
+  await expect(restore('later')).rejects.toThrow(`supports levels up to ${latestReleasedLevel}`);
   await restore('before');
   cluster.startMember(0, { MANIFEST_PEERS: '' });
   await cluster.ready();

@@ -11,8 +11,9 @@ import { callAsAdmin } from '../../harness/released-level-9.ts';
 import { registration } from '../../harness/rest.ts';
 import { waitFor } from '../../harness/wait-for.ts';
 import { startProgram } from '../programs/program.ts';
+import { latestReleasedLevel } from '../released-programs.ts';
 import { repeat } from './load.ts';
-import { buildPackage, builds, importFrom, programOf } from './packages.ts';
+import { buildPackage, importFrom, latestRelease, programOf } from './packages.ts';
 
 const fleet = { withHeartbeats: 24_000, ofSource: 75_000, hosts: 2, perHost: 500 };
 const ttl = { heartbeat_interval: 20, unhealthy_after: 60, remove_after: 120 };
@@ -99,7 +100,7 @@ async function causeSnapshots(cluster: Cluster): Promise<void> {
 }
 
 test('100,000 instances, all writes, a lock and a watch outlast an upgrade', { timeout: 1_800_000 }, async () => {
-  const old = await buildPackage(builds['level 11']);
+  const old = await buildPackage(latestRelease);
   const env = { ...patientRequests, MANIFEST_SNAPSHOT_EVERY_BYTES: String(8 * 2 ** 20) };
   const cluster = await Cluster.start({ manual: true, env });
   onTestFinished(() => cluster.stop());
@@ -107,7 +108,7 @@ test('100,000 instances, all writes, a lock and a watch outlast an upgrade', { t
   for (const i of members) cluster.startMember(i, {}, programOf(old));
   await cluster.ready();
   const level = async () => (await cluster.status(0)).feature_level;
-  await expect.poll(level).toBe(11);
+  await expect.poll(level).toBe(latestReleasedLevel);
 
   const { ManifestClient } = await importFrom<typeof Rest>(old, 'client/index.js');
   const connect = () => {
@@ -156,7 +157,7 @@ test('100,000 instances, all writes, a lock and a watch outlast an upgrade', { t
     await writes.rounds();
   };
   for (const i of members) {
-    expect(await level()).toBe(11);
+    expect(await level()).toBe(latestReleasedLevel);
     await restart(i);
   }
   await until('the latest level', async () => (await level()) === latestLevel);

@@ -16,6 +16,7 @@ import { Cluster, clusterSecret, freePorts, patientRequests } from '../../harnes
 import { projectDirectory, startPython } from '../../harness/python.ts';
 import { type RestAnswer, registration } from '../../harness/rest.ts';
 import { isLongRun } from '../../long-run.ts';
+import { latestReleasedLevel } from '../released-programs.ts';
 import { repeat, until } from './load.ts';
 import { buildPackage, builds, commandOf, importFrom, programOf } from './packages.ts';
 
@@ -37,7 +38,7 @@ async function resolve(name: string, [port, ...others]: readonly number[]): Prom
 }
 
 test('a secure cluster of the latest release is upgraded under load, and no running instance changes', () =>
-  upgradeMemberByMember('secure', 11));
+  upgradeMemberByMember('secure', latestReleasedLevel));
 
 test.each([
   ['plain', 8],
@@ -45,9 +46,11 @@ test.each([
   ['plain', 9],
   ['secure', 10],
   ['plain', 11],
+  ['secure', 11],
+  ['plain', 12],
 ] as const)('the same holds for a %s cluster of a release with the feature level %i', upgradeMemberByMember);
 
-async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10 | 11): Promise<void> {
+async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10 | 11 | 12): Promise<void> {
   const old = await buildPackage(builds[`level ${level}`]);
   const env = {
     ...patientRequests,
@@ -85,7 +88,8 @@ async function upgradeMemberByMember(mode: 'plain' | 'secure', level: 8 | 9 | 10
   const allAreBack = () =>
     until('all members', async () => {
       const status = await commandOf(old, ['status'], asOperator);
-      return /^3 of 3 members, leader \S+ one more failure tolerated/.test(status);
+      if (!/^3 of 3 members, leader \S+ one more failure tolerated/m.test(status)) throw new Error(status);
+      return true;
     });
   await allAreBack();
   await until(`level ${level}`, async () => (await send(0, 'GET', 'cluster')).feature_level === level);
