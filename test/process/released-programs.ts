@@ -4,7 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { bundle } from '../../scripts/bundle.ts';
+import { version } from '../../src/base/runtime/version.ts';
 import { projectDirectory } from '../harness/python.ts';
+import { currentArchive, releasedData } from '../harness/released-data.ts';
 
 const run = promisify(execFile);
 
@@ -29,6 +31,12 @@ export const commitOfLevelTwelve = '774d2de977f55a776e85c1b2115aca6c4907dd59';
 /** The gate's upgrade starts from this release. */
 export const latestReleasedVersion = '0.5.0';
 export const latestReleasedLevel = 12;
+
+/** A feature level can change until its release, so its data is needed only when the project has that release's version. */
+export const newestArchive =
+  version === latestReleasedVersion
+    ? join(releasedData, `${version}-level-${latestReleasedLevel}.tar.gz`)
+    : currentArchive;
 
 /** Builds a commit once, with the packages that are installed now. @returns the path of its program */
 export async function buildRelease(commit: string): Promise<string> {

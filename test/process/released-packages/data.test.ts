@@ -7,11 +7,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import { Cluster, clusterSecret, patientRequests } from '../../harness/cluster.ts';
 import { projectDirectory } from '../../harness/python.ts';
-import { contentOf, currentArchive } from '../../harness/released-data.ts';
+import { contentOf } from '../../harness/released-data.ts';
 import { call, registration } from '../../harness/rest.ts';
 import { expectExternalNodes, expectInvitations } from '../released-level-11.ts';
 import { expectDepartures } from '../released-level-12.ts';
-import { latestReleasedLevel } from '../released-programs.ts';
+import { latestReleasedLevel, newestArchive } from '../released-programs.ts';
 import { buildPackage, builds, commandOf, latestRelease, programOf, recentBuilds } from './packages.ts';
 
 test.each(Object.entries(builds))('the data and the backup that the build of %s writes open', async (build, commit) => {
@@ -67,8 +67,9 @@ test.each(recentBuilds)(
       await commandOf(projectDirectory, ['snapshot', 'restore', at(backup), '--data-dir', at('node-1')], env);
       cluster.startMember(0, { MANIFEST_PEERS: '' });
       await cluster.ready();
+      await expect.poll(async () => (await cluster.status(0)).feature_level).toBe(latestLevel);
     };
-    execFileSync('tar', ['-xzf', currentArchive, '--no-same-owner', '-C', cluster.directory]);
+    execFileSync('tar', ['-xzf', newestArchive, '--no-same-owner', '-C', cluster.directory]);
     await startFrom('backup.snapshot');
     // Releases before 0.5.0 do not know the event of this request.
     await commandOf(projectDirectory, ['expect', 'spare-in-log', '2'], env);
