@@ -14,6 +14,12 @@ export const releasedData = join(projectDirectory, 'test/process/released-data')
 
 export const currentArchive = join(releasedData, `${version}-level-${latestLevel}.tar.gz`);
 
+/**
+ * The release 0.5.0 wrote this data, and refuses it because a roster has the count -1. The archive has the data directory
+ * `node-1`, `backup.snapshot` and `expected.json`. `scripts/release/negative-roster.ts` made it.
+ */
+export const negativeRosterArchive = join(projectDirectory, 'test/process/damaged-data/0.5.0-negative-roster.tar.gz');
+
 /** What a registry must keep of its instances. Their health changes at each start, and a restore ends leaderships. */
 export async function contentOf(url: string): Promise<readonly object[]> {
   const { body } = await call(url, 'GET', '/v1/services?limit=1000');
