@@ -105,11 +105,11 @@ export class Parts implements StateMachine {
     this.leases = new LeaseKeeper(context, this.served);
 
     this.notes = new ClusterNotes(context);
-    this.aligner = new RosterAligner(context);
     this.proposals = new Proposals(context, { quotas, levels, notes: this.notes, leases: this.leases });
     this.snapshots = new SnapshotKeeper(context);
     const { proposals, snapshots } = this;
     this.replica = new Replica(context, { machine: this, proposals, snapshots, founding, load });
+    this.aligner = new RosterAligner(context, this.replica);
     this.slowLeader = new SlowLeader(context, reports);
 
     const limits = { historyBytes: memoryBudget(settings.heapLimitBytes).history, ...settings.watchLimits };

@@ -42,7 +42,7 @@ export function receive(
       break;
     case 'member-report': {
       localCluster.heard(from, message, machine);
-      parts.aligner.heard(message);
+      parts.aligner.heard(from, message);
       replica.lag.heard(message, context.nowMs());
       // The index of a data directory that replaces a lost one is not recorded. If the lost directory returned, it
       // would be told that it had acknowledged these entries.

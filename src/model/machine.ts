@@ -247,12 +247,12 @@ export interface RosterPart {
   readonly omitted: readonly string[];
 }
 
-/** Replaces a part of each member's rosters by those of the leader, unless they have changed since the leader read them. */
+/** Replaces a part of each member's rosters by those of one member, unless they have changed since it read them. */
 export interface AlignRostersCommand extends RosterPart {
   readonly type: 'align-rosters';
-  /** The revision, and the number of the latest event of the registry itself, at which the leader read its rosters. */
+  /** The revision and the wall clock of the state from which the rosters were read. */
   readonly revision: number;
-  readonly clusterEvent: number;
+  readonly atMs: number;
 }
 
 /** This command only records its stamp, so that the lease clock survives a change of leader in an idle cluster. */

@@ -23,7 +23,7 @@ import type { WireTokenBodies } from './token-rows.ts';
 /** The leader creates these commands itself, and accepts none of them from another member. */
 type LeaderCommand = Extract<
   Command,
-  { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' | 'note-cluster' | 'align-rosters' }
+  { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' | 'note-cluster' }
 >;
 
 /** The commands that any member may send to the leader. */

@@ -213,7 +213,9 @@ const table: Table = {
     level: 13,
     toWire: (command) => command,
     fromWire: (body) => ({ ...body, type: 'align-rosters' }),
-    check: null,
+    check({ part, parts }) {
+      if (part >= parts) throw new Error('Its part is out of range.');
+    },
   },
   'record-audit': {
     field: 'recordAudit',

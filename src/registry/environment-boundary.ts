@@ -19,6 +19,7 @@ export const withoutBoundary: Readonly<Record<Exclude<ClientCommand, InstanceCom
   'delete-token': 'It changes no instance.',
   'note-token-use': 'It changes no instance.',
   'record-audit': 'It changes no instance.',
+  'align-rosters': 'It changes no instance.',
   'transact-keys': 'It changes no instance.',
   'create-session': 'It changes no instance.',
   'destroy-session': 'It changes no instance.',

@@ -1,4 +1,4 @@
-/** Divides the rosters into parts that each fit into one log entry, with which a leader aligns the members' rosters. */
+/** Divides the rosters into parts that each fit into one log entry, with which one member aligns those of the others. */
 
 import { hashOfText } from '../base/hashes.ts';
 import type { RosterPart } from '../model/machine.ts';
@@ -10,9 +10,9 @@ type ByService = ReadonlyMap<string, readonly Roster[]>;
 /** This many rosters and sightings usually take 100 KB. */
 const itemsPerPart = 250;
 
-/** A service with more sightings is omitted, because encoding them would block the leader. */
+/** A service with more sightings is omitted, because encoding them would block the member. */
 const maxItemsOfService = 1_000;
-const maxCharactersOfPart = 256 * 1024;
+const maxBytesOfPart = 512 * 1024;
 
 export function countParts(byService: ByService): number {
   let items = 0;
@@ -27,15 +27,15 @@ export function isInPart(service: string, { part, parts }: Pick<RosterPart, 'par
 /** @returns `null` if even the names of the part's services do not fit */
 export function encodePart(byService: ByService, part: number, parts: number): RosterPart | null {
   const encoded = { part, parts, lines: [] as string[], omitted: [] as string[] };
-  let characters = 0;
+  let bytes = 0;
   for (const [service, rosters] of byService) {
     if (!isInPart(service, encoded)) continue;
     const isSmall = countItems(rosters) <= maxItemsOfService;
     const lines = isSmall ? rosters.flatMap(linesOf).map((line) => JSON.stringify(line)) : [];
-    const length = lines.reduce((sum, line) => sum + line.length, 0);
-    if (isSmall && characters + length <= maxCharactersOfPart) {
+    const length = lines.reduce((sum, line) => sum + Buffer.byteLength(line), 0);
+    if (isSmall && bytes + length <= maxBytesOfPart) {
       encoded.lines.push(...lines);
-      characters += length;
+      bytes += length;
     } else if (encoded.omitted.push(service) > itemsPerPart) return null;
   }
   return encoded;

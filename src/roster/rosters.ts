@@ -280,8 +280,8 @@ export class Rosters {
   }
 
   /**
-   * Takes over a part of the leader's rosters.
-   * @param isUnchanged returns whether a service has had no event since the leader encoded the part
+   * Takes over a part of a member's rosters.
+   * @param isUnchanged returns whether a service has had no event since that member encoded the part
    */
   *aligning(part: RosterPart, isUnchanged: (service: string) => boolean, nowMs: number): Sliced<void> {
     const omitted = new Set(part.omitted);

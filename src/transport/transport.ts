@@ -113,8 +113,8 @@ export interface MemberReport {
    * histories.
    */
   readonly fingerprint: number;
-  /** A hash of the rosters at `appliedIndex`. Earlier releases omit it. */
-  readonly rosterDigest?: number | undefined;
+  /** The rosters at `appliedIndex`. Earlier releases omit them. */
+  readonly rosters?: { readonly digest: number; readonly bytes: number } | null | undefined;
   readonly version: string;
   readonly uptimeSeconds: number;
   /** The advertised client addresses. An address is empty if the member does not serve that API. */

@@ -143,24 +143,28 @@ async function problemsOfEach(): Promise<unknown[]> {
   return overviews.map(({ value }) => value.problems.map(({ service, kind }) => `${service} ${kind}`));
 }
 
-test('a follower whose roster has begun again returns to the verdict of the others', async () => {
-  await start();
-  const follower = ids.find((id) => id !== cluster.leading) ?? '';
-  const other = ids.find((id) => id !== follower) ?? '';
-  await register('web');
-  await run(cluster.stop(follower));
-  await run(cluster.member(other).registry.deregister({ name: 'web', id: 'x', reason: 'exit code 7' }));
-  await clock.pass(1_000);
-  const changed = breakDown(RosterTable.prototype, 'changed');
-  await start(follower);
-  await namesAt(follower);
-  changed.mockRestore();
-  await register('kept', expiring, other);
-  await run(cluster.member(other).registry.deregister({ name: 'kept', id: 'x' }));
-  expect(await problemsOfEach()).toContainEqual([]);
-  await clock.pass(10_000);
-  expect(await problemsOfEach()).toEqual(Array(3).fill(['web expired']));
-});
+test.each(['follower', 'leader'])(
+  'a %s whose roster has begun again returns to the verdict of the others',
+  async (role) => {
+    await start();
+    const follower = ids.find((id) => id !== cluster.leading) ?? '';
+    const other = ids.find((id) => id !== follower) ?? '';
+    await register('web');
+    await run(cluster.stop(follower));
+    await run(cluster.member(other).registry.deregister({ name: 'web', id: 'x', reason: 'exit code 7' }));
+    await clock.pass(1_000);
+    const changed = breakDown(RosterTable.prototype, 'changed');
+    await start(follower);
+    await namesAt(follower);
+    changed.mockRestore();
+    if (role === 'leader') await run(cluster.member(follower).transferLeader(follower));
+    await register('kept', expiring, other);
+    await run(cluster.member(other).registry.deregister({ name: 'kept', id: 'x' }));
+    expect(await problemsOfEach()).toContainEqual([]);
+    await clock.pass(10_000);
+    expect(await problemsOfEach()).toEqual(Array(3).fill(['web expired']));
+  },
+);
 
 test('after an upgrade, a member that has caught up through a snapshot without rosters gives the same verdict', async () => {
   cluster.settingsOf.set('c', { featureLevel: 11 });

@@ -70,7 +70,7 @@ const makers: Record<Command['type'], () => Command> = {
     lines: [random.text()],
     omitted: [random.text()],
     revision: random.count(),
-    clusterEvent: random.count(),
+    atMs: random.count(),
   }),
   'note-cluster': () => ({
     type: 'note-cluster',
@@ -253,7 +253,7 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     leaderlessMs: 4_000,
     members: [{ id: 'node-1', role: 'voter', generation: 1 }],
   },
-  'align-rosters': { part: 1, parts: 2, lines: ['{}'], omitted: ['web'], revision: 3, clusterEvent: 4 },
+  'align-rosters': { part: 1, parts: 2, lines: ['{}'], omitted: ['web'], revision: 3, atMs: 4 },
   'note-cluster': {
     members: [{ id: 'node-1', role: 'voter', generation: 1 }],
     slowClock: { sinceMs: 1, untilMs: 2, slowest: 'node-2' },

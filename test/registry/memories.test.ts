@@ -67,7 +67,7 @@ test.each([
     const removal = tombstone(`i-${i}`, 0);
     tombstones.add({ ...removal, node: nodeOf(maxTombstoneBytes) });
     const departure = { name: 'svc', id: removal.id, metadata: {}, leaseId: i, lifeMs: 0, atLeaseMs: 0 };
-    tombstones.addDeparture({ ...departure, node: nodeOf(maxDepartureBytes) });
+    tombstones.addDeparture({ ...departure, node: nodeOf(maxDepartureBytes / 2 + 100_000) });
   }
   tombstones.forget(0, featureLevel);
   for (const list of [tombstones.all(), tombstones.departures()]) {

@@ -204,7 +204,7 @@ export class RandomLog {
     ],
     expect: [0, () => ({ name: this.random.oneOf(names), environment: 'production', count: this.random.integer(5) })],
     // The rosters are no part of what these logs compare. `test/roster/alignment.test.ts` covers this command.
-    'align-rosters': [0, () => ({ part: 0, parts: 1, lines: [], omitted: [], revision: 0, clusterEvent: 0 })],
+    'align-rosters': [0, () => ({ part: 0, parts: 1, lines: [], omitted: [], revision: 0, atMs: 0 })],
     resign: [
       4,
       (state) => {

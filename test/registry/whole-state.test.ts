@@ -53,7 +53,7 @@ const skipped = new Set([
   'InstanceDrains.#tombstones',
   'RegistryState.#requests',
   'RegistryState.#fingerprint',
-  'RegistryState.#rosterDigests',
+  'RegistryState.#pastRosters',
   'CommandExecutor.#catalog',
   'CommandExecutor.rosters',
   'Copies.#catalogs',
@@ -81,8 +81,7 @@ function stateIn(state: RegistryState) {
     requests: requests.map(({ requestId, atLeaseMs, result }) => ({ requestId, atLeaseMs, result })),
     rosters,
     ...(state.position.featureLevel >= rostersLevel && {
-      rosterDigest: state.rosterDigestAt(state.appliedIndex),
-      rosterBytes: state.rememberedBytes.rosters,
+      summary: state.rostersAt(state.appliedIndex),
     }),
     fingerprint,
   };

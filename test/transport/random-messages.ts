@@ -210,7 +210,7 @@ const generators: Generators = {
     heapLimitBytes: random.count(),
     wallMs: random.integer(100_000) / 8,
     unsyncedEntries: random.integer(1_000),
-    rosterDigest: random.integer(2 ** 32),
+    rosters: { digest: random.integer(2 ** 32), bytes: random.integer(2 ** 32) },
     fingerprint: random.integer(2 ** 32),
     leadsSinceMs: random.integer(100_000) / 8,
     load: random.list(() => random.integer(100_000) / 8),

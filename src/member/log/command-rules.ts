@@ -162,6 +162,15 @@ const table: { readonly [C in ClientCommand as C['type']]: Row<C> } = {
   expect: { ...small, share: shares.ordinary, subjectOf: ({ name }) => `service ${name}` },
   'report-checks': reports,
   'record-audit': reports,
+  'align-rosters': {
+    ...small,
+    share: shares.last,
+    memoryShare: bulkyMemoryShare,
+    isRejectedIfOld: false,
+    memoryOf: ({ lines }) => lines.reduce((total, line) => total + 2 * line.length, bytesPerCommand),
+    // Its result is not remembered.
+    passesRateLimit: () => true,
+  },
 
   'create-token': token,
   'update-token': token,

@@ -124,11 +124,20 @@ export class Quotas {
     if (requests > limit && !this.#mayRegisterAgain(command, added)) {
       throw this.#tooFast('service_unavailable', 'writes in the last minute');
     }
+    if (command.type === 'register') this.#checkHandovers(command.registration);
     if (command.type !== 'register' || added.instances === 0 || tombstones <= limit) return;
     const { name, id } = command.registration;
     // An instance that returns replaces its own tombstone.
     if (name === membersService || state.tombstone(name, id)) return;
     throw this.#tooFast('rate_limit_exceeded', 'removed instances in the last 10 min');
+  }
+
+  /** Forgetting a handover could let two leaders work at once. So the limit keeps out the candidates that could add one. */
+  #checkHandovers({ name, id, confirms_handover }: Registration): void {
+    const { state } = this.#context;
+    if (!confirms_handover || state.rememberedBytes.handovers <= this.#rememberedLimit / 4) return;
+    if (state.catalog.registrationOf(name, id)?.confirms_handover) return;
+    throw this.#tooFast('rate_limit_exceeded', 'leaders that left without confirming their handover');
   }
 
   /**

@@ -219,7 +219,7 @@ export class LocalCluster implements ClusterService, Reports {
       appliedIndex: raft.appliedIndex,
       unsyncedEntries: Math.max(0, raft.appliedIndex - raft.stableIndex),
       fingerprint: state.fingerprintAt(raft.appliedIndex) ?? 0,
-      rosterDigest: state.rosterDigestAt(raft.appliedIndex),
+      rosters: state.rostersAt(raft.appliedIndex),
       version: settings.version,
       uptimeSeconds: Math.floor((this.#context.nowMs() - this.#startedMs) / 1_000),
       restAddress: settings.restAddress,

@@ -1,13 +1,14 @@
 /** What the tombstone of an instance keeps of its drain and its weight, and who gets them back. */
 
 import { createHash } from 'node:crypto';
+import { copyOf } from '../../base/text/own-copy.ts';
 import { owningNodeOf } from '../../model/access/node-limits.ts';
 import { siteOf } from '../../model/drains/addresses.ts';
 import type { Instance, Tombstone } from '../../model/machine.ts';
 import { type DrainHolder, defaultWeight, holdersOf, inService, storedMaintenance } from '../../model/maintenance.ts';
 import { isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { Registration } from '../../model/records.ts';
-import { nodeLimitsLevel, runsLevel } from '../levels.ts';
+import { byteLimitsLevel, nodeLimitsLevel, runsLevel } from '../levels.ts';
 import { withWeightOf } from '../maintenance-changes.ts';
 import { drainAfterRemoval, heldOnlyBy, withDrain } from './holders.ts';
 import { afterBoot } from './hosted-drains.ts';
@@ -31,7 +32,9 @@ function lastingHolders(cause: Tombstone['cause'], isNode: boolean): readonly Dr
 /** Among the tokens of nodes, only that of the instance's own node may end the drain that it leaves. */
 export function nodeOfRemains({ registration, maintenance }: Instance, featureLevel: number): Pick<Tombstone, 'node'> {
   const node = featureLevel >= nodeLimitsLevel && maintenance && owningNodeOf(registration);
-  return node ? { node } : {};
+  if (!node) return {};
+  // No node has a longer name than 253 characters, so the rest of such a value decides nothing.
+  return { node: featureLevel >= byteLimitsLevel && node.length > 254 ? copyOf(node.slice(0, 254)) : node };
 }
 
 export function remainsOf(

@@ -32,11 +32,6 @@ export class Journal<Entry extends JournalEntry> {
     return this.#entries;
   }
 
-  /** The number of the latest entry, or 0. */
-  get lastNumber(): number {
-    return this.#entries.at(-1)?.number ?? 0;
-  }
-
   restore(entries: readonly Entry[]): void {
     this.#entries = entries;
     this.#counts.clear();
@@ -44,7 +39,7 @@ export class Journal<Entry extends JournalEntry> {
   }
 
   add(entry: Omit<Entry, 'number'>): void {
-    const number = this.lastNumber + 1;
+    const number = (this.#entries.at(-1)?.number ?? 0) + 1;
     const count = this.#counts.get(entry.type) ?? 0;
     const entries = this.#entries.concat({ number, ...entry } as Entry);
     if (count < (this.#limits.entriesOfType?.[entry.type] ?? this.#limits.entriesPerType)) {

@@ -4,6 +4,7 @@
  * before the loss.
  */
 
+import { VacancyMap } from './vacancy-map.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { crossingOf } from '../../model/access/environments.ts';
 import { type LeaderLoss, writeReason } from '../../model/causes/recorded-reasons.ts';
@@ -90,7 +91,7 @@ export class Elections {
   readonly #catalog: Catalog;
   readonly #host: ElectionHost;
   readonly #groups = new Map<string, Group>();
-  readonly #vacancies = new Map<string, Vacancy>();
+  readonly #vacancies = new VacancyMap();
   /** The keys of the groups that have an eligible candidate, but neither a leader nor a handover. */
   readonly #due = new Set<string>();
   /** The earliest end of a handover on the lease clock. It is infinite if no handover is in progress. */
@@ -99,6 +100,11 @@ export class Elections {
   constructor(catalog: Catalog, host: ElectionHost) {
     this.#catalog = catalog;
     this.#host = host;
+  }
+
+  /** The estimated heap of the handovers in progress. */
+  get handoverBytes(): number {
+    return this.#vacancies.handoverBytes;
   }
 
   /** Whether `settling` has work. This check is all that an entry costs while no leader changes. */

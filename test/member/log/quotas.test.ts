@@ -135,3 +135,25 @@ test('without an option the memory of the smallest member decides', () => {
   const common = registration('billing', 'one', { tags: ['core'], description: 'Sends invoices', owner: 'finance' });
   expect(quotas({}, 2_048 * mebibyte).limit.bytes).toBeGreaterThan(100_000 * sizeOfRegistration(common).bytes);
 });
+
+test('unconfirmed handovers keep new candidates out once they fill their share of the heap, until they end', () => {
+  const candidate = (name: string) =>
+    ({
+      type: 'register',
+      registration: { ...registration(name, 'a'), candidate: true, confirms_handover: true },
+      validateDependencies: false,
+    }) as const;
+  machine.openTerm(1, false);
+  machine.apply({ type: 'raise-level', featureLevel: 13 });
+  machine.apply(candidate('running'));
+  for (let job = 0; job < 100; job++) {
+    machine.apply(candidate(`job-${job}`));
+    machine.deregister(`job-${job}`, 'a');
+  }
+  const check = (name: string) => () => quotas({}, 2 ** 21).checkRate(candidate(name), { instances: 1, bytes: 1 });
+  expect(check('new')).toThrow(/too many leaders that left without confirming/);
+  expect(check('running')).not.toThrow();
+  machine.pass(30_000);
+  machine.apply({ type: 'advance-clock' });
+  expect(check('new')).not.toThrow();
+});
