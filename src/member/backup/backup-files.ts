@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { processScheduler, type Scheduler } from '../../base/runtime/scheduler.ts';
+import { inOneGo } from '../../base/slices.ts';
 import { firstIndexAfterBackup, indexOfRevision } from '../../model/consul/indexes.ts';
 import { decodeMembership } from '../../raft/membership.ts';
 import { revisionAtFounding } from '../../registry/founding-numbers.ts';
@@ -120,7 +121,7 @@ export async function saveBackup(
     await writeFile(handle, parts);
     await handle.sync();
     const describe = (problem: string) => `${file} was not saved, because it could not be restored. ${problem}`;
-    const backup = await withFile(draft, (written) => verifyContents(written, describe));
+    const backup = await withFile(draft, (written) => verifyContents(written, describe, processScheduler));
     await beforeNaming?.(backup);
     await new DiskFiles(dirname(file)).rename(basename(draft), basename(file));
     return backup;
@@ -200,11 +201,16 @@ async function openUnused(files: Files): Promise<DurableStorage> {
 }
 
 /**
- * Reads each record of a backup once, in slices, because a member trusts the texts of its own snapshot. Of a backup from a
+ * Reads each record of a backup once, because a member trusts the texts of its own snapshot. Of a backup from a
  * later release, it can verify only the checksums.
  * @param describe returns the message of the error for a problem
+ * @param scheduler lets a running member serve between the slices of the work
  */
-async function verifyContents(file: BackupFile, describe: (problem: string) => string): Promise<Backup> {
+async function verifyContents(
+  file: BackupFile,
+  describe: (problem: string) => string,
+  scheduler?: Scheduler,
+): Promise<Backup> {
   const decoder = new CaptureDecoder();
   let isKnownLevel = true;
   const verify = async (read: () => unknown): Promise<void> => {
@@ -216,7 +222,7 @@ async function verifyContents(file: BackupFile, describe: (problem: string) => s
     }
   };
   const backup = await readBackupFile(file, (chunk) =>
-    verify(() => processScheduler.inSlices(decoder.checking(chunk))),
+    verify(() => (scheduler ? scheduler.inSlices(decoder.checking(chunk)) : inOneGo(decoder.checking(chunk)))),
   );
   await verify(() => decoder.checkComplete());
   return backup;
