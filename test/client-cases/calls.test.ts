@@ -1,13 +1,15 @@
 import { readFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { Balancer } from '../../src/client/by-name/balancer.ts';
 import { Call } from '../../src/client/by-name/call.ts';
-import { outcomeOfStatus } from '../../src/client/by-name/experience.ts';
+import { CircuitBreaker } from '../../src/client/by-name/circuit-breaker.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 
 type Count = number | [number, number];
-type Behaviour = number | 'refuses' | 'breaks' | 'hangs';
+type Behaviour = number | keyof typeof outcomes | 'hangs' | 'closes_idle';
+
+const outcomes = { refuses: 'connection', breaks: 'reset', bad_certificate: 'certificate' } as const;
 
 interface Step {
   behave?: Record<string, Behaviour>;
@@ -16,8 +18,11 @@ interface Step {
   time_out?: boolean;
   calls?: number;
   method?: string;
+  paths?: string[];
+  serves?: Record<string, string>;
+  tripped?: string[];
   key?: boolean;
-  stream?: boolean;
+  stream?: 'read' | 'unread';
   session?: string;
   issue?: string;
   attempts?: Record<string, Count>;
@@ -38,6 +43,8 @@ class Scene {
   readonly #balancer: Balancer;
   readonly #behaviours: Record<string, Behaviour> = {};
   readonly #hanging: Call[] = [];
+  readonly #marks: Record<string, string> = {};
+  #calls = 0;
 
   constructor(instances: { id: string; interfaces?: object }[], zone?: string, seed = 0) {
     const random = new SimulatedRandom(`calls ${seed}`);
@@ -49,24 +56,38 @@ class Scene {
     );
   }
 
-  begin({ method = 'GET', key = false, stream = false, session }: Step): Call {
+  get tripped(): string[] {
+    return [...this.#balancer.targets].flatMap(([id, { breaker }]) => (breaker.isTripped ? id : []));
+  }
+
+  begin({ method = 'GET', key = false, stream, session }: Step, resource = '/'): Call {
     this.#balancer.update(this.#records);
-    return new Call(this.#balancer, { method, hasIdempotencyKey: key, isStreamed: stream, session: session ?? null });
+    return new Call(this.#balancer, {
+      method,
+      resource,
+      hasIdempotencyKey: key,
+      isBodyUsed: stream && (() => stream === 'read'),
+      session: session ?? null,
+    });
   }
 
   play(step: Step) {
     const { behave, change = {}, wait_ms = 0, time_out, calls = 0 } = step;
     [this.attempts, this.failed] = [[], 0];
     Object.assign(this.#behaviours, behave);
+    Object.assign(this.#marks, step.serves);
     this.#records = this.#records.flatMap((each) => (change[each.id] === null ? [] : { ...each, ...change[each.id] }));
     this.#nowMs += wait_ms;
     const timedOut = time_out ? this.#hanging.splice(0) : [];
-    const repeated = timedOut.filter((call) => call.repeatsAfter('failed'));
+    const repeated = timedOut.filter((call) => call.repeatsAfter('timeout'));
     this.failed += timedOut.length - repeated.length;
     for (const call of repeated) this.#attempt(call);
     for (let each = 0; each < calls; each++) {
       try {
-        this.#attempt(this.begin(step), step.issue);
+        const { paths = ['/'] } = step;
+        const path = paths[this.#calls % paths.length]?.replace('*', String(this.#calls));
+        this.#calls++;
+        this.#attempt(this.begin(step, path), step.issue, path);
       } catch (error) {
         expect(error).toMatchObject({ code: 'service_not_found' });
         this.failed++;
@@ -74,18 +95,21 @@ class Scene {
     }
   }
 
-  #attempt(call: Call, session?: string) {
+  #attempt(call: Call, session?: string, path = '/') {
     const id = new URL(call.url('/', '')).host;
     this.attempts.push(id);
-    const behaviour = this.#behaviours[id] ?? 200;
+    const behaviour = path === '/bad' ? 500 : (this.#behaviours[id] ?? 200);
     if (behaviour === 'hangs') {
       this.#hanging.push(call);
       return;
     }
-    const outcome =
-      behaviour === 'refuses' ? 'unreached' : behaviour === 'breaks' ? 'failed' : outcomeOfStatus(behaviour);
-    if (call.repeatsAfter(outcome, session)) this.#attempt(call, session);
-    else if (behaviour !== 200) this.failed++;
+    if (behaviour === 'closes_idle') this.#behaviours[id] = 200;
+    const own =
+      typeof behaviour === 'number' ? behaviour : outcomes[behaviour === 'closes_idle' ? 'breaks' : behaviour];
+    const { mark } = call.target;
+    const outcome = mark && mark !== (this.#marks[id] ?? mark) ? 'misdirected' : own;
+    if (call.repeatsAfter(outcome, session)) this.#attempt(call, session, path);
+    else if (outcome !== 200) this.failed++;
   }
 }
 
@@ -101,6 +125,7 @@ test.each(cases)('$title', ({ instances, zone, steps }) => {
     for (const [at, step] of steps.entries()) {
       scene.play(step);
       expectCount(scene.failed, step.failed ?? 0, `the failed calls of step ${at}`);
+      if (step.tripped) expect(scene.tripped, `the tripped instances of step ${at}`).toEqual(step.tripped);
       if (step.total !== undefined) expectCount(scene.attempts.length, step.total, `the attempts of step ${at}`);
       for (const [id, count] of Object.entries(step.attempts ?? {}))
         expectCount(scene.attempts.filter((each) => each === id).length, count, `the attempts of step ${at} at ${id}`);
@@ -110,4 +135,20 @@ test.each(cases)('$title', ({ instances, zone, steps }) => {
 
 test.each(urls)('the path $path at $address gives $url', ({ address, path, query, url }) => {
   expect(new Scene([{ id: 'a', interfaces: { REST: address } }]).begin({}).url(path, query)).toBe(url);
+});
+
+test('with half of the instances paused, a call looks at no more of them in a service that is ten times as large', () => {
+  const looksAmong = (size: number): number => {
+    const scene = new Scene(Array.from({ length: size }, (_, at) => ({ id: `i${at}` })));
+    const behave = Object.fromEntries(Array.from({ length: size / 2 }, (_, at) => [`i${at}`, 500]));
+    scene.play({ behave, paths: ['/*'], calls: 4 * size });
+    expect(scene.tripped).toHaveLength(size / 2);
+    const isAvailable = vi.spyOn(CircuitBreaker.prototype, 'isAvailable');
+    scene.play({ calls: 2_000 });
+    expect(scene.failed).toBe(0);
+    const looks = isAvailable.mock.calls.length;
+    isAvailable.mockRestore();
+    return looks;
+  };
+  expect(looksAmong(2_000)).toBeLessThan(1.5 * looksAmong(200));
 });

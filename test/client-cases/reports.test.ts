@@ -1,24 +1,27 @@
 /**
  * Each step of a case changes instances, makes attempts, and waits for 10 s unless it has `wait_ms`. It then expects the
  * lines of `report`, or no report. A line has the instance, its failures and calls, and the kind of failure.
+ * In a step with `older`, the member is of 0.5.0, and must refuse `refused` reports, which is 0 by default.
  */
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Balancer, type Target } from '../../src/client/by-name/balancer.ts';
 import { Call } from '../../src/client/by-name/call.ts';
-import type { Outcome } from '../../src/client/by-name/experience.ts';
+import type { Outcome } from '../../src/client/by-name/outcomes.ts';
 import { Reporter } from '../../src/client/by-name/reporter.ts';
-import type { CallFailure, CallReport } from '../../src/model/causes/call-reports.ts';
+import type { CallReport } from '../../src/model/causes/call-reports.ts';
 import { type ErrorCode, RegistryError } from '../../src/model/errors.ts';
 import type { InstanceRecord } from '../../src/model/records.ts';
 
 interface Step {
   change?: Record<string, object>;
-  attempts?: [instance: string, count: number, outcome: Outcome, failure?: CallFailure][];
+  attempts?: [instance: string, count: number, outcome: Outcome][];
   timers?: number;
   wait_ms?: number;
   error?: ErrorCode;
+  older?: boolean;
+  refused?: number;
   report?: string[];
 }
 
@@ -31,6 +34,8 @@ const cases = JSON.parse(readFileSync(new URL('report-cases.json', import.meta.u
 class Scene {
   nowMs = 0;
   error: ErrorCode | undefined;
+  isOlder = false;
+  refused = 0;
   readonly timers: { atMs: number; run: () => void }[] = [];
   readonly reports: CallReport[] = [];
   readonly #balancers: Record<string, Balancer>;
@@ -43,6 +48,11 @@ class Scene {
     };
     const facilities = { monotonicMs: () => this.nowMs, random: () => 0, after };
     const send = async (report: CallReport) => {
+      const known = [undefined, 'connection', 'timeout', '502', '503', '504'];
+      if (this.isOlder && !report.instances.every(({ failure }) => known.includes(failure))) {
+        this.refused++;
+        throw new RegistryError('validation_error', 'Unknown kind.');
+      }
       this.reports.push(report);
       if (this.error) throw new RegistryError(this.error, 'Refused.');
     };
@@ -66,16 +76,24 @@ class Scene {
     return balancer;
   }
 
-  async play({ change = {}, attempts = [], timers, wait_ms = 10_000, error }: Step): Promise<string[][]> {
-    this.error = error;
+  async play({
+    change = {},
+    attempts = [],
+    timers,
+    wait_ms = 10_000,
+    error,
+    older = false,
+  }: Step): Promise<string[][]> {
+    [this.error, this.isOlder, this.refused] = [error, older, 0];
     for (const [key, fields] of Object.entries(change)) this.list(key, fields);
-    for (const [session, count, outcome, failure] of attempts) {
-      const facts = { method: 'GET', hasIdempotencyKey: false, isStreamed: true, session };
-      for (let each = 0; each < count; each++) new Call(this.list(session), facts).repeatsAfter(outcome, null, failure);
+    for (const [session, count, outcome] of attempts) {
+      const facts = { method: 'GET', hasIdempotencyKey: false, resource: '/', isBodyUsed: () => true, session };
+      for (let each = 0; each < count; each++) new Call(this.list(session), facts).repeatsAfter(outcome);
     }
     if (timers !== undefined) expect(this.timers).toHaveLength(timers);
     this.nowMs += wait_ms;
     while (this.timers[0] && this.timers[0].atMs <= this.nowMs) this.timers.shift()?.run();
+    await new Promise(setImmediate);
     return this.reports
       .splice(0)
       .map(({ instances }) =>
@@ -88,6 +106,8 @@ class Scene {
 
 test.each(cases)('$title', async ({ nameless, steps }) => {
   const scene = new Scene(nameless);
-  for (const [at, step] of steps.entries())
+  for (const [at, step] of steps.entries()) {
     expect(await scene.play(step), `step ${at}`).toEqual(step.report ? [step.report] : []);
+    expect(scene.refused, `the refused reports of step ${at}`).toBe(step.refused ?? 0);
+  }
 });

@@ -1,15 +1,21 @@
 import { RecentMap } from '../../base/recent-map.ts';
 import type { CallFailure } from '../../model/causes/call-reports.ts';
-import type { InstanceRecord } from '../../model/records.ts';
+import type { Environment, InstanceRecord } from '../../model/records.ts';
+import { markOf } from '../../model/served-as.ts';
 import { chosenRecords } from '../../model/traffic.ts';
 import { zoneOf } from '../../model/zone.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import { RetryBudget } from '../calls/retry-budget.ts';
 import { Rotation } from '../discovery/rotation.ts';
-import { Experience } from './experience.ts';
+import { CircuitBreaker } from './circuit-breaker.ts';
+import { failureOf, isErrorStatus, isUnseen, isUnserved, type Outcome } from './outcomes.ts';
+import { OutlierDetector, RecentResponses } from './outlier-detector.ts';
 
-/** An instance that has this many more open calls than another instance is skipped, because it may hang. */
-const mostLead = 2;
+/** An instance that has this many more calls in flight than another instance is skipped, because it may hang. */
+const maxInFlightLead = 2;
+
+/** In a larger service, a substitute is chosen among this many random instances, so that a call takes constant time. */
+const sampleSize = 16;
 
 /** A balancer remembers at least half of this many MCP sessions, and forgets those that were not used for longest. */
 const maxSessions = 20_000;
@@ -20,6 +26,8 @@ export interface BalancerSettings {
   readonly zone: string | undefined;
   readonly facilities: Pick<Facilities, 'monotonicMs' | 'random'>;
   readonly reporter?: AttemptListener | undefined;
+  /** This is called whenever the instances that get the calls have changed, and lie in several environments. */
+  readonly onMixedEnvironments?: ((service: string, environments: readonly Environment[]) => void) | undefined;
 }
 
 export interface AttemptListener {
@@ -31,8 +39,14 @@ export interface AttemptListener {
 export interface Target {
   readonly record: InstanceRecord;
   readonly address: string;
-  readonly experience: Experience;
+  /** The value of the header `Manifest-Service`, if the instance's server checks that header. */
+  readonly mark: string | undefined;
+  readonly breaker: CircuitBreaker;
+  readonly responses: RecentResponses;
 }
+
+/** Returns whether a call has already tried an instance. */
+export type WasTried = (target: Target) => boolean;
 
 /** Chooses among the instances of one service, and avoids those that have just failed the calls of this process. */
 export class Balancer {
@@ -41,6 +55,7 @@ export class Balancer {
   readonly budget = new RetryBudget();
   /** The id of the instance that has issued each `Mcp-Session-Id`. */
   readonly #sessions = new RecentMap<string, string>(maxSessions);
+  readonly #outliers = new OutlierDetector();
   readonly #rotation: Rotation;
   /** A second rotation spreads the turns of avoided instances. With only one, the same neighbour would get them all. */
   readonly #substitutes: Rotation;
@@ -58,6 +73,11 @@ export class Balancer {
     this.#substitutes = new Rotation(settings.facilities.random);
   }
 
+  /** All instances with an HTTP address, also those that get no calls. The map is replaced when they change. */
+  get targets(): ReadonlyMap<string, Target> {
+    return this.#targets;
+  }
+
   /** Takes the current instances. This costs nothing if the list is the same object as before, as that of a view is. */
   update(records: readonly InstanceRecord[]): void {
     if (records === this.#records) return;
@@ -68,7 +88,10 @@ export class Balancer {
       const known = this.#targets.get(record.id);
       // A process that registers again under the same id begins without a past.
       const isSame = known?.address === address && known.record.lease_id === record.lease_id;
-      targets.set(record.id, { record, address, experience: isSame ? known.experience : new Experience() });
+      const { breaker, responses } = isSame
+        ? known
+        : { breaker: new CircuitBreaker(), responses: new RecentResponses() };
+      targets.set(record.id, { record, address, mark: markOf(record.metadata), breaker, responses });
     }
     this.#records = records;
     this.#targets = targets;
@@ -77,25 +100,60 @@ export class Balancer {
       'clients',
     );
     this.#usual = this.#inOwnZone(this.#candidates);
+    this.#outliers.update(this.#candidates.map((record) => this.#targetOf(record).responses));
+    const environments = new Set(this.#candidates.flatMap(({ metadata }) => metadata.environment ?? []));
+    if (environments.size > 1) this.settings.onMixedEnvironments?.(this.name, [...environments].sort());
   }
 
   /**
-   * Returns the best instance whose address is not in `tried`, or `undefined` if there is none. A process that restarts
-   * with a new id leaves its old registrations at the same address.
+   * Returns the instance for the first attempt of a call, or `undefined` if there is none.
+   * @param request the method, the path and the query
    */
-  choose(tried: readonly string[]): Target | undefined {
+  choose(request: string): Target | undefined {
+    const inTurn = this.#rotation.choose(this.#usual);
+    if (!inTurn) return undefined;
     const nowMs = this.settings.facilities.monotonicMs();
-    // Usually the next instance in turn meets all preferences, so the cost does not grow with the number of instances.
-    const next = tried.length === 0 ? this.#targetOf(this.#rotation.choose(this.#usual)) : undefined;
-    const isAvailable = next?.experience.isAvailable(nowMs);
-    if (next && isAvailable && next.experience.openCalls < mostLead) return next;
-    const best = this.#best(isAvailable ? this.#usual : this.#candidates, tried, nowMs);
-    return next && best.includes(next.record) ? next : this.#targetOf(this.#substitutes.choose(best));
+    const next = this.#targetOf(inTurn);
+    const isSuspect = ({ responses }: Target): boolean => this.#outliers.isOnlySuspect(request, responses);
+    const isAvailable = next.breaker.isAvailable(nowMs) && !isSuspect(next);
+    // Usually the next instance in turn meets all preferences.
+    if (isAvailable && next.breaker.inFlight < maxInFlightLead) return next;
+    const isUsable = (target: Target): boolean => target.breaker.isAvailable(nowMs) && !isSuspect(target);
+    const shortlist = this.#shortlist(isAvailable ? this.#usual : this.#candidates, isUsable, inTurn);
+    const available = this.#preferred(shortlist, ({ breaker }) => breaker.isAvailable(nowMs));
+    const best = this.#leastBusy(this.#inOwnZone(this.#preferred(available, isUsable)));
+    return best.includes(inTurn) ? next : this.#substituteAmong(best);
+  }
+
+  /** Returns the instance for a further attempt of a call, or `undefined` if the call has tried all of them. */
+  chooseAnother(wasTried: WasTried): Target | undefined {
+    const nowMs = this.settings.facilities.monotonicMs();
+    const shortlist = this.#shortlist(this.#candidates, (target) => !wasTried(target) && !target.breaker.isTripped);
+    const left = shortlist.filter((record) => !wasTried(this.#targetOf(record)));
+    // A call that has failed once has few attempts left, so it does not spend them on testing a paused instance.
+    const closed = this.#preferred(left, ({ breaker }) => !breaker.isTripped);
+    const available = this.#preferred(closed, ({ breaker }) => breaker.isAvailable(nowMs));
+    return this.#substituteAmong(this.#leastBusy(this.#inOwnZone(available)));
+  }
+
+  /** Notes how an attempt has ended. Only `Call` calls this. */
+  note(target: Target, request: string, outcome: Outcome): void {
+    const { breaker, responses } = target;
+    const nowMs = this.settings.facilities.monotonicMs();
+    if (isUnseen(outcome)) breaker.trip(nowMs);
+    else if (isUnserved(outcome)) breaker.failed(nowMs);
+    // An outlier fails at once and succeeds slowly, so the responses to its earlier calls must not end its pause.
+    else if (!(responses.isOutlier && breaker.isPaused(nowMs))) {
+      this.#outliers.note(responses, request, isErrorStatus(outcome));
+      if (!responses.isOutlier) breaker.reset();
+      else if (isErrorStatus(outcome) || !breaker.isTripped) breaker.trip(nowMs);
+    }
+    this.settings.reporter?.note(this, target, failureOf(outcome));
   }
 
   /** Returns whether the same registration is still among the instances. */
-  lists({ record, experience }: Target): boolean {
-    return this.#targets.get(record.id)?.experience === experience;
+  lists({ record, breaker }: Target): boolean {
+    return this.#targets.get(record.id)?.breaker === breaker;
   }
 
   /** Returns the instance that has issued a session, even if it drains. */
@@ -107,35 +165,49 @@ export class Balancer {
     if (this.#sessions.get(session) !== record.id) this.#sessions.set(session, record.id);
   }
 
-  /** Each preference applies only if it leaves an instance. So pauses never take a whole service away. */
-  #best(records: readonly InstanceRecord[], tried: readonly string[], nowMs: number): readonly InstanceRecord[] {
-    const of = (record: InstanceRecord): Experience => (this.#targetOf(record) as Target).experience;
-    let left: readonly InstanceRecord[] = records.filter(
-      (record) => !tried.includes((this.#targetOf(record) as Target).address),
-    );
-    // A call that has failed once has few attempts left, so it does not spend them on testing a doubted instance.
-    if (tried.length > 0) left = preferred(left, (record) => !of(record).isDoubted);
-    left = this.#inOwnZone(preferred(left, (record) => of(record).isAvailable(nowMs)));
-    // Comparing the open calls of instances with different weights would give a canary more than its share.
-    if (left.some(({ weight }) => weight !== left[0]?.weight)) return left;
-    const fewest = left.reduce((least, record) => Math.min(least, of(record).openCalls), Number.POSITIVE_INFINITY);
-    return left.filter((record) => of(record).openCalls < fewest + mostLead);
+  /** Returns a random sample of a long list, unless no instance in the sample is usable. */
+  #shortlist(
+    records: readonly InstanceRecord[],
+    isUsable: (target: Target) => boolean,
+    inTurn?: InstanceRecord,
+  ): readonly InstanceRecord[] {
+    if (records.length <= 2 * sampleSize) return records;
+    const sample = new Set(inTurn && [inTurn]);
+    for (const list of new Set([this.#usual, records]))
+      for (let drawn = 0; drawn < sampleSize; drawn++)
+        sample.add(list[Math.floor(this.settings.facilities.random() * list.length)] as InstanceRecord);
+    const sampled = [...sample];
+    return sampled.some((record) => isUsable(this.#targetOf(record))) ? sampled : records;
+  }
+
+  /** An instance that answers with errors at once has the fewest calls in flight, so it is no measure for the others. */
+  #leastBusy(records: readonly InstanceRecord[]): readonly InstanceRecord[] {
+    // Comparing the calls of instances with different weights would give a canary more than its share.
+    if (records.some(({ weight }) => weight !== records[0]?.weight)) return records;
+    const inFlightAt = (record: InstanceRecord): number => this.#targetOf(record).breaker.inFlight;
+    const working = this.#preferred(records, ({ responses }) => !responses.hasJustFailed);
+    const fewest = working.reduce((least, record) => Math.min(least, inFlightAt(record)), Number.POSITIVE_INFINITY);
+    return records.filter((record) => inFlightAt(record) < fewest + maxInFlightLead);
+  }
+
+  /** An instance that has just answered with an error gets its own turns, but not those of others. */
+  #substituteAmong(records: readonly InstanceRecord[]): Target | undefined {
+    const record = this.#substitutes.choose(this.#preferred(records, ({ responses }) => !responses.hasJustFailed));
+    return record ? this.#targetOf(record) : undefined;
   }
 
   #inOwnZone(records: readonly InstanceRecord[]): readonly InstanceRecord[] {
     const { zone } = this.settings;
-    return zone ? preferred(records, ({ metadata }) => zoneOf(metadata) === zone) : records;
+    return zone ? this.#preferred(records, ({ record }) => zoneOf(record.metadata) === zone) : records;
   }
 
-  #targetOf(record: InstanceRecord | null): Target | undefined {
-    return record ? this.#targets.get(record.id) : undefined;
+  /** A preference applies only if it leaves an instance. So pauses never take a whole service away. */
+  #preferred(records: readonly InstanceRecord[], isBetter: (target: Target) => boolean): readonly InstanceRecord[] {
+    const better = records.filter((record) => isBetter(this.#targetOf(record)));
+    return better.length > 0 ? better : records;
   }
-}
 
-function preferred(
-  records: readonly InstanceRecord[],
-  isBetter: (record: InstanceRecord) => boolean,
-): readonly InstanceRecord[] {
-  const better = records.filter(isBetter);
-  return better.length > 0 ? better : records;
+  #targetOf({ id }: InstanceRecord): Target {
+    return this.#targets.get(id) as Target;
+  }
 }

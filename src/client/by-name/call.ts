@@ -1,49 +1,64 @@
 /**
- * The rules of a call by name, which docs/calls.md states for users. This file, `balancer.ts` and `experience.ts` do no
- * I/O, so an HTTP library needs only a short loop around `Call`. The Python client has the same rules, and both clients
- * pass `test/client-cases/call-cases.json`.
+ * The rules of a call by name, which docs/calls.md states for users. This file and the balancer do no I/O, so an HTTP
+ * library needs only a short loop around `Call`. The Python client has the same rules, and both clients pass
+ * `test/client-cases/call-cases.json`.
  */
 
-import type { CallFailure } from '../../model/causes/call-reports.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Balancer, Target } from './balancer.ts';
-import type { Outcome } from './experience.ts';
+import { isUnseen, isUnserved, type Outcome } from './outcomes.ts';
 
-const mostAttempts = 3;
+const maxAttempts = 3;
+
+/** An attempt that no program has seen causes no load. So the call goes on beyond `maxAttempts`, up to this limit. */
+const maxAttemptsWithUnseen = 10;
+
 const safeMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 export interface RequestFacts {
   /** The method, in upper case. */
   readonly method: string;
+  /** The path and the query of the URL. */
+  readonly resource: string;
   readonly hasIdempotencyKey: boolean;
-  /** Whether the body can be read only once. */
-  readonly isStreamed: boolean;
+  /** For a body that can be read only once, this returns whether the reading has begun. */
+  readonly isBodyUsed?: (() => boolean) | undefined;
   /** The value of the header `Mcp-Session-Id`. */
   readonly session: string | null;
 }
 
-/** The attempts of one call. The first attempt begins at once, and each attempt must be ended with `repeatsAfter`. */
+/** The attempts of one call. The first attempt begins at once, and each must be ended with `repeatsAfter` or `end`. */
 export class Call {
-  /** Whether the request may be sent again although an instance may have seen it. */
-  readonly isRepeatable: boolean;
   readonly #balancer: Balancer;
-  readonly #mostAttempts: number;
-  readonly #tried: string[] = [];
+  readonly #request: string;
+  readonly #isBodyUsed: (() => boolean) | undefined;
+  /** Whether the request may be sent again although an instance may have seen it. */
+  readonly #isSafe: boolean;
+  /** Another instance would not know the session, and its 404 would make the caller give the session up. */
+  readonly #isOfSession: boolean;
+  readonly #attempts: { readonly target: Target; readonly outcome: Outcome }[] = [];
   #target: Target;
   /** Whether the current attempt costs a retry of the budget if it fails. */
   #isOnBudget = false;
+  #hasReconnected = false;
 
   /** @throws RegistryError `service_not_found` if the service has no instance that can be called */
-  constructor(balancer: Balancer, { method, hasIdempotencyKey, isStreamed, session }: RequestFacts) {
+  constructor(balancer: Balancer, { method, resource, hasIdempotencyKey, isBodyUsed, session }: RequestFacts) {
+    this.#request = `${method} ${resource}`;
     const owner = session === null ? undefined : balancer.ownerOf(session);
-    const target = owner ?? balancer.choose(this.#tried);
+    const target = owner ?? balancer.choose(this.#request);
     if (!target) throw noInstance(balancer.name, balancer.settings.interface);
-    // Another instance would not know the session, and its 404 would make the caller give the session up.
-    this.isRepeatable = !owner && (safeMethods.has(method) || hasIdempotencyKey);
     this.#balancer = balancer;
-    this.#mostAttempts = isStreamed ? 1 : mostAttempts;
+    this.#isBodyUsed = isBodyUsed;
+    this.#isSafe = safeMethods.has(method) || hasIdempotencyKey;
+    this.#isOfSession = owner !== undefined;
     this.#target = target;
-    target.experience.begin();
+    target.breaker.inFlight++;
+  }
+
+  /** The instance of the current attempt. */
+  get target(): Target {
+    return this.#target;
   }
 
   /**
@@ -62,33 +77,63 @@ export class Call {
   /**
    * Ends the current attempt, and returns whether another attempt has begun.
    * @param session the value of the response's header `Mcp-Session-Id`
-   * @param failure see `end`
    */
-  repeatsAfter(outcome: Outcome, session: string | null = null, failure?: CallFailure): boolean {
-    const wasDoubted = this.#target.experience.isDoubted;
-    this.end(outcome, failure);
-    if (outcome === 'worked' && session) this.#balancer.issued(session, this.#target);
-    if (outcome !== 'unreached' && !(outcome === 'failed' && this.isRepeatable)) return false;
-    this.#tried.push(this.#target.address);
-    const next = this.#tried.length < this.#mostAttempts ? this.#balancer.choose(this.#tried) : undefined;
+  repeatsAfter(outcome: Outcome, session: string | null = null): boolean {
+    const mayRepeat = (isUnseen(outcome) || (isUnserved(outcome) && this.#isSafe)) && !this.#isBodyUsed?.();
+    const next = mayRepeat ? this.#nextAfter(outcome) : undefined;
+    if (!next && mayRepeat && this.#reconnectsAfter(outcome)) return true;
+    const wasTest = this.#target.breaker.isTripped;
+    this.end(outcome);
+    if (session && typeof outcome === 'number' && !isUnserved(outcome)) this.#balancer.issued(session, this.#target);
     if (!next) return false;
-    // A failed connection has caused no load. Tests of a doubted instance are rare, and must not cost the caller a call.
-    this.#isOnBudget = outcome === 'failed' && !(wasDoubted && !next.experience.isDoubted);
+    // An unseen request has caused no load. Tests of a paused instance are rare, and must not cost the caller a call.
+    this.#isOnBudget = isUnserved(outcome) && !(wasTest && !next.breaker.isTripped);
     if (this.#isOnBudget && this.#balancer.budget.isEmpty) return false;
     this.#target = next;
-    next.experience.begin();
+    next.breaker.inFlight++;
     return true;
   }
 
-  /** Ends the current attempt and the call. @param failure the kind of failure, if the attempt has failed */
-  end(outcome: Outcome, failure: CallFailure = 'connection'): void {
-    const { budget, settings } = this.#balancer;
-    this.#target.experience.end(outcome, settings.facilities.monotonicMs());
-    if (outcome !== 'cancelled')
-      settings.reporter?.note(this.#balancer, this.#target, outcome === 'worked' ? undefined : failure);
-    if (outcome === 'worked') budget.succeeded();
+  #nextAfter(outcome: Outcome): Target | undefined {
+    if (this.#isOfSession && isUnserved(outcome)) return undefined;
+    const attempts = this.#attempts;
+    attempts.push({ target: this.#target, outcome });
+    const seen = attempts.filter((each) => !isUnseen(each.outcome)).length;
+    if (seen >= maxAttempts || attempts.length >= maxAttemptsWithUnseen) return undefined;
+    const next = this.#balancer.chooseAnother(this.#wasTried);
+    return attempts.length < maxAttempts || !next?.breaker.isTripped ? next : undefined;
+  }
+
+  /**
+   * A process that restarts with a new id leaves its old registrations at the same address, so each address is tried once.
+   * A refusal shows only that no registration with the refused mark is at the address.
+   */
+  readonly #wasTried = ({ address, mark }: Target): boolean =>
+    this.#attempts.some(
+      ({ target, outcome }) => target.address === address && (outcome !== 'misdirected' || target.mark === mark),
+    );
+
+  /**
+   * A server may close an idle connection while a request is on its way (RFC 9112, section 9.3.1). So if no other instance
+   * is left, a safe request goes once more to the same one, and the first attempt does not count against it.
+   */
+  #reconnectsAfter(outcome: Outcome): boolean {
+    const { budget } = this.#balancer;
+    if (outcome !== 'reset' || this.#hasReconnected || this.#target.breaker.isTripped || budget.isEmpty) return false;
+    this.#hasReconnected = true;
+    this.#isOnBudget = true;
+    return true;
+  }
+
+  /** Ends the current attempt and the call. */
+  end(outcome: Outcome): void {
+    const { budget } = this.#balancer;
+    this.#target.breaker.inFlight--;
+    if (outcome === 'cancelled') return;
+    this.#balancer.note(this.#target, this.#request, outcome);
     // Only a retry that fails is paid for. Otherwise the crash of an instance with many open calls would use up the budget.
-    else if (outcome === 'failed' && this.#isOnBudget) budget.take();
+    if (isUnserved(outcome) && this.#isOnBudget) budget.take();
+    else if (typeof outcome === 'number' && !isUnserved(outcome)) budget.succeeded();
   }
 }
 

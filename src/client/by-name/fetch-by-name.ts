@@ -7,8 +7,7 @@ import { systemFacilities } from '../calls/facilities.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 import { Balancer, type BalancerSettings } from './balancer.ts';
 import { Call } from './call.ts';
-import { failureOfStatus, outcomeOfStatus } from './experience.ts';
-import { factsOf, failureOfError, optionsOf, outcomeOfError } from './fetch-requests.ts';
+import { factsOf, optionsOf, outcomeOfError } from './fetch-requests.ts';
 import { FollowedServices, type Follower } from './followed-services.ts';
 import { reporterOf } from './witness.ts';
 
@@ -75,25 +74,27 @@ export function fetchByName(source: Follower | ServiceView, options: ByNameOptio
       balancers.set(name, balancer);
     }
     balancer.update(view.get(name));
-    return send(new Call(balancer, factsOf(init)), url, init, attemptTimeoutMs);
+    return send(new Call(balancer, factsOf(url, init)), url, init, attemptTimeoutMs);
   };
 }
 
 async function send(call: Call, named: URL, given: RequestInit, timeoutMs: number | undefined): Promise<Response> {
   // A refused connection after a redirect would look like a request that no instance has seen.
-  const init: RequestInit = call.isRepeatable || given.redirect === 'error' ? given : { ...given, redirect: 'manual' };
+  const init: RequestInit =
+    /^(GET|HEAD)$/i.test(given.method ?? 'GET') || given.redirect === 'error'
+      ? given
+      : { ...given, redirect: 'manual' };
   for (;;) {
     const url = call.url(named.pathname, named.search.slice(1));
     try {
       const response = await (timeoutMs === undefined ? fetch(url, init) : fetchWithin(timeoutMs, url, init));
       const { status, headers } = response;
-      if (!call.repeatsAfter(outcomeOfStatus(status), headers.get('mcp-session-id'), failureOfStatus(status)))
-        return response;
+      if (!call.repeatsAfter(status, headers.get('mcp-session-id'))) return response;
       response.body?.cancel().catch(() => {});
     } catch (error) {
       const outcome = outcomeOfError(error, url, init);
-      if (init.signal?.aborted) call.end(outcome, 'timeout');
-      else if (call.repeatsAfter(outcome, null, failureOfError(error))) continue;
+      if (init.signal?.aborted) call.end(outcome);
+      else if (call.repeatsAfter(outcome)) continue;
       throw error;
     }
   }

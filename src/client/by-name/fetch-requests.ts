@@ -1,18 +1,18 @@
 /** Translates the arguments and the errors of `fetch` into the terms of `Call`. */
 
-import type { CallFailure } from '../../model/causes/call-reports.ts';
 import type { RequestFacts } from './call.ts';
-import type { Outcome } from './experience.ts';
+import type { Outcome } from './outcomes.ts';
 
 /** Node.js reports these codes before it has sent a request. A browser does not say why a request has failed. */
 const beforeSending = /^(?:ECONNREFUSED|UND_ERR_CONNECT_TIMEOUT|UNABLE_TO_VERIFY_LEAF_SIGNATURE)$|CERT/;
 
-export function factsOf({ method = 'GET', headers, body }: RequestInit): RequestFacts {
+export function factsOf(url: URL, { method = 'GET', headers, body }: RequestInit): RequestFacts {
   const parsed = headers instanceof Headers || !headers ? headers : new Headers(headers);
   return {
     method: method.toUpperCase(),
     hasIdempotencyKey: Boolean(parsed?.get('idempotency-key')),
-    isStreamed: isStream(body),
+    resource: url.pathname + url.search,
+    isBodyUsed: isStream(body) ? () => true : undefined,
     session: parsed?.get('mcp-session-id') ?? null,
   };
 }
@@ -46,14 +46,14 @@ async function bodyOf(request: Request): Promise<RequestInit> {
 
 export function outcomeOfError(error: unknown, url: string, options: RequestInit): Outcome {
   const { signal } = options;
-  if (signal?.aborted) return signal.reason?.name === 'TimeoutError' ? 'failed' : 'cancelled';
-  if (isUnreached(Object(error).cause)) return 'unreached';
-  return isValid(url, options) ? 'failed' : 'cancelled';
+  if (signal?.aborted) return signal.reason?.name === 'TimeoutError' ? 'timeout' : 'cancelled';
+  if (isUnreached(Object(error).cause)) return 'connection';
+  return isValid(url, options) ? failureOfError(error) : 'cancelled';
 }
 
-export function failureOfError(error: unknown): CallFailure {
+function failureOfError(error: unknown): Outcome {
   const { name, cause } = Object(error);
-  return name === 'TimeoutError' || cause?.code === 'UND_ERR_HEADERS_TIMEOUT' ? 'timeout' : 'connection';
+  return name === 'TimeoutError' || cause?.code === 'UND_ERR_HEADERS_TIMEOUT' ? 'timeout' : 'reset';
 }
 
 function isUnreached(cause: unknown): boolean {

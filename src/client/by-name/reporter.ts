@@ -14,7 +14,7 @@ import {
 import { RegistryError } from '../../model/errors.ts';
 import type { Facilities } from '../calls/facilities.ts';
 import type { AttemptListener, Balancer, Target } from './balancer.ts';
-import type { Experience } from './experience.ts';
+import type { CircuitBreaker } from './circuit-breaker.ts';
 
 /** An older member, or a token without the right, would refuse the next report too. */
 const quietAfterRefusalMs = 300_000;
@@ -64,9 +64,9 @@ class Tally {
 
   /** Returns the counts for a report, and begins those of the next report. */
   take(balancer: Balancer, nowMs: number): InstanceCalls {
-    const { record, experience } = this.#target;
-    const isTested = nowMs - this.#failedAtMs < carryMs || experience.openCalls > 0;
-    const isAvoided = experience.isDoubted && isTested && balancer.lists(this.#target);
+    const { record, breaker } = this.#target;
+    const isTested = nowMs - this.#failedAtMs < carryMs || breaker.inFlight > 0;
+    const isAvoided = breaker.isTripped && isTested && balancer.lists(this.#target);
     const carried = isAvoided ? this.#carried : 0;
     const [calls, failures] = [this.#calls + carried, this.#failures + carried];
     this.#carried = isAvoided ? this.#failuresInARow : 0;
@@ -77,7 +77,7 @@ class Tally {
   }
 }
 
-type Tallies = Map<Experience, Tally>;
+type Tallies = Map<CircuitBreaker, Tally>;
 
 /** The balancers of a client share one reporter through their settings. */
 export class Reporter implements AttemptListener {
@@ -87,6 +87,8 @@ export class Reporter implements AttemptListener {
   /** The counted services that were called since the last report. A timer runs only while there is one. */
   readonly #due = new Map<Balancer, Tallies>();
   #quietUntilMs = Number.NEGATIVE_INFINITY;
+  /** Until then, reports have only the kinds of failure that 0.5.0 knows. */
+  #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(settings: ReporterSettings) {
     this.#settings = settings;
@@ -106,8 +108,8 @@ export class Reporter implements AttemptListener {
     if (this.#due.size === 0) facilities.after(reportEveryMs, () => void this.#report());
     this.#due.set(balancer, tallies);
     if (isCopy) return;
-    const tally = tallies.get(target.experience) ?? new Tally(target);
-    tallies.set(target.experience, tally);
+    const tally = tallies.get(target.breaker) ?? new Tally(target);
+    tallies.set(target.breaker, tally);
     if (failure) tally.failed(failure, facilities.monotonicMs());
     else tally.worked();
   }
@@ -119,18 +121,46 @@ export class Reporter implements AttemptListener {
     const caller = this.#settings.caller();
     if (!caller || counts.length === 0 || nowMs < this.#quietUntilMs) return;
     try {
-      await this.#settings.send({ caller, instances: worstOf(counts) });
+      await this.#send(caller, worstOf(counts), nowMs);
     } catch (error) {
       if (error instanceof RegistryError && !error.retryable) this.#quietUntilMs = nowMs + quietAfterRefusalMs;
     }
   }
 
+  /** A member or a gateway of 0.5.0 refuses a whole report for one kind of failure that it does not know. */
+  async #send(caller: Caller, instances: readonly InstanceCalls[], nowMs: number): Promise<void> {
+    if (nowMs >= this.#olderUntilMs) {
+      try {
+        await this.#settings.send({ caller, instances });
+        return;
+      } catch (error) {
+        const isInvalid = error instanceof RegistryError && error.code === 'validation_error';
+        if (!isInvalid || !instances.some(({ failure }) => failure && failure in olderKinds)) throw error;
+        this.#olderUntilMs = nowMs + quietAfterRefusalMs;
+      }
+    }
+    const older = instances.map(withOlderKind);
+    if (older.some(({ failures }) => failures > 0)) await this.#settings.send({ caller, instances: older });
+  }
+
   #take(balancer: Balancer, tallies: Tallies, nowMs: number): InstanceCalls[] {
     const counts = [...tallies.values()].map((tally) => tally.take(balancer, nowMs));
-    for (const [experience, tally] of tallies) if (!tally.carriesOver) tallies.delete(experience);
+    for (const [breaker, tally] of tallies) if (!tally.carriesOver) tallies.delete(breaker);
     if (tallies.size === 0) this.#counted.delete(balancer);
     return counts.some(({ failures }) => failures > 0) ? counts.filter(({ calls }) => calls > 0) : [];
   }
+}
+
+/** What 0.5.0 has reported in place of the kinds that it lacks. The status 500 was no failure. */
+const olderKinds: Partial<Record<CallFailure, CallFailure | null>> = {
+  certificate: 'connection',
+  reset: 'connection',
+  500: null,
+};
+
+function withOlderKind({ failure, ...counts }: InstanceCalls): InstanceCalls {
+  const older = failure && (failure in olderKinds ? olderKinds[failure] : failure);
+  return older ? { ...counts, failure: older } : { ...counts, failures: 0 };
 }
 
 /** Names each instance once. Several balancers can have called the same instance. */

@@ -11,8 +11,11 @@ export const reportEveryMs = 10_000;
 /** A report names at most this many instances. A caller that has more omits those without failures first. */
 export const maxReportedInstances = 50;
 
-/** `connection` means that no connection was made, or that it broke before a response. */
-export const callFailures = ['connection', 'timeout', '502', '503', '504'] as const;
+/**
+ * `connection` means that no connection to the service was made, and `certificate` that the TLS handshake has failed.
+ * `reset` and `timeout` happen on an open connection. A caller of 0.5.0 reports the first three kinds as `connection`.
+ */
+export const callFailures = ['connection', 'certificate', 'reset', 'timeout', '500', '502', '503', '504'] as const;
 
 export type CallFailure = (typeof callFailures)[number];
 

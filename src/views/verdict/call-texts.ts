@@ -14,7 +14,10 @@ const maxNames = 20;
 
 const outcomes: Readonly<Record<CallFailure, string>> = {
   connection: 'got no connection',
+  certificate: 'failed at the TLS certificate',
+  reset: 'lost their connection',
   timeout: 'timed out',
+  500: 'got 500',
   502: 'got 502',
   503: 'got 503',
   504: 'got 504',

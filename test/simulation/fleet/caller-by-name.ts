@@ -3,7 +3,6 @@
 import { type AttemptListener, Balancer } from '../../../src/client/by-name/balancer.ts';
 import { Call } from '../../../src/client/by-name/call.ts';
 import type { ServiceView } from '../../../src/client/discovery/service-view.ts';
-import type { CallFailure } from '../../../src/model/causes/call-reports.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { addressOf, type Caller } from './callers.ts';
@@ -66,7 +65,7 @@ export class CallerByName {
 
   async #send(method: string, allowed: readonly string[]): Promise<void> {
     const { truth } = this.#fleet;
-    const call = new Call(this.#balancer, { method, hasIdempotencyKey: false, isStreamed: false, session: null });
+    const call = new Call(this.#balancer, { method, resource: '/', hasIdempotencyKey: false, session: null });
     const start = this.#promise.begin(method, allowed);
     const attempts: Attempt[] = [];
     for (let goesOn = true; goesOn; ) {
@@ -77,14 +76,14 @@ export class CallerByName {
       const attempt = { address, outcome: failure ? outcomes[failure] : 'worked' } as const;
       this.#promise.note(attempt, attempts.at(-1));
       attempts.push(attempt);
-      goesOn = call.repeatsAfter(attempt.outcome, null, failure);
+      goesOn = call.repeatsAfter(failure === '503' ? 503 : (failure ?? 200));
     }
     if (this.#judgesCalls) this.#promise.judge(start, attempts);
   }
 }
 
 /** A host without power refuses nothing, so the caller cannot tell it from a process that hangs. */
-function failureAt(truth: Truth, address: string): Exclude<CallFailure, '502' | '504'> | undefined {
+function failureAt(truth: Truth, address: string): 'connection' | 'timeout' | '503' | undefined {
   const { place, leftMs } = truth.at(address);
   if (!place || leftMs < Infinity) return 'timeout';
   const hidden = place.hiddenFault?.kind;

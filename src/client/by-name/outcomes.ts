@@ -1,0 +1,33 @@
+import type { CallFailure } from '../../model/causes/call-reports.ts';
+
+/**
+ * How an attempt has ended. A number is the status of the instance's response. Otherwise:
+ * - `connection`: no connection was made
+ * - `certificate`: the TLS handshake has failed
+ * - `misdirected`: another service has the address now, and its `serve` has refused the request
+ * - `reset`: an open connection has ended before the response
+ * - `timeout`: the instance has not responded in time on an open connection
+ * - `cancelled`: the caller has given up or made a mistake, which says nothing about the instance
+ */
+export type Outcome = number | 'connection' | 'certificate' | 'misdirected' | 'reset' | 'timeout' | 'cancelled';
+
+/** Whether no program has seen the request, so that any request may be sent again. */
+export function isUnseen(outcome: Outcome): boolean {
+  return outcome === 'connection' || outcome === 'certificate' || outcome === 'misdirected';
+}
+
+/** Whether the instance may have seen the request, but could not serve it. A request that is safe to repeat continues. */
+export function isUnserved(outcome: Outcome): boolean {
+  return outcome === 'reset' || outcome === 'timeout' || outcome === 502 || outcome === 503 || outcome === 504;
+}
+
+/** Whether the program has answered with an error, which can be the fault of the instance or of the request. */
+export function isErrorStatus(outcome: Outcome): boolean {
+  return outcome === 500 || outcome === 429;
+}
+
+/** Returns the kind of failure for a report. The status 429 is no failure, because it can be meant for this caller. */
+export function failureOf(outcome: Outcome): CallFailure | undefined {
+  if (outcome === 'misdirected') return 'connection';
+  return isUnseen(outcome) || isUnserved(outcome) || outcome === 500 ? (String(outcome) as CallFailure) : undefined;
+}
