@@ -107,7 +107,7 @@ class Httpx(unittest.TestCase):
         self.assertEqual((self.call("broken", "PUT", "http://billing/x", b"x").count(200), len(self.seen)), (2, 4))
 
     def test_the_reporter_learns_the_kind_of_each_failure(self) -> None:
-        for kind, failure in {"dead": "connection", "broken": "connection", "sick": "503", "hanging": "timeout"}.items():
+        for kind, failure in {"dead": "connection", "broken": "reset", "sick": "503", "hanging": "timeout"}.items():
             with mock.patch.object(Reporter, "note") as note:
                 self.call(kind, "GET", "http://billing/x", timeout=0.2 if kind == "hanging" else 30)
             self.assertIn((kind, failure), [(each.args[1].record["id"], each.args[2]) for each in note.call_args_list])

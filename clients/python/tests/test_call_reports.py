@@ -12,7 +12,7 @@ from support.forking import in_forked_child
 from chora_manifest_client import ManifestError, ValidationError
 from chora_manifest_client.by_name.balancer import Balancer, Settings
 from chora_manifest_client.by_name.call import Call
-from chora_manifest_client.by_name.called_services import CalledServices, begin_call
+from chora_manifest_client.by_name.called_services import CalledServices
 from chora_manifest_client.by_name.reporter import Reporter
 from chora_manifest_client.environment import Environment
 from chora_manifest_client.testing import TestRegistry
@@ -23,6 +23,7 @@ CASES = json.loads((support.PROJECT / "../../test/client-cases/report-cases.json
 class Scene:
     def __init__(self, is_nameless: bool) -> None:
         self.now, self.error = 0.0, ""
+        self.is_older, self.refused = False, 0
         self.timers: List[Any] = []
         self.reports: List[List[str]] = []
         self.records: Dict[str, Any] = {}
@@ -36,6 +37,10 @@ class Scene:
         self.balancers = {name: Balancer(name, settings) for name in ("billing", "mail")}
 
     def send(self, report: Any) -> None:
+        known = (None, "connection", "timeout", "502", "503", "504")
+        if self.is_older and any(each.get("failure") not in known for each in report["instances"]):
+            self.refused += 1
+            raise ValidationError("validation_error", "Unknown kind.")
         line = "{name}/{id} {failures}/{calls} {failure}"
         self.reports.append([line.format_map({"failure": "", **each}).strip() for each in report["instances"]])
         if self.error:
@@ -61,17 +66,19 @@ class Rules(unittest.TestCase):
 
     def play(self, scene: Scene, step: Any) -> None:
         scene.error, scene.reports = step.get("error", ""), []
+        scene.is_older, scene.refused = step.get("older", False), 0
         for key, change in step.get("change", {}).items():
             scene.listed(key, change)
-        for key, count, outcome, *failure in step.get("attempts", ()):
+        for key, count, outcome in step.get("attempts", ()):
             for _ in range(count):
-                Call(scene.listed(key, {}), "GET", False, True, key).repeats_after(outcome, None, *failure)
+                Call(scene.listed(key, {}), "GET", "/", "", False, key).end(outcome)
         if "timers" in step:
             self.assertEqual(len(scene.timers), step["timers"], step)
         scene.now += step.get("wait_ms", 10_000) / 1_000
         while scene.timers and scene.timers[0][0] <= scene.now:
             scene.timers.pop(0)[1]()
         self.assertEqual(scene.reports, [step["report"]] if "report" in step else [], step)
+        self.assertEqual(scene.refused, step.get("refused", 0), step)
 
 
 class WithClient(unittest.TestCase):
@@ -97,7 +104,7 @@ class WithClient(unittest.TestCase):
         environment = Environment(sleep=lambda _: None, in_background=tasks.append)
         with mock.patch.multiple(self.client._calls, environment=environment, call=call):
             for balancer in balancers:
-                begin_call(balancer, "GET", {}, False).repeats_after_status(503, None)
+                Call(balancer, "GET", "/", "", False, None).end(503)
             for task in tasks:
                 task()
         return accepted

@@ -5,6 +5,7 @@ import random
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Dict, List, Optional
+from unittest import mock
 
 import support
 from support.forking import in_forked_child
@@ -12,13 +13,14 @@ from support.forking import in_forked_child
 from chora_manifest_client import CachedRegistry, ServiceNotFoundError, ValidationError
 from chora_manifest_client.by_name.balancer import Balancer, Settings
 from chora_manifest_client.by_name.call import Call
-from chora_manifest_client.by_name.called_services import CalledServices, begin_call
-from chora_manifest_client.by_name.experience import Outcome, outcome_of_status
+from chora_manifest_client.by_name.called_services import CalledServices
+from chora_manifest_client.by_name.circuit_breaker import CircuitBreaker
+from chora_manifest_client.by_name.outcomes import Outcome
 from chora_manifest_client.by_name.target import Target
 from chora_manifest_client.testing import TestRegistry
 
 CASES = json.loads((support.PROJECT / "../../test/client-cases/call-cases.json").read_text(encoding="utf-8"))
-OUTCOMES: Dict[str, Outcome] = {"refuses": "unreached", "breaks": "failed"}
+OUTCOMES: Dict[str, Outcome] = dict(refuses="connection", breaks="reset", closes_idle="reset", bad_certificate="certificate")
 
 
 class Scene:
@@ -29,37 +31,53 @@ class Scene:
         self.records: Any = tuple({**usual, "interfaces": {"REST": f"http://{each['id']}"}, **each} for each in instances)
         self.behaviours: Dict[str, Any] = {}
         self.hanging: List[Call] = []
+        self.marks: Dict[str, str] = {}
+        self.calls = 0
 
-    def begin(self, step: Any) -> Call:
+    def tripped(self) -> List[str]:
+        return [key for key, target in self.balancer.targets.items() if target.breaker.is_tripped]
+
+    def begin(self, step: Any, path: str = "/") -> Call:
         self.balancer.update(self.records)
-        return Call(self.balancer, step.get("method", "GET"), step.get("key"), step.get("stream"), step.get("session"))
+        call = Call(self.balancer, step.get("method", "GET"), path, "", step.get("key"), step.get("session"))
+        call.is_body_used = step.get("stream") == "read"
+        return call
 
     def play(self, step: Any) -> None:
         self.attempts: List[str] = []
         self.failed = 0
         self.behaviours.update(step.get("behave", {}))
+        self.marks.update(step.get("serves", {}))
         changes = [(each, step.get("change", {}).get(each["id"], {})) for each in self.records]
         self.records = tuple({**each, **change} for each, change in changes if change is not None)
         self.now_ms += step.get("wait_ms", 0)
         if step.get("time_out"):
-            repeated = [call for call in self.hanging if call.repeats_after("failed")]
+            repeated = [call for call in self.hanging if call.repeats_after("timeout")]
             self.failed, self.hanging = len(self.hanging) - len(repeated), []
             for call in repeated:
                 self.attempt(call, None)
         for _ in range(step.get("calls", 0)):
+            paths = step.get("paths", ["/"])
+            path = paths[self.calls % len(paths)].replace("*", str(self.calls))
+            self.calls += 1
             try:
-                self.attempt(self.begin(step), step.get("issue"))
+                self.attempt(self.begin(step, path), step.get("issue"))
             except ServiceNotFoundError:
                 self.failed += 1
 
     def attempt(self, call: Call, session: Optional[str]) -> None:
-        self.attempts.append(call.target.url("/", "").split("/")[2])
-        behaviour = self.behaviours.get(self.attempts[-1], 200)
+        host, mark = call.target.host, call.target.mark
+        self.attempts.append(host)
+        behaviour = 500 if call.path == "/bad" else self.behaviours.get(host, 200)
         if behaviour == "hangs":
             self.hanging.append(call)
-        elif call.repeats_after(OUTCOMES.get(behaviour) or outcome_of_status(behaviour), session):
+            return
+        if behaviour == "closes_idle":
+            self.behaviours[host] = 200
+        outcome: Outcome = "misdirected" if mark and mark != self.marks.get(host, mark) else OUTCOMES.get(behaviour, behaviour)
+        if call.repeats_after(outcome, session):
             self.attempt(call, session)
-        elif behaviour != 200:
+        elif outcome != 200:
             self.failed += 1
 
 
@@ -78,10 +96,30 @@ class Rules(unittest.TestCase):
                         self.check(scene, step)
 
     def check(self, scene: Scene, step: Any) -> None:
+        if "tripped" in step:
+            self.assertEqual(scene.tripped(), step["tripped"], step)
         counts = [(scene.attempts.count(key), count) for key, count in step.get("attempts", {}).items()]
         for actual, count in [(scene.failed, step.get("failed", 0)), (len(scene.attempts), step.get("total")), *counts]:
             if count is not None:
                 self.assertIn(actual, [count] if isinstance(count, int) else range(count[0], count[1] + 1), step)
+
+    def test_a_call_looks_at_no_more_instances_in_a_larger_service(self) -> None:
+        def looks_among(size: int) -> int:
+            scene = Scene([{"id": f"i{at}"} for at in range(size)])
+            scene.play({"behave": {f"i{at}": 500 for at in range(size // 2)}, "paths": ["/*"], "calls": 4 * size})
+            self.assertEqual(len(scene.tripped()), size // 2)
+            looks: List[None] = []
+            is_available = CircuitBreaker.is_available
+
+            def counted(breaker: CircuitBreaker) -> bool:
+                looks.append(None)
+                return is_available(breaker)
+
+            with mock.patch.object(CircuitBreaker, "is_available", counted):
+                scene.play({"calls": 1_000})
+            return len(looks)
+
+        self.assertLess(looks_among(1_000), 1.5 * looks_among(100))
 
     def test_shared_urls(self) -> None:
         for case in CASES["urls"]:
@@ -109,7 +147,7 @@ class Lookups(unittest.TestCase):
         self.services = CalledServices(self.client, "REST", None, {"billing": {"version": "^2"}})
 
     def begin(self, _: object = None) -> Call:
-        return begin_call(self.services.balancer("http", "billing"), "GET", {}, False)
+        return Call(self.services.balancer("http", "billing"), "GET", "/", "", False, None)
 
     def test_get_service_rotates_within_each_version(self) -> None:
         sources: Any = (self.client, CachedRegistry(self.client))
@@ -127,7 +165,7 @@ class Lookups(unittest.TestCase):
         with ThreadPoolExecutor(8) as threads:
             chosen = [call.target.address for call in threads.map(self.begin, range(400))]
         self.assertCountEqual(chosen, ["http://a2", "http://b2"] * 200)
-        self.assertEqual(in_forked_child(lambda: self.assertEqual(self.begin().target.experience.open_calls, 1)), 0)
+        self.assertEqual(in_forked_child(lambda: self.assertEqual(self.begin().target.breaker.in_flight, 1)), 0)
 
     def test_filters_without_a_service_are_refused(self) -> None:
         self.assertRaisesRegex(ValidationError, "must map", CalledServices, self.client, "REST", None, {"version": "^2"})

@@ -57,7 +57,8 @@ class ServiceMiddleware:
         balancer = await self._services.balancer_async(named.scheme, named.host_port_subcomponent or "")
         # The session has chosen its proxy for the name of the service, and not for an instance.
         request.proxy = None
-        call = begin_call(balancer, request.method, headers, not isinstance(body, (bytes, aiohttp.BytesPayload)))
+        is_streamed = not isinstance(body, (bytes, aiohttp.BytesPayload))
+        call = begin_call(balancer, request.method, named.raw_path, named.raw_query_string, headers, is_streamed)
         try:
             while True:
                 target = call.target
@@ -73,7 +74,7 @@ class ServiceMiddleware:
                     if _repeats_after(call, error):
                         continue
                     raise
-                if not call.repeats_after_status(response.status, response.headers.get("mcp-session-id")):
+                if not call.repeats_after(response.status, response.headers.get("mcp-session-id")):
                     break
                 response.release()
         finally:
@@ -87,12 +88,12 @@ class ServiceMiddleware:
 
 def _repeats_after(call: Call, error: Exception) -> bool:
     if isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)):
-        return call.repeats_after("unreached")
+        return call.repeats_after("connection")
     if not isinstance(error, (aiohttp.ClientConnectionError, aiohttp.ClientResponseError)):
         # The timeout ``total`` covers all attempts.
-        call.end("failed" if isinstance(error, asyncio.TimeoutError) else "cancelled", failure="timeout")
+        call.end("timeout" if isinstance(error, asyncio.TimeoutError) else "cancelled")
         return False
-    if call.repeats_after("failed", failure="timeout" if isinstance(error, asyncio.TimeoutError) else "connection"):
+    if call.repeats_after("timeout" if isinstance(error, asyncio.TimeoutError) else "reset"):
         return True
     # After these errors, the session would repeat the whole call, even a PUT or a DELETE. It lets their base class pass.
     if isinstance(error, (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError)):

@@ -16,7 +16,7 @@ from requests.adapters import DEFAULT_POOLSIZE, HTTPAdapter
 from urllib3.exceptions import ConnectTimeoutError, NewConnectionError
 
 from .by_name.called_services import CalledServices, Registry, ServiceFilters, begin_call
-from .by_name.experience import Outcome
+from .by_name.outcomes import Outcome
 from .by_name.target import has_location
 from .by_name.witness import ReportAs
 
@@ -71,18 +71,17 @@ class ServiceAdapter(HTTPAdapter):
             del attempt.headers["Proxy-Authorization"]
         is_streamed = request.body is not None and not isinstance(request.body, (bytes, bytearray, str))
         balancer = self._services.balancer(named.scheme, named.netloc)
-        call = begin_call(balancer, request.method or "", request.headers, is_streamed)
+        call = begin_call(balancer, request.method or "", named.path, named.query, request.headers, is_streamed)
         try:
             while True:
                 attempt.url = url = call.target.url(named.path or "/", named.query)
                 try:
                     response = super().send(attempt, stream, timeout, verify, cert, {})
                 except requests.RequestException as error:
-                    failure = "timeout" if isinstance(error, requests.Timeout) else "connection"
-                    if call.repeats_after(_outcome_of(error), failure=failure):
+                    if call.repeats_after(_outcome_of(error)):
                         continue
                     raise
-                if not call.repeats_after_status(response.status_code, response.headers.get("mcp-session-id")):
+                if not call.repeats_after(response.status_code, response.headers.get("mcp-session-id")):
                     break
                 response.close()
         finally:
@@ -98,5 +97,7 @@ def _outcome_of(error: Exception) -> Outcome:
     reason = getattr(error.args[0], "reason", None) if error.args else None
     is_untrusted = any(isinstance(each, ssl.SSLCertVerificationError) for each in getattr(reason, "args", ()))
     if is_untrusted or isinstance(reason, (NewConnectionError, ConnectTimeoutError)):
-        return "unreached"
-    return "failed" if isinstance(error, (requests.ConnectionError, requests.Timeout)) else "cancelled"
+        return "connection"
+    if isinstance(error, requests.Timeout):
+        return "timeout"
+    return "reset" if isinstance(error, requests.ConnectionError) else "cancelled"

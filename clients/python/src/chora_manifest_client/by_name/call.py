@@ -6,90 +6,144 @@ from typing import Optional, Tuple
 
 from ..errors import ServiceNotFoundError
 from .balancer import Balancer
-from .experience import Outcome, outcome_of_status
+from .outcomes import UNSEEN, UNSERVED, Outcome
+from .target import Target
 
-_MOST_ATTEMPTS = 3
+_MAX_ATTEMPTS = 3
+
+#: An attempt that no program has seen causes no load. So the call goes on beyond ``_MAX_ATTEMPTS``, up to this limit.
+_MAX_ATTEMPTS_WITH_UNSEEN = 10
+
 _SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
+_REPEATABLE = UNSEEN | UNSERVED
 
 
 class Call:
     """The attempts of one call. The first attempt begins at once. An adapter must call ``end`` in a ``finally`` block."""
 
+    #: An adapter sets this when it begins to read a body that can be read only once.
+    is_body_used = False
+
+    _attempts: Tuple[Tuple[Target, Outcome], ...] = ()
+    #: Whether the current attempt costs a retry of the budget if it fails.
+    _is_on_budget = False
+    _has_reconnected = False
+    _has_stalled = False
+
     def __init__(
-        self, balancer: Balancer, method: str, has_idempotency_key: bool, is_streamed: bool, session: Optional[str]
+        self, balancer: Balancer, method: str, path: str, query: str, has_idempotency_key: bool, session: Optional[str]
     ) -> None:
         """Raises ``ServiceNotFoundError`` if the service has no instance that can be called.
 
         Args:
-            is_streamed: whether the body can be read only once.
+            query: the query without its question mark.
             session: the value of the header ``Mcp-Session-Id``.
         """
+        self._request = f"{method} {path}?{query}"
         with balancer.lock:
             owner = balancer.owner_of(session) if session else None
-            target = owner or balancer.choose(())
+            target = owner or balancer.choose(self._request)
             if target is None:
                 raise _no_instance(balancer.name, balancer.settings.interface)
-            target.experience.open_calls += 1
+            target.breaker.in_flight += 1
         #: The instance of the latest attempt.
         self.target = target
+        self.path = path
+        self.query = query
         self._balancer = balancer
-        # Another instance would not know the session, and its 404 would make the caller give the session up.
-        self._is_repeatable = owner is None and (method in _SAFE_METHODS or has_idempotency_key)
-        self._most_attempts = 1 if is_streamed else _MOST_ATTEMPTS
-        self._tried: Tuple[str, ...] = ()
+        #: Whether the request may be sent again although an instance may have seen it.
+        self._is_safe = method in _SAFE_METHODS or has_idempotency_key
+        #: Another instance would not know the session, and its 404 would make the caller give the session up.
+        self._is_of_session = owner is not None
         self._is_open = True
-        #: Whether the current attempt costs a retry of the budget if it fails.
-        self._is_on_budget = False
 
-    def repeats_after(self, outcome: Outcome, session: Optional[str] = None, failure: str = "connection") -> bool:
+    def repeats_after(self, outcome: Outcome, session: Optional[str] = None) -> bool:
         """Ends the current attempt, and returns whether another attempt has begun.
 
         Args:
             session: the value of the response's header ``Mcp-Session-Id``.
-            failure: ``connection``, ``timeout`` or the status. It counts only if the outcome is ``failed``.
         """
-        if outcome == "unreached" or (outcome == "failed" and self._is_repeatable):
+        if outcome in _REPEATABLE and self._may_repeat(outcome):
             with self._balancer.lock:
-                return self._moves_after(outcome, failure)
-        self.end(outcome, session, failure)
+                return self._continues_after(outcome)
+        self.end(outcome, session)
         return False
 
-    def repeats_after_status(self, status: int, session: Optional[str]) -> bool:
-        """Works like ``repeats_after`` for an attempt that has got a response."""
-        return self.repeats_after(outcome_of_status(status), session, str(status))
+    def repeats_after_stall(self, outcome: Outcome) -> bool:
+        """Works like ``repeats_after`` if the caller's own stall explains the outcome. The instance keeps its turn."""
+        if self._has_stalled or not self._may_repeat(outcome):
+            self.end()
+            return False
+        self._has_stalled = True
+        return True
 
-    def end(self, outcome: Outcome = "cancelled", session: Optional[str] = None, failure: str = "connection") -> None:
+    def end(self, outcome: Outcome = "cancelled", session: Optional[str] = None) -> None:
         """Ends the current attempt, unless it has ended already."""
         if not self._is_open:
             return
         self._is_open = False
         balancer = self._balancer
         with balancer.lock:
-            self.target.experience.end(outcome)
-            if balancer.settings.reporter and outcome != "cancelled":
-                kind = None if outcome == "worked" else failure if outcome == "failed" else "connection"
-                balancer.settings.reporter.note(balancer, self.target, kind)
-            if outcome == "worked":
+            self.target.breaker.in_flight -= 1
+            if outcome == "cancelled":
+                return
+            balancer.note(self.target, self._request, outcome)
+            if outcome not in _REPEATABLE:
                 balancer.budget.succeeded()
                 if session:
                     balancer.issued(session, self.target)
             # Only a retry that fails is paid for. Otherwise the crash of a busy instance would use up the budget.
-            elif outcome == "failed" and self._is_on_budget:
+            elif outcome in UNSERVED and self._is_on_budget:
                 balancer.budget.take()
 
-    def _moves_after(self, outcome: Outcome, failure: str) -> bool:
-        was_doubted = self.target.experience.is_doubted
-        self.end(outcome, None, failure)
-        self._tried += (self.target.address,)
-        target = self._balancer.choose(self._tried) if len(self._tried) < self._most_attempts else None
+    def _may_repeat(self, outcome: Outcome) -> bool:
+        return (outcome in UNSEEN or (outcome in UNSERVED and self._is_safe)) and not self.is_body_used
+
+    def _continues_after(self, outcome: Outcome) -> bool:
+        target = self._next_after(outcome)
+        if target is None and self._reconnects_after(outcome):
+            return True
+        was_test = self.target.breaker.is_tripped
+        self.end(outcome)
         if target is None:
             return False
-        # A failed connection has caused no load. Tests of a doubted instance are rare, and must not cost the caller a call.
-        self._is_on_budget = outcome == "failed" and not (was_doubted and not target.experience.is_doubted)
+        # An unseen request has caused no load. Tests of a paused instance are rare, and must not cost the caller a call.
+        self._is_on_budget = outcome in UNSERVED and not (was_test and not target.breaker.is_tripped)
         if self._is_on_budget and self._balancer.budget.is_empty:
             return False
         self.target, self._is_open = target, True
-        target.experience.open_calls += 1
+        target.breaker.in_flight += 1
+        return True
+
+    def _next_after(self, outcome: Outcome) -> Optional[Target]:
+        if self._is_of_session and outcome in UNSERVED:
+            return None
+        self._attempts += ((self.target, outcome),)
+        seen = sum(each not in UNSEEN for _, each in self._attempts)
+        if seen >= _MAX_ATTEMPTS or len(self._attempts) >= _MAX_ATTEMPTS_WITH_UNSEEN:
+            return None
+        target = self._balancer.choose_another(self._was_tried)
+        return target if target and (len(self._attempts) < _MAX_ATTEMPTS or not target.breaker.is_tripped) else None
+
+    def _was_tried(self, target: Target) -> bool:
+        """A process that restarts with a new id leaves its old registrations at the same address, so each is tried once.
+
+        A refusal shows only that no registration with the refused mark is at the address.
+        """
+        return any(
+            tried.address == target.address and (outcome != "misdirected" or tried.mark == target.mark)
+            for tried, outcome in self._attempts
+        )
+
+    def _reconnects_after(self, outcome: Outcome) -> bool:
+        """A server may close an idle connection while a request is on its way (RFC 9112, section 9.3.1).
+
+        So if no other instance is left, a safe request goes once more to the same one, and the first attempt does not count
+        against it.
+        """
+        if outcome != "reset" or self._has_reconnected or self.target.breaker.is_tripped or self._balancer.budget.is_empty:
+            return False
+        self._has_reconnected = self._is_on_budget = True
         return True
 
 

@@ -71,9 +71,11 @@ class CalledServices:
         return self._services.setdefault(name, (question, Balancer(name, self._settings)))
 
 
-def begin_call(balancer: Balancer, method: str, headers: Mapping[str, Any], is_streamed: bool) -> Call:
+def begin_call(balancer: Balancer, method: str, path: str, query: str, headers: Mapping[str, Any], is_streamed: bool) -> Call:
     """``headers`` must find names in lower case."""
-    return Call(balancer, method, bool(headers.get("idempotency-key")), is_streamed, headers.get("mcp-session-id"))
+    call = Call(balancer, method, path, query, bool(headers.get("idempotency-key")), headers.get("mcp-session-id"))
+    call.is_body_used = is_streamed
+    return call
 
 
 def _service_in(scheme: str, authority: str) -> str:

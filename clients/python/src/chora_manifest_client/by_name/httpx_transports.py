@@ -9,7 +9,7 @@ from ..errors import ValidationError
 from .balancer import Balancer
 from .call import Call
 from .called_services import CalledServices, Registry, ServiceFilters, begin_call
-from .experience import Outcome
+from .outcomes import Outcome
 from .target import has_location
 from .witness import ReportAs
 
@@ -77,7 +77,7 @@ class _Transport:
 
     def _begin(self, balancer: Balancer, request: Any) -> Call:
         is_streamed = not isinstance(request.stream, self._library.ByteStream)
-        return begin_call(balancer, request.method, request.headers, is_streamed)
+        return begin_call(balancer, request.method, request.url.path, request.url.query.decode(), request.headers, is_streamed)
 
     def _attempt(self, call: Call, request: Any) -> Any:
         """Returns a copy. The client keeps the request with the name, so cookies belong to the service."""
@@ -91,15 +91,14 @@ class _Transport:
             attempt.headers["Host"] = address.host
         return attempt
 
-    def _failure_of(self, error: Exception) -> str:
-        return "timeout" if isinstance(error, self._library.TimeoutException) else "connection"
-
     def _outcome_of(self, error: Exception) -> Outcome:
         library = self._library
         if isinstance(error, (library.ConnectError, library.ConnectTimeout, library.InvalidURL)):
-            return "unreached"
+            return "connection"
         is_own_fault = isinstance(error, (library.PoolTimeout, library.LocalProtocolError))
-        return "failed" if isinstance(error, library.TransportError) and not is_own_fault else "cancelled"
+        if is_own_fault or not isinstance(error, library.TransportError):
+            return "cancelled"
+        return "timeout" if isinstance(error, library.TimeoutException) else "reset"
 
 
 class SyncTransport(_Transport):
@@ -111,10 +110,10 @@ class SyncTransport(_Transport):
                     attempt = self._attempt(call, request)
                     response = self._transport.handle_request(attempt)
                 except Exception as error:
-                    if call.repeats_after(self._outcome_of(error), failure=self._failure_of(error)):
+                    if call.repeats_after(self._outcome_of(error)):
                         continue
                     raise
-                if not call.repeats_after_status(response.status_code, response.headers.get("mcp-session-id")):
+                if not call.repeats_after(response.status_code, response.headers.get("mcp-session-id")):
                     return _named(response, call, attempt)
                 response.close()
         finally:
@@ -133,10 +132,10 @@ class AsyncTransport(_Transport):
                     attempt = self._attempt(call, request)
                     response = await self._transport.handle_async_request(attempt)
                 except Exception as error:
-                    if call.repeats_after(self._outcome_of(error), failure=self._failure_of(error)):
+                    if call.repeats_after(self._outcome_of(error)):
                         continue
                     raise
-                if not call.repeats_after_status(response.status_code, response.headers.get("mcp-session-id")):
+                if not call.repeats_after(response.status_code, response.headers.get("mcp-session-id")):
                     return _named(response, call, attempt)
                 await response.aclose()
         finally:

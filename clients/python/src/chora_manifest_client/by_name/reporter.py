@@ -11,7 +11,7 @@ import weakref
 from typing import TYPE_CHECKING, Any, Callable, Dict, List, Optional, Tuple
 
 from ..errors import ManifestError
-from .experience import Experience
+from .circuit_breaker import CircuitBreaker
 from .target import Target
 
 if TYPE_CHECKING:
@@ -27,6 +27,9 @@ _QUIET_AFTER_REFUSAL_SECONDS = 300.0
 
 #: An avoided instance that gets no more tests, such as one in another zone, may have recovered after this time.
 _CARRY_SECONDS = 60.0
+
+#: What 0.5.0 has reported in place of the kinds that it lacks. The status 500 was no failure.
+_OLDER_KINDS = {"certificate": "connection", "reset": "connection", "500": None}
 
 Fields = Dict[str, Any]
 
@@ -53,9 +56,9 @@ class _Tally:
 
     def take(self, balancer: Balancer, now: float) -> Fields:
         """Returns the counts for a report, and begins those of the next report."""
-        record, experience = self._target.record, self._target.experience
-        is_tested = now - self._failed_at < _CARRY_SECONDS or experience.open_calls > 0
-        is_avoided = experience.is_doubted and is_tested and balancer.lists(self._target)
+        record, breaker = self._target.record, self._target.breaker
+        is_tested = now - self._failed_at < _CARRY_SECONDS or breaker.in_flight > 0
+        is_avoided = breaker.is_tripped and is_tested and balancer.lists(self._target)
         carried = self.carried if is_avoided else 0
         counts: Fields = {"name": record["name"], "id": record["id"], "lease_id": record.get("lease_id")}
         counts.update(calls=self._calls + carried, failures=self._failures + carried)
@@ -64,7 +67,7 @@ class _Tally:
         return {**counts, "failure": self._failure} if counts["failures"] else counts
 
 
-_Tallies = Dict[Experience, _Tally]
+_Tallies = Dict[CircuitBreaker, _Tally]
 
 
 class Reporter:
@@ -80,6 +83,8 @@ class Reporter:
         """Nothing is counted or sent while ``caller`` returns ``None``. ``after`` may raise ``RuntimeError``."""
         self._monotonic, self._after, self._caller, self._send = monotonic, after, caller, send
         self._quiet_until = float("-inf")
+        #: Until then, reports have only the kinds of failure that 0.5.0 knows.
+        self._older_until = float("-inf")
         self.forget_after_fork()
 
     def forget_after_fork(self) -> None:
@@ -105,7 +110,7 @@ class Reporter:
             tallies = self._due[balancer] = self._counted.setdefault(balancer, {})
             if is_copy:
                 return
-            tally = tallies[target.experience] = tallies.get(target.experience) or _Tally(target)
+            tally = tallies[target.breaker] = tallies.get(target.breaker) or _Tally(target)
             if failure:
                 tally.failed(failure, self._monotonic())
             else:
@@ -120,18 +125,39 @@ class Reporter:
         if not caller or not counts or now < self._quiet_until:
             return
         try:
-            self._send({"caller": caller, "instances": _worst_of(counts)})
+            self._send_known_kinds(caller, _worst_of(counts), now)
         except Exception as error:
             _logger.debug("The report of failed calls was not accepted: %s", error)
             if isinstance(error, ManifestError) and not error.retryable:
                 self._quiet_until = now + _QUIET_AFTER_REFUSAL_SECONDS
 
+    def _send_known_kinds(self, caller: Fields, instances: List[Fields], now: float) -> None:
+        """A member or a gateway of 0.5.0 refuses a whole report for one kind of failure that it does not know."""
+        if now >= self._older_until:
+            try:
+                self._send({"caller": caller, "instances": instances})
+                return
+            except ManifestError as error:
+                if error.error_code != "validation_error" or not any(each.get("failure") in _OLDER_KINDS for each in instances):
+                    raise
+                self._older_until = now + _QUIET_AFTER_REFUSAL_SECONDS
+        older = list(map(_with_older_kind, instances))
+        if any(each["failures"] for each in older):
+            self._send({"caller": caller, "instances": older})
+
     def _take(self, balancer: Balancer, tallies: _Tallies, now: float) -> List[Fields]:
         counts = [tally.take(balancer, now) for tally in tallies.values()]
-        self._counted[balancer] = {experience: tally for experience, tally in tallies.items() if tally.carried}
+        self._counted[balancer] = {breaker: tally for breaker, tally in tallies.items() if tally.carried}
         if not self._counted[balancer]:
             del self._counted[balancer]
         return [each for each in counts if each["calls"]] if any(each["failures"] for each in counts) else []
+
+
+def _with_older_kind(counts: Fields) -> Fields:
+    older = dict(counts)
+    failure = older.pop("failure", None)
+    kind = _OLDER_KINDS.get(failure, failure)
+    return {**older, "failure": kind} if kind else {**older, "failures": 0}
 
 
 def _worst_of(counts: List[Fields]) -> List[Fields]:

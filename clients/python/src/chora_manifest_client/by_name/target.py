@@ -6,16 +6,21 @@ from typing import Tuple
 from urllib.parse import urljoin, urlsplit, urlunsplit
 
 from ..records import ServiceRecord
-from .experience import Experience
+from ..served_as import mark_of
+from .circuit_breaker import CircuitBreaker
+from .outlier_detector import RecentResponses
 
 
 class Target:
     """An instance that has an HTTP address."""
 
-    def __init__(self, record: ServiceRecord, address: str, experience: Experience) -> None:
+    def __init__(self, record: ServiceRecord, address: str, breaker: CircuitBreaker, responses: RecentResponses) -> None:
         self.record = record
         self.address = address
-        self.experience = experience
+        #: The value of the header ``Manifest-Service``, if the instance's server checks that header.
+        self.mark = mark_of(record.get("metadata", {}))
+        self.breaker = breaker
+        self.responses = responses
         self._base, _, self._query = address.partition("?")
         scheme, _, rest = self._base.partition("://")
         self.scheme = scheme.lower()

@@ -1,0 +1,31 @@
+"""How an attempt can end."""
+
+from __future__ import annotations
+
+from typing import FrozenSet, Literal, Optional, Union
+
+#: A number is the status of the instance's response. Otherwise:
+#:
+#: - ``connection``: no connection was made
+#: - ``certificate``: the TLS handshake has failed
+#: - ``misdirected``: another service has the address now, and its ``serve`` has refused the request
+#: - ``reset``: an open connection has ended before the response
+#: - ``timeout``: the instance has not responded in time on an open connection
+#: - ``cancelled``: the caller has given up or made a mistake, which says nothing about the instance
+Outcome = Union[int, Literal["connection", "certificate", "misdirected", "reset", "timeout", "cancelled"]]
+
+#: No program has seen the request, so any request may be sent again.
+UNSEEN: FrozenSet[Outcome] = frozenset(["connection", "certificate", "misdirected"])
+
+#: The instance may have seen the request, but could not serve it. A request that is safe to repeat continues.
+UNSERVED: FrozenSet[Outcome] = frozenset(["reset", "timeout", 502, 503, 504])
+
+#: The program has answered with an error, which can be the fault of the instance or of the request.
+ERROR_STATUSES: FrozenSet[Outcome] = frozenset([500, 429])
+
+_FAILURES = {**{each: str(each) for each in (*UNSEEN, *UNSERVED, 500)}, "misdirected": "connection"}
+
+
+def failure_of(outcome: Outcome) -> Optional[str]:
+    """Returns the kind of failure for a report. The status 429 is no failure, because it can be meant for this caller."""
+    return _FAILURES.get(outcome)
