@@ -12,7 +12,7 @@ import { ManifestClient } from 'chora-manifest-client';
 const client = new ManifestClient();
 
 const server = createServer(async (request, response) => {
-  // A server without sessions has nothing to send on a GET stream, and an open stream would delay its stop.
+  // A server without sessions has nothing to send on a GET stream.
   if (request.method !== 'POST') return void response.writeHead(405, { allow: 'POST' }).end();
   const mcp = new McpServer({ name: 'service-finder', version: '1.0.0' });
   mcp.registerTool('list_services', { description: 'Lists the services that are up.' }, async () => {

@@ -1,25 +1,16 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { Environment, RegistrationBody } from '../../model/records.ts';
+import { servedAs, servedAsKey } from '../../model/served-as.ts';
 import { atLeast, checkObject } from '../calls/arguments.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
-import { warn, warnFirst } from '../calls/warnings.ts';
+import { warnFirst } from '../calls/warnings.ts';
 import type { KeepOptions } from '../registration/keep-options.ts';
 import type { KeptRegistration } from '../registration/kept-registration.ts';
 import { ownHost } from './own-host.ts';
-import {
-  boundAddress,
-  closeServer,
-  endKeepAlive,
-  type NodeServer,
-  type ServerOwner,
-  serverOf,
-  trackConnections,
-  waitForPort,
-} from './servers.ts';
+import { boundAddress, type NodeServer, type ServerOwner, serverOf, waitForPort } from './servers.ts';
+import { shutDown } from './shutdown.ts';
 import { stopAtSignal } from './signals.ts';
-
-/** After the deregistration, the server works for this long, while its callers learn that the instance is gone. */
-const propagationMs = 200;
+import { trafficOf } from './traffic.ts';
 
 /** Kubernetes kills a process 30 s after SIGTERM. */
 const defaultGraceMs = 25_000;
@@ -35,9 +26,12 @@ export interface ServiceDefinition extends Omit<RegistrationBody, 'interfaces' |
 }
 
 export interface ServeOptions extends Omit<KeepOptions, 'signal'> {
-  /** This is called and awaited when the instance is deregistered and `server` has finished its requests. */
+  /**
+   * This is called and awaited when the instance is deregistered and the requests of `server` have ended or were cut off.
+   * It can end WebSockets and GET streams of events, which are cut off a second later.
+   */
   readonly close?: (() => unknown) | undefined;
-  /** Milliseconds that the open requests and `close` may take; 25,000 by default. */
+  /** Milliseconds that a stop may take after the deregistration; 25,000 by default. `close` always gets at least 3 s. */
   readonly graceMs?: number | undefined;
 }
 
@@ -61,17 +55,22 @@ export async function serve(
   options: ServeOptions,
 ): Promise<RunningService> {
   checkArguments(service, options);
-  if (service.server) trackConnections(serverOf(service.server));
+  const { name, server } = service;
+  const mark = servedAs(name, service.metadata?.environment || serving.environment);
+  // Calls for the previous owner of the address arrive as soon as the port is open, so the check begins at once.
+  const traffic = server && trafficOf(serverOf(server));
+  const stopAccepting = traffic?.accept(mark);
   const starting = new AbortController();
-  const registering = register(serving, service, options, starting.signal);
+  const registering = register(serving, service, options, traffic?.checksMarks ? mark : undefined, starting.signal);
   let instance: KeptRegistration | undefined;
   let stopping: Promise<void> | undefined;
   const leave = async (reason?: string): Promise<void> => {
-    if (service.server) endKeepAlive(serverOf(service.server));
+    if (traffic) traffic.keepsAlive = false;
     if (!instance) starting.abort();
     await (await registering.catch(() => null))?.stop({ reason });
-    await sleep(systemFacilities, propagationMs);
-    await finishRequests(service, options);
+    await shutDown({ name, server, close: options.close, graceMs: options.graceMs ?? defaultGraceMs }).finally(
+      stopAccepting,
+    );
   };
   // A second signal changes nothing, because `npm start` passes on a Ctrl+C that the program has already got.
   const stop = (reason?: string): Promise<void> => (stopping ??= leave(reason).finally(forget));
@@ -81,12 +80,12 @@ export async function serve(
     return { instance, stop: () => stop() };
   } catch (error) {
     forget();
-    if (!stopping) throw error;
+    if (!stopping) {
+      stopAccepting?.();
+      throw error;
+    }
     await stopping;
-    throw new RegistryError(
-      'client_closed',
-      `A signal stopped the service "${service.name}" before it was registered.`,
-    );
+    throw new RegistryError('client_closed', `A signal stopped the service "${name}" before it was registered.`);
   }
 }
 
@@ -94,6 +93,7 @@ async function register(
   { client, members, environment }: Serving,
   { server: given, port, interfaces, ...registration }: ServiceDefinition,
   { close: _close, graceMs: _graceMs, ...options }: ServeOptions,
+  mark: string | undefined,
   signal: AbortSignal,
 ): Promise<KeptRegistration> {
   const server = given && serverOf(given);
@@ -108,11 +108,13 @@ async function register(
     typeof text === 'string' ? text.replaceAll('{address}', address) : text,
   ]);
   const zone = process.env.MANIFEST_ZONE;
-  const own = registration.metadata;
+  // The metadata may be a copy from another instance, whose mark this server does not accept.
+  const { [servedAsKey]: _copied, ...own }: NonNullable<RegistrationBody['metadata']> = registration.metadata ?? {};
   const metadata = {
     ...own,
-    ...(environment && !own?.environment && { environment }),
-    ...(zone && !own?.zone && { zone }),
+    ...(environment && !own.environment && { environment }),
+    ...(zone && !own.zone && { zone }),
+    ...(mark && { [servedAsKey]: mark }),
   };
   return client.keepRegistered(
     { ...registration, interfaces: Object.fromEntries(addresses), metadata },
@@ -131,27 +133,6 @@ async function untilFound(findHost: () => Promise<string>, signal: AbortSignal):
       warnFirst(error.message, 'ManifestRegistrationWarning');
       await sleep(systemFacilities, 1_000, signal);
     }
-  }
-}
-
-async function finishRequests(
-  { name, server }: ServiceDefinition,
-  { close, graceMs = defaultGraceMs }: ServeOptions,
-): Promise<void> {
-  const cutOff = new AbortController();
-  const finished = Promise.resolve(server && closeServer(server, cutOff.signal)).then(() => close?.());
-  try {
-    const isLate = await Promise.race([
-      finished.then(() => false),
-      sleep(systemFacilities, graceMs, cutOff.signal).then(() => true),
-    ]);
-    if (isLate)
-      warn(
-        `The service "${name}" did not stop within ${graceMs} ms, so its open requests are cut off. If they need longer, raise graceMs.`,
-        'ManifestStopWarning',
-      );
-  } finally {
-    cutOff.abort();
   }
 }
 

@@ -1,7 +1,6 @@
-/** Waits until a server accepts connections, and stops it without cutting off a request. */
+/** Waits until a server accepts connections. */
 
 import type { Server } from 'node:http';
-import type { Socket } from 'node:net';
 import { RegistryError } from '../../model/errors.ts';
 import { sleep, systemFacilities } from '../calls/facilities.ts';
 import { warn } from '../calls/warnings.ts';
@@ -9,7 +8,7 @@ import { warn } from '../calls/warnings.ts';
 const pollMs = 50;
 const warnAfterMs = 10_000;
 
-/** A server of `node:http`, `node:https` or `node:net`. Projects for browsers lack the types of those modules. */
+/** A server of `node:http`, `node:https`, `node:http2` or `node:net`. Projects for browsers lack the types of those modules. */
 export interface NodeServer {
   readonly listening: boolean;
   address(): { readonly address: string; readonly port: number } | string | null;
@@ -63,37 +62,4 @@ function accepts(host: string, port: number): Promise<boolean> {
   return new Promise<boolean>((resolve) => {
     for (const event of ['connect', 'error', 'timeout']) socket.on(event, () => resolve(event === 'connect'));
   }).finally(() => socket.destroy());
-}
-
-/** Tells callers not to reuse their connections, so that no request is on its way when the server closes one. */
-export function endKeepAlive(server: NodeServer): void {
-  (server as Server).prependListener('request', (request, response) => {
-    if (request.httpVersionMajor === 1) response.setHeader('connection', 'close');
-  });
-}
-
-const connections = new WeakMap<object, Set<Socket>>();
-
-/** Node.js does not count a connection as idle before its first request, so `closeServer` must end such connections. */
-export function trackConnections(server: NodeServer): void {
-  if (!('closeIdleConnections' in server) || connections.has(server)) return;
-  const open = new Set<Socket>();
-  connections.set(server, open);
-  (server as Server).on('connection', (socket) => open.add(socket.once('close', () => open.delete(socket))));
-}
-
-/** Resolves when the open requests have ended. Aborting `cutOff` ends them at once. */
-export async function closeServer(given: NodeServer | ServerOwner, cutOff: AbortSignal): Promise<void> {
-  const server = serverOf(given) as Partial<Server>;
-  // `close` ends only the connections that are idle at that moment.
-  const sweep = setInterval(() => {
-    server.closeIdleConnections?.();
-    for (const socket of connections.get(server) ?? []) if (socket.bytesRead === 0) socket.destroy();
-  }, pollMs).unref();
-  cutOff.addEventListener('abort', () => server.closeAllConnections?.());
-  try {
-    await ('server' in given ? given.close() : new Promise<void>((resolve) => given.close(() => resolve())));
-  } finally {
-    clearInterval(sweep);
-  }
 }

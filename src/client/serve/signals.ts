@@ -30,13 +30,21 @@ function stopListening(): void {
   for (const signal of signals) process.off(signal, stopAll);
 }
 
-async function stopAll(signal: string): Promise<void> {
+async function stopAll(signal: NodeJS.Signals): Promise<void> {
   const stopping = [...services];
-  const isHandledByProgram = process.listenerCount(signal) > 1;
+  const isHandledByProgram = process.listeners(signal).some((listener) => listener !== stopAll && !defers(listener));
   await Promise.all(stopping.map((service) => service.stop(`stopped by ${signal}`).catch(reportFailure)));
   // The open requests of any service may call other services, so the clients close last.
   await Promise.all(stopping.map((service) => service.closeClient()));
   if (!isHandledByProgram) setTimeout(() => process.exit(), lingerMs).unref();
+}
+
+/**
+ * Packages such as `signal-exit` count the listeners, and leave the end of the process to any other listener. Only the
+ * source text shows this. Sending the signal again would also work, but would run the program's own listener twice.
+ */
+function defers(listener: NodeJS.SignalsListener): boolean {
+  return /\.(listeners|rawListeners|listenerCount)\(/.test(String(listener));
 }
 
 function reportFailure(error: unknown): void {

@@ -1,0 +1,106 @@
+/** Stops the server of an instance that is deregistered, without failing a call, and in a bounded time. */
+
+import type { Server } from 'node:net';
+import { sleep, systemFacilities } from '../calls/facilities.ts';
+import { warn } from '../calls/warnings.ts';
+import { type NodeServer, type ServerOwner, serverOf } from './servers.ts';
+import { type Traffic, trafficOf } from './traffic.ts';
+
+/** The port closes after this time without a request. The longer time applies if a request has arrived recently. */
+const idleQuietMs = 200;
+const busyQuietMs = 1_000;
+
+/** Probes and load balancers may never stop, so the port closes after this time, or after a third of the grace. */
+const longestDrainMs = 5_000;
+
+/** After the last other request, the program has this time to end its WebSockets and streams of events. */
+const streamsMs = 1_000;
+
+/** The program's clean-up gets this time even if the requests have used up the grace. */
+const leastCleanUpMs = 3_000;
+
+const pollMs = 50;
+
+const { monotonicMs } = systemFacilities;
+
+interface Shutdown {
+  readonly name: string;
+  readonly server: NodeServer | ServerOwner | undefined;
+  readonly close: (() => unknown) | undefined;
+  readonly graceMs: number;
+}
+
+export async function shutDown({ name, server, close, graceMs }: Shutdown): Promise<void> {
+  const deadlineMs = monotonicMs() + graceMs;
+  const warnLate = (consequence: string): void =>
+    warn(
+      `The service "${name}" did not stop within ${graceMs} ms, so ${consequence}, raise graceMs.`,
+      'ManifestStopWarning',
+    );
+  const cleanUp = async (work: unknown): Promise<void> => {
+    if (!(await endsBy(work, Math.max(deadlineMs, monotonicMs() + leastCleanUpMs))))
+      warnLate('its clean-up is not awaited. If it needs longer');
+  };
+  const traffic = server && trafficOf(serverOf(server));
+  await untilQuiet(traffic, Math.min(longestDrainMs, graceMs / 3));
+  if (!traffic) return cleanUp(close?.());
+
+  const { drained, ownerClosed } = closePort(server);
+  let onlyStreamsRemain = (): void => {};
+  const onlyStreams = new Promise<void>((resolve) => {
+    onlyStreamsRemain = resolve;
+  });
+  let streamsEndMs = Number.POSITIVE_INFINITY;
+  // `close` of a server ends only the connections that are idle at that moment.
+  const sweep = setInterval(() => {
+    traffic.closeIdleConnections();
+    if (!traffic.hasOnlyEndlessStreams) return;
+    onlyStreamsRemain();
+    streamsEndMs = Math.min(streamsEndMs, monotonicMs() + streamsMs);
+    if (monotonicMs() >= streamsEndMs) traffic.cutOffEndlessStreams();
+  }, pollMs);
+  const ended = endsBy(drained, deadlineMs).then((isInTime) => {
+    clearInterval(sweep);
+    if (!isInTime && !traffic.hasOnlyEndlessStreams) warnLate('its open requests are cut off. If they need longer');
+    traffic.cutOffAll();
+  });
+  // The clean-up begins while the streams are open, so that it can end them in their own protocol.
+  await Promise.race([ended, onlyStreams]);
+  try {
+    await cleanUp(ownerClosed).finally(() => cleanUp(close?.()));
+  } finally {
+    await ended;
+  }
+}
+
+/** Callers learn of a deregistration at different times, and closing a port resets the connections that wait there. */
+async function untilQuiet(traffic: Traffic | undefined, longestMs: number): Promise<void> {
+  const beganMs = monotonicMs();
+  for (;;) {
+    const lastMs = traffic?.lastArrivalMs ?? Number.NEGATIVE_INFINITY;
+    const quietMs = lastMs > beganMs - busyQuietMs ? busyQuietMs : idleQuietMs;
+    const leftMs = Math.min(Math.max(beganMs, lastMs) + quietMs, beganMs + longestMs) - monotonicMs();
+    if (leftMs <= 0) return;
+    await sleep(systemFacilities, leftMs);
+  }
+}
+
+/** `drained` resolves after the last connection, and `ownerClosed` settles after the hooks of an application. */
+function closePort(given: NodeServer | ServerOwner): { drained: Promise<void>; ownerClosed?: Promise<unknown> } {
+  if (!('server' in given)) return { drained: new Promise((resolve) => given.close(() => resolve())) };
+  const ownerClosed = (async () => given.close())();
+  const drained = new Promise<void>((resolve) => {
+    (given.server as Partial<Server>).once?.('close', resolve);
+    ownerClosed.then(
+      () => resolve(),
+      () => resolve(),
+    );
+  });
+  return { drained, ownerClosed };
+}
+
+async function endsBy(work: unknown, deadlineMs: number): Promise<boolean> {
+  const timer = new AbortController();
+  const late = sleep(systemFacilities, deadlineMs - monotonicMs(), timer.signal).then(() => false);
+  return Promise.race([Promise.resolve(work).then(() => true), late]).finally(() => timer.abort());
+}

@@ -1,0 +1,146 @@
+/** Sees the connections and requests of a server before the program's listeners do. */
+
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { Http2ServerRequest, Http2Session } from 'node:http2';
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { systemFacilities } from '../calls/facilities.ts';
+import { refuse, takeMark } from './refusal.ts';
+import type { NodeServer } from './servers.ts';
+
+const requestEvents = new Set<unknown>(['request', 'checkContinue', 'checkExpectation', 'upgrade', 'connect']);
+
+/** The first request of a new connection may be on its way for this long. */
+const firstRequestMs = 1_000;
+
+/** An open request. An upgraded connection has no response. */
+interface Exchange {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse | undefined;
+}
+
+const ofServers = new WeakMap<NodeServer, Traffic>();
+
+/** Several services can share a server, and so its traffic. */
+export function trafficOf(server: NodeServer): Traffic {
+  const traffic = ofServers.get(server) ?? new Traffic(server as Server);
+  ofServers.set(server, traffic);
+  return traffic;
+}
+
+export class Traffic {
+  /** When the latest request arrived, or the latest connection if the server does not speak HTTP. */
+  lastArrivalMs = Number.NEGATIVE_INFINITY;
+  /** While this is false, responses tell callers to close their connections, so that no request is on its way at the stop. */
+  keepsAlive = true;
+  readonly #server: Server;
+  readonly #isHttp2: boolean;
+  readonly #isHttp: boolean;
+  readonly #marks: string[] = [];
+  /** The open connections, each with the time at which it was accepted. */
+  readonly #connections = new Map<Socket, number>();
+  readonly #sessions = new Set<Http2Session>();
+  /** The key is the connection, or the stream in HTTP/2. */
+  readonly #exchanges = new Map<Duplex, Exchange>();
+
+  constructor(server: Server) {
+    this.#server = server;
+    this.#isHttp2 = 'updateSettings' in server;
+    this.#isHttp = this.#isHttp2 || 'closeIdleConnections' in server;
+    // A listener could not keep a request from the other listeners. Tracing libraries replace the prototype's `emit`.
+    const own = Object.hasOwn(server, 'emit') ? server.emit : undefined;
+    server.emit = (event: string, ...facts: unknown[]): boolean =>
+      !this.#admits(event, facts) ||
+      Reflect.apply(own ?? Object.getPrototypeOf(server).emit, server, [event, ...facts]);
+  }
+
+  /** Whether requests for other services are refused. The core API of HTTP/2 has no event for a request. */
+  get checksMarks(): boolean {
+    return this.#isHttp2 ? this.#server.listenerCount('request') > 0 : this.#isHttp;
+  }
+
+  /** Accepts the requests with this mark, until the returned function is called. */
+  accept(mark: string): () => void {
+    if (this.#marks.length === 0) this.keepsAlive = true;
+    this.#marks.push(mark);
+    return () => void this.#marks.splice(this.#marks.indexOf(mark), 1);
+  }
+
+  #admits(event: string, [subject, reply]: unknown[]): boolean {
+    if (this.#isHttp && requestEvents.has(event))
+      return this.#admitsRequest(subject as IncomingMessage, reply as ServerResponse | Socket);
+    const nowMs = systemFacilities.monotonicMs();
+    if (event === 'connection' || event === 'secureConnection') {
+      // Other kinds of servers pass their own objects to this event.
+      if (subject instanceof process.getBuiltinModule('node:net').Socket) this.#track(subject, nowMs);
+      if (!this.#isHttp) this.lastArrivalMs = nowMs;
+    } else if (this.#isHttp2 && event === 'session') {
+      const session = subject as Http2Session;
+      this.#sessions.add(session.once('close', () => this.#sessions.delete(session)));
+    } else if (event === 'stream' && !this.checksMarks) this.lastArrivalMs = nowMs;
+    return true;
+  }
+
+  #track(socket: Socket, acceptedMs: number): void {
+    this.#connections.set(socket, acceptedMs);
+    socket.once('close', () => {
+      this.#connections.delete(socket);
+      // A pipelined response that waits for its turn does not learn that its connection has closed.
+      this.#exchanges.delete(socket);
+    });
+  }
+
+  #admitsRequest(request: IncomingMessage, reply: ServerResponse | Socket): boolean {
+    const response = 'writeHead' in reply ? reply : undefined;
+    const mark = takeMark(request);
+    if (mark !== undefined && !this.#marks.includes(mark)) {
+      refuse(request, reply, mark);
+      return false;
+    }
+    this.lastArrivalMs = systemFacilities.monotonicMs();
+    const isHttp1 = request.httpVersionMajor === 1;
+    if (!this.keepsAlive && isHttp1 && response?.headersSent === false) response.setHeader('connection', 'close');
+    const channel = isHttp1 ? request.socket : (request as unknown as Http2ServerRequest).stream;
+    const exchange = { request, response };
+    this.#exchanges.set(channel, exchange);
+    (response ?? channel).once('close', () => {
+      if (this.#exchanges.get(channel) === exchange) this.#exchanges.delete(channel);
+    });
+    return true;
+  }
+
+  /** Whether requests are open, and all of them are streams that do not end by themselves. */
+  get hasOnlyEndlessStreams(): boolean {
+    return this.#exchanges.size > 0 && [...this.#exchanges.values()].every(isEndless);
+  }
+
+  /** A regular end would make the program's next write fail with an error that it does not expect. */
+  cutOffEndlessStreams(): void {
+    for (const [channel, exchange] of this.#exchanges) if (isEndless(exchange)) channel.destroy();
+  }
+
+  closeIdleConnections(): void {
+    if (!this.#isHttp) return;
+    this.#server.closeIdleConnections?.();
+    for (const session of this.#sessions) session.close();
+    // Node.js does not count a connection as idle before its first request.
+    const acceptedBeforeMs = systemFacilities.monotonicMs() - firstRequestMs;
+    for (const [socket, acceptedMs] of this.#connections)
+      if (socket.bytesRead === 0 && acceptedMs < acceptedBeforeMs) socket.destroy();
+  }
+
+  cutOffAll(): void {
+    this.#server.closeAllConnections?.();
+    for (const open of [...this.#sessions, ...this.#exchanges.keys(), ...this.#connections.keys()]) open.destroy();
+  }
+}
+
+/** An upgraded connection, such as a WebSocket, or a GET stream of events. The stream of a POST is the result of a call. */
+function isEndless({ request, response }: Exchange): boolean {
+  if (!response) return true;
+  if (request.method !== 'GET' || response.writableEnded) return false;
+  // `getHeader` does not know the headers that were passed to `writeHead`.
+  const sent = /^content-type: *(.*)/im.exec((response as { _header?: string })._header ?? '')?.[1];
+  const type = sent ?? response.getHeader('content-type') ?? request.headers.accept;
+  return /^text\/event-stream *(;|$)/i.test(String(type));
+}
