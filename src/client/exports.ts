@@ -82,7 +82,7 @@ export type {
   ServiceSummary,
   WatchQuery,
 } from '../model/service.ts';
-export { type ByNameOptions, fetchByName } from './by-name/fetch-by-name.ts';
+export { type ByNameInit, type ByNameOptions, type FetchByName, fetchByName } from './by-name/fetch-by-name.ts';
 export type { CallSettings } from './calls/attempts.ts';
 export type { RegistryCalls } from './calls/registry-calls.ts';
 export type { WatchCallOptions } from './calls/watches.ts';

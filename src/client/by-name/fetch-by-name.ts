@@ -1,15 +1,19 @@
 import { RecentMap } from '../../base/recent-map.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { Environment } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import { atLeast } from '../calls/arguments.ts';
-import { Ending } from '../calls/ending.ts';
 import { systemFacilities } from '../calls/facilities.ts';
+import { warnFirst } from '../calls/warnings.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 import { Balancer, type BalancerSettings } from './balancer.ts';
-import { Call } from './call.ts';
-import { factsOf, optionsOf, outcomeOfError } from './fetch-requests.ts';
-import { FollowedServices, type Follower } from './followed-services.ts';
-import { reporterOf } from './witness.ts';
+import { FetchAttempt, type Send } from './fetch-attempt.ts';
+import { callService } from './fetch-call.ts';
+import { followRedirects, type Hop, isRedirected } from './fetch-redirects.ts';
+import { optionsOf, withMark } from './fetch-requests.ts';
+import { FollowedServices, type Follower, servicesInView } from './followed-services.ts';
+import { isAddress, resolveLink, serviceIn } from './service-urls.ts';
+import { reporterOf, witnesses } from './witness.ts';
 
 export interface ByNameOptions {
   /** The interface whose address is called. The default is `REST`. */
@@ -17,8 +21,9 @@ export interface ByNameOptions {
   /** Instances with this `metadata.zone` are preferred. The default is the variable `MANIFEST_ZONE`. */
   readonly zone?: string | undefined;
   /**
-   * An attempt fails if the headers of its response have not arrived after this many milliseconds. Without this option,
-   * a call waits at an instance that hangs. The `signal` of a call covers all its attempts.
+   * An attempt fails if it waits this many milliseconds for a connection, for the instance to take more of the body, or
+   * for the headers of the response. Without this option, a call waits at an instance that hangs. The `signal` of a call
+   * covers all its attempts.
    */
   readonly attemptTimeoutMs?: number | undefined;
   /** Limits the instances of single services, as in `{ billing: { version: '^2' } }`. A view has its own filter instead. */
@@ -29,6 +34,14 @@ export interface ByNameOptions {
    */
   readonly reportAs?: string | false | undefined;
 }
+
+/** The options of a single call. */
+export interface ByNameInit extends RequestInit {
+  /** Replaces the option of `fetchByName` for this call. `Infinity` means no limit. */
+  attemptTimeoutMs?: number | undefined;
+}
+
+export type FetchByName = typeof fetch & ((input: string | URL | Request, init?: ByNameInit) => Promise<Response>);
 
 const optionNames: readonly string[] = [
   'interface',
@@ -41,6 +54,9 @@ const optionNames: readonly string[] = [
 /** The pauses and sessions of at least half of this many services are remembered. */
 const maxBalancers = 2_000;
 
+/** Marks the options of an attempt, which comes back to `fetchByName` if that has become the global `fetch`. */
+const attemptKey = Symbol.for('chora-manifest.attempt');
+
 /**
  * Returns a `fetch` that takes the host of each URL as the name of a service, as in `http://billing/invoices/7`. If an
  * instance fails, the call continues at another instance, provided that repeating the request is safe. Create the
@@ -48,88 +64,72 @@ const maxBalancers = 2_000;
  * @param source a client, which follows each called service until it is closed, or a view of the services
  * @throws RegistryError `invalid_parameter`. A call throws the errors of `fetch`, or RegistryError `service_not_found`
  */
-export function fetchByName(source: Follower | ServiceView, options: ByNameOptions = {}): typeof fetch {
+export function fetchByName(source: Follower | ServiceView, options: ByNameOptions = {}): FetchByName {
   checkArguments(source, options);
-  const { zone = globalThis.process?.env?.MANIFEST_ZONE, attemptTimeoutMs, filters = {} } = options;
+  const { zone = globalThis.process?.env?.MANIFEST_ZONE, attemptTimeoutMs = Number.POSITIVE_INFINITY } = options;
   const settings: BalancerSettings = {
     interface: options.interface ?? 'REST',
     zone,
     facilities: systemFacilities,
     reporter: reporterOf(source, options.reportAs),
+    onMixedEnvironments: witnesses.get(source)?.environment ? undefined : warnOfMixedEnvironments,
   };
-  const services = 'follow' in source ? new FollowedServices(source, filters) : { viewOf: () => source };
+  const services = 'follow' in source ? new FollowedServices(source, options.filters ?? {}) : servicesInView(source);
   const balancers = new RecentMap<string, Balancer>(maxBalancers);
-  return async (input, given) => {
-    const isRequest = input instanceof Request;
-    const url = new URL(isRequest ? input.url : input);
-    const name = serviceIn(url);
-    const init = isRequest ? await optionsOf(input, given) : (given ?? {});
-    const view = services.viewOf(name);
-    if (view.revision === null && 'calls' in source)
-      await view.ready({ timeoutMs: source.calls.timeoutMs, ...(init.signal && { signal: init.signal }) });
-    init.signal?.throwIfAborted();
+  const earlierFetch = globalThis.fetch;
+
+  const callByName = async (hop: Hop, limitMs: number): Promise<Response> => {
+    const name = serviceIn(hop.url);
+    const found = services.instancesOf(name, hop.init.signal);
+    const records = 'then' in found ? await found : found;
+    hop.init.signal?.throwIfAborted();
     let balancer = balancers.get(name);
     if (!balancer) {
       balancer = new Balancer(name, settings);
       balancers.set(name, balancer);
     }
-    balancer.update(view.get(name));
-    return send(new Call(balancer, factsOf(url, init)), url, init, attemptTimeoutMs);
+    balancer.update(records);
+    return callService(balancer, hop, send, limitMs);
   };
-}
 
-async function send(call: Call, named: URL, given: RequestInit, timeoutMs: number | undefined): Promise<Response> {
-  // A refused connection after a redirect would look like a request that no instance has seen.
-  const init: RequestInit =
-    /^(GET|HEAD)$/i.test(given.method ?? 'GET') || given.redirect === 'error'
-      ? given
-      : { ...given, redirect: 'manual' };
-  for (;;) {
-    const url = call.url(named.pathname, named.search.slice(1));
-    try {
-      const response = await (timeoutMs === undefined ? fetch(url, init) : fetchWithin(timeoutMs, url, init));
-      const { status, headers } = response;
-      if (!call.repeatsAfter(status, headers.get('mcp-session-id'))) return response;
-      response.body?.cancel().catch(() => {});
-    } catch (error) {
-      const outcome = outcomeOfError(error, url, init);
-      if (init.signal?.aborted) call.end(outcome);
-      else if (call.repeatsAfter(outcome)) continue;
-      throw error;
+  const byName = async (input: string | URL | Request, given?: ByNameInit): Promise<Response> => {
+    if (given && attemptKey in given) return earlierFetch(input, given);
+    let url = new URL(input instanceof Request ? input.url : input);
+    if (isAddress(url)) {
+      // The global `fetch` also gets the requests of all other code, including those of the client to the registry.
+      if (globalThis.fetch === byName)
+        return earlierFetch(input, given instanceof Request ? given : marked({ ...given }));
+      url = resolveLink(url, services.all(), settings.interface) ?? url;
     }
-  }
+    const limitMs = given?.attemptTimeoutMs ?? attemptTimeoutMs;
+    if (limitMs !== attemptTimeoutMs) atLeast(1, 'attemptTimeoutMs', limitMs);
+    // A `Request` can stand for the options too, and its fields are getters, which a copy would lose.
+    let init = given instanceof Request ? await optionsOf(given, undefined) : given;
+    if (input instanceof Request) init = await optionsOf(input, init);
+    const first = { url, init: init ?? {} };
+    const response = await callByName(first, limitMs);
+    if (!isRedirected(response, first.init)) return response;
+    return followRedirects(response, first, (hop) => (isAddress(hop.url) ? callAddress : callByName)(hop, limitMs));
+  };
+  return byName;
 }
 
-/** The caller's signal must also abort the reading of a body, so it stays connected for as long as that body exists. */
-const openBodies = new FinalizationRegistry((ending: Ending) => ending.release());
+/** The global `fetch` is read for each attempt, because tests and tracers replace it later. */
+const send: Send = (url, init) => fetch(url, marked(init));
 
-/** The time limit ends when the headers have arrived, so that it does not cut off a stream of events. */
-async function fetchWithin(timeoutMs: number, url: string, init: RequestInit): Promise<Response> {
-  const timeout = new AbortController();
-  const cancel = systemFacilities.after(timeoutMs, () => {
-    timeout.abort(new DOMException(`${new URL(url).host} did not respond within ${timeoutMs} ms.`, 'TimeoutError'));
-  });
-  const ending = init.signal && new Ending([init.signal, timeout.signal]);
-  let response: Response | undefined;
-  try {
-    response = await fetch(url, { ...init, signal: (ending ?? timeout).signal });
-    return response;
-  } finally {
-    cancel();
-    if (ending && response?.body) openBodies.register(response.body, ending);
-    else ending?.release();
-  }
+function marked(init: RequestInit): RequestInit {
+  return Object.assign(init, { [attemptKey]: true });
 }
 
-/** The host never goes to DNS, where a search domain could send the caller's credentials to a stranger. */
-function serviceIn({ protocol, hostname, port, username, password }: URL): string {
-  if (!/^[a-z0-9-]+$/.test(hostname)) {
-    const message = `'${hostname}' is not the name of a service. Call other hosts with the ordinary fetch.`;
-    throw new RegistryError('service_not_found', message, { value: hostname });
-  }
-  if (protocol === 'http:' && !port && !username && !password) return hostname;
-  const message = `Begin the URL with http://${hostname}/. The address that an instance has registered decides the port, and whether the call uses TLS.`;
-  throw new RegistryError('invalid_parameter', message, { field: 'url' });
+/** Sends a request that a redirect has led out of the services. */
+function callAddress({ url, init }: Hop, limitMs: number): Promise<Response> {
+  const unmarked = withMark(init, new Headers(init.headers), undefined);
+  return new FetchAttempt(url.href, { ...unmarked, redirect: 'manual' }).send(send, limitMs);
+}
+
+function warnOfMixedEnvironments(service: string, environments: readonly Environment[]): void {
+  const text = `The calls to the service "${service}" go to instances in ${environments.join(' and ')}, because the client has no environment. Set MANIFEST_ENVIRONMENT, or the client's option environment.`;
+  warnFirst(text, 'ManifestEnvironmentWarning');
 }
 
 function checkArguments(source: unknown, options: ByNameOptions): void {

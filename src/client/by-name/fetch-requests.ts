@@ -1,23 +1,56 @@
 /** Translates the arguments and the errors of `fetch` into the terms of `Call`. */
 
+import { serviceHeader } from '../../model/served-as.ts';
 import type { RequestFacts } from './call.ts';
 import type { Outcome } from './outcomes.ts';
 
-/** Node.js reports these codes before it has sent a request. A browser does not say why a request has failed. */
-const beforeSending = /^(?:ECONNREFUSED|UND_ERR_CONNECT_TIMEOUT|UNABLE_TO_VERIFY_LEAF_SIGNATURE)$|CERT/;
+/** Bundlers for browsers add a `process` without a version. */
+export const isBrowser = !globalThis.process?.versions?.node;
 
-export function factsOf(url: URL, { method = 'GET', headers, body }: RequestInit): RequestFacts {
-  const parsed = headers instanceof Headers || !headers ? headers : new Headers(headers);
+/** Node.js reports these codes before it has sent a request. A browser does not say why a request has failed. */
+const connectionCodes = /^(?:ECONNREFUSED|UND_ERR_CONNECT_TIMEOUT)$/;
+const certificateCodes = /^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|CERT/;
+
+/** undici reports with these codes that it cannot send such a request, or that the program has closed its dispatcher. */
+const mistakeCodes = /^UND_ERR_(?:INVALID_ARG|NOT_SUPPORTED|REQ_CONTENT_LENGTH_MISMATCH|CLOSED|DESTROYED)$/;
+
+export function factsOf(
+  url: URL,
+  { method = 'GET' }: RequestInit,
+  headers: Headers | undefined,
+  isBodyUsed: RequestFacts['isBodyUsed'],
+): RequestFacts {
   return {
     method: method.toUpperCase(),
-    hasIdempotencyKey: Boolean(parsed?.get('idempotency-key')),
+    hasIdempotencyKey: Boolean(headers?.get('idempotency-key')),
     resource: url.pathname + url.search,
-    isBodyUsed: isStream(body) ? () => true : undefined,
-    session: parsed?.get('mcp-session-id') ?? null,
+    isBodyUsed,
+    session: headers?.get('mcp-session-id') ?? null,
   };
 }
 
-function isStream(body: unknown): boolean {
+/**
+ * Returns a copy of the options whose `serviceHeader` is the mark, or is absent.
+ * @param parsed the headers of the options
+ */
+export function withMark(init: RequestInit, parsed: Headers | undefined, mark: string | undefined): RequestInit {
+  const hasOwn = parsed?.has(serviceHeader);
+  if (!mark && !hasOwn) return { ...init };
+  // A plain object is cheaper than `Headers`, and keeps the case of the names.
+  if (mark && !hasOwn && !(Symbol.iterator in Object(init.headers)))
+    return { ...init, headers: { ...(init.headers as Record<string, string>), [serviceHeader]: mark } };
+  const headers = new Headers(parsed);
+  if (mark) headers.set(serviceHeader, mark);
+  else headers.delete(serviceHeader);
+  return { ...init, headers };
+}
+
+/** Returns an error in the form in which the `fetch` of Node.js reports a failure of the network. */
+export function networkError(reason: string, code?: string): TypeError {
+  return new TypeError('fetch failed', { cause: Object.assign(new Error(reason), code && { code }) });
+}
+
+export function isStream(body: unknown): boolean {
   return typeof body === 'object' && body !== null && (Symbol.asyncIterator in body || 'getReader' in body);
 }
 
@@ -44,29 +77,28 @@ async function bodyOf(request: Request): Promise<RequestInit> {
   return { body: await copy.blob().then((blob) => blob.slice()) };
 }
 
-export function outcomeOfError(error: unknown, url: string, options: RequestInit): Outcome {
-  const { signal } = options;
-  if (signal?.aborted) return signal.reason?.name === 'TimeoutError' ? 'timeout' : 'cancelled';
-  if (isUnreached(Object(error).cause)) return 'connection';
-  return isValid(url, options) ? failureOfError(error) : 'cancelled';
-}
-
-function failureOfError(error: unknown): Outcome {
+/** @param isUnsent whether it is certain that no byte of the request was written */
+export function outcomeOfError(error: unknown, url: string, options: RequestInit, isUnsent: boolean): Outcome {
   const { name, cause } = Object(error);
-  return name === 'TimeoutError' || cause?.code === 'UND_ERR_HEADERS_TIMEOUT' ? 'timeout' : 'reset';
+  const code = String(cause?.code);
+  if (isUnreached(cause)) return 'connection';
+  if (certificateCodes.test(code)) return 'certificate';
+  if (mistakeCodes.test(code) || !isValid(url, options)) return 'cancelled';
+  if (isUnsent) return /^https:/i.test(url) ? 'certificate' : 'connection';
+  return name === 'TimeoutError' || code === 'UND_ERR_HEADERS_TIMEOUT' ? 'timeout' : 'reset';
 }
 
 function isUnreached(cause: unknown): boolean {
   // A host name with several addresses gives one error for each of them.
   if (cause instanceof AggregateError) return cause.errors.every(isUnreached);
   const { code = '', syscall } = Object(cause) as { code?: string; syscall?: string };
-  return syscall === 'connect' || syscall === 'getaddrinfo' || beforeSending.test(code);
+  return syscall === 'connect' || syscall === 'getaddrinfo' || connectionCodes.test(code);
 }
 
 /** `fetch` reports a mistake of its caller, such as a GET with a body, with the same class of error as a broken connection. */
 function isValid(url: string, options: RequestInit): boolean {
   try {
-    new Request(url, isStream(options.body) ? { ...options, body: '' } : options);
+    new Request(url, isStream(options.body) ? { ...options, body: new ReadableStream() } : options);
     return true;
   } catch {
     return false;

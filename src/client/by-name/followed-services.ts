@@ -1,8 +1,9 @@
+import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import type { ServiceView } from '../discovery/service-view.ts';
 
-/** Each followed service has a watch. Beyond this number, services are closed, first those without instances. */
-const maxServices = 256;
+/** Each followed service has a watch. Beyond this number, the views for which no call waits are closed. */
+const defaultMaxServices = 256;
 
 /** The part of a client that calls by name need. */
 export interface Follower {
@@ -10,33 +11,94 @@ export interface Follower {
   follow(filter: InstanceFilter): ServiceView;
 }
 
+/** The source of the instances for calls by name. */
+export interface Services {
+  /** Returns a promise only while the first instances of the service are awaited. */
+  instancesOf(
+    name: string,
+    signal: AbortSignal | null | undefined,
+  ): readonly InstanceRecord[] | Promise<readonly InstanceRecord[]>;
+  /** Returns the known instances of all services. */
+  all(): readonly InstanceRecord[];
+}
+
+interface Followed {
+  readonly view: ServiceView;
+  /** The number of calls that wait for the first state of the view. */
+  waiting: number;
+  lastUse: number;
+}
+
+export function servicesInView(view: ServiceView): Services {
+  return { instancesOf: (name) => view.get(name), all: () => readableRecords(view) };
+}
+
 /** Follows each service from its first call until the client is closed, so that later calls need no member. */
-export class FollowedServices {
+export class FollowedServices implements Services {
   readonly #client: Follower;
   readonly #filters: ReadonlyMap<string, InstanceFilter>;
-  readonly #views = new Map<string, ServiceView>();
+  readonly #followed = new Map<string, Followed>();
+  readonly #maxServices: number;
+  #uses = 0;
 
-  constructor(client: Follower, filters: Readonly<Record<string, InstanceFilter>>) {
+  constructor(client: Follower, filters: Readonly<Record<string, InstanceFilter>>, maxServices = defaultMaxServices) {
+    this.#maxServices = maxServices;
     this.#client = client;
     this.#filters = new Map(Object.entries(filters));
   }
 
-  viewOf(name: string): ServiceView {
-    const known = this.#views.get(name);
-    if (known) return known;
-    this.#makeRoom();
-    const view = this.#client.follow({ ...this.#filters.get(name), services: [name] });
-    this.#views.set(name, view);
-    return view;
+  instancesOf(name: string, signal: AbortSignal | null | undefined): ReturnType<Services['instancesOf']> {
+    const followed = this.#followed.get(name) ?? this.#follow(name);
+    followed.lastUse = ++this.#uses;
+    return followed.view.revision === null ? this.#awaitInstances(name, followed, signal) : followed.view.get(name);
   }
 
-  #makeRoom(): void {
-    if (this.#views.size < maxServices) return;
-    const views = [...this.#views];
-    const isUseless = (view: ServiceView): boolean =>
-      view.revision === null || (view.state === 'live' && view.size === 0);
-    const [name, view] = views.find(([, each]) => isUseless(each)) ?? (views[0] as [string, ServiceView]);
-    view.close();
-    this.#views.delete(name);
+  all(): readonly InstanceRecord[] {
+    return [...this.#followed.values()].flatMap(({ view }) => readableRecords(view));
+  }
+
+  #follow(name: string): Followed {
+    this.#closeBeyond(this.#maxServices - 1);
+    const view = this.#client.follow({ ...this.#filters.get(name), services: [name] });
+    const followed = { view, waiting: 0, lastUse: 0 };
+    this.#followed.set(name, followed);
+    return followed;
+  }
+
+  async #awaitInstances(
+    name: string,
+    followed: Followed,
+    signal: AbortSignal | null | undefined,
+  ): Promise<readonly InstanceRecord[]> {
+    followed.waiting++;
+    try {
+      await followed.view.ready({ timeoutMs: this.#client.calls.timeoutMs, ...(signal && { signal }) });
+      return followed.view.get(name);
+    } finally {
+      followed.waiting--;
+      this.#closeBeyond(this.#maxServices);
+    }
+  }
+
+  /** Services without instances go first, so that wrong names displace no service. Then the least recently used go. */
+  #closeBeyond(count: number): void {
+    const surplus = this.#followed.size - count;
+    if (surplus <= 0) return;
+    const rank = ({ view, lastUse }: Followed): number =>
+      view.revision === null || (view.state === 'live' && view.size === 0) ? 0 : lastUse;
+    const idle = [...this.#followed].filter(([, { waiting }]) => waiting === 0);
+    for (const [name, { view }] of idle.sort(([, a], [, b]) => rank(a) - rank(b)).slice(0, surplus)) {
+      view.close();
+      this.#followed.delete(name);
+    }
+  }
+}
+
+/** A view that has no state yet, or only an outdated one, must not fail a call to another service. */
+function readableRecords(view: ServiceView): readonly InstanceRecord[] {
+  try {
+    return view.all();
+  } catch {
+    return [];
   }
 }

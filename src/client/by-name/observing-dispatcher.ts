@@ -1,0 +1,95 @@
+/**
+ * `fetch` does not say whether it has sent a request, or how far an upload has come. In Node.js, it hands each request to a
+ * dispatcher of undici, which reports both. Another `fetch` ignores the dispatcher, and then nothing is known.
+ */
+
+import type { AttemptClock } from './attempt-clock.ts';
+
+type Abort = (reason: Error) => void;
+type Start = (control: Abort | { abort: Abort }, ...rest: unknown[]) => unknown;
+
+/** undici calls one of these functions before it writes the first byte. Version 8 has replaced the first by the second. */
+interface Handler {
+  onConnect?: Start;
+  onRequestStart?: Start;
+}
+
+interface Dispatcher {
+  readonly isMockActive?: boolean | undefined;
+  dispatch(options: { readonly body?: unknown }, handler: Handler): boolean;
+}
+
+/** A larger chunk of a body is written in pieces of this size, so that its progress can be seen. */
+const pieceBytes = 65_536;
+
+/** The keys under which undici keeps the global dispatcher for each form of handler. */
+const globalKeys = {
+  onConnect: Symbol.for('undici.globalDispatcher.1'),
+  onRequestStart: Symbol.for('undici.globalDispatcher.2'),
+};
+
+const globals = globalThis as unknown as Record<symbol, Dispatcher | undefined>;
+
+/** Observes one attempt, and leaves the sending to the program's dispatcher or to the global one. */
+export class ObservingDispatcher implements Dispatcher {
+  readonly #own: Dispatcher | undefined;
+  readonly #clock: AttemptClock | undefined;
+  #state: 'unknown' | 'connecting' | 'sent' | 'withdrawn' = 'unknown';
+
+  constructor(own: unknown, clock: AttemptClock | undefined) {
+    this.#own = own as Dispatcher | undefined;
+    this.#clock = clock;
+  }
+
+  /** `fetch` passes the body to undici's `MockAgent` in another form. */
+  get isMockActive(): boolean | undefined {
+    return (this.#own ?? globals[globalKeys.onRequestStart] ?? globals[globalKeys.onConnect])?.isMockActive;
+  }
+
+  /** Returns true only if no byte of the request was written. In that case, none will be written later. */
+  withdraw(): boolean {
+    if (this.#state === 'connecting') this.#state = 'withdrawn';
+    return this.#state === 'withdrawn';
+  }
+
+  dispatch(options: { readonly body?: unknown }, handler: Handler): boolean {
+    const hook = handler.onRequestStart ? 'onRequestStart' : 'onConnect';
+    const start = handler[hook];
+    if (start) {
+      if (this.#state === 'unknown') this.#state = 'connecting';
+      handler[hook] = (control, ...rest) => {
+        if (this.#state !== 'withdrawn') {
+          this.#state = 'sent';
+          this.#clock?.restart();
+          return start.call(handler, control, ...rest);
+        }
+        const reason = new DOMException('The attempt has ended.', 'AbortError');
+        return typeof control === 'function' ? control(reason) : control.abort(reason);
+      };
+    }
+    const { body } = options;
+    const isTimed = this.#clock && body && Symbol.asyncIterator in Object(body) && !this.isMockActive;
+    const sent = isTimed ? { ...options, body: timed(body as AsyncIterable<Uint8Array>, this.#clock) } : options;
+    const dispatcher = this.#own ?? globals[globalKeys[hook]] ?? globals[globalKeys.onConnect];
+    return (dispatcher as Dispatcher).dispatch(sent, handler);
+  }
+}
+
+/** undici asks for the next piece when the socket has taken the last one. A wait for the body's source is the caller's own. */
+async function* timed(body: AsyncIterable<Uint8Array>, clock: AttemptClock): AsyncGenerator<Uint8Array> {
+  clock.suspend();
+  try {
+    for await (const chunk of body) {
+      let rest = chunk;
+      for (; rest instanceof Uint8Array && rest.length > pieceBytes; rest = rest.subarray(pieceBytes)) {
+        clock.restart();
+        yield rest.subarray(0, pieceBytes);
+      }
+      clock.restart();
+      yield rest;
+      clock.suspend();
+    }
+  } finally {
+    clock.restart();
+  }
+}

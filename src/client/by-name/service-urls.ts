@@ -1,0 +1,52 @@
+/** Decides which URLs belong to a service, and translates the URL of an instance into one of its service. */
+
+import { RegistryError } from '../../model/errors.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+
+const serviceName = /^[a-z0-9-]+$/;
+
+/** Returns whether a URL has the form of an ordinary address. Any other host never goes to DNS. */
+export function isAddress({ hostname, port }: URL): boolean {
+  return port !== '' || !serviceName.test(hostname);
+}
+
+/** The host never goes to DNS, where a search domain could send the caller's credentials to a stranger. */
+export function serviceIn({ protocol, hostname, port, username, password }: URL): string {
+  if (!serviceName.test(hostname)) {
+    const message = `'${hostname}' is not the name of a service. Call other hosts with the ordinary fetch.`;
+    throw new RegistryError('service_not_found', message, { value: hostname });
+  }
+  if (protocol === 'http:' && !port && !username && !password) return hostname;
+  const message = `Begin the URL with http://${hostname}/. The address that an instance has registered decides the port, and whether the call uses TLS.`;
+  throw new RegistryError('invalid_parameter', message, { field: 'url' });
+}
+
+/** Reverses `Call.url`. Returns `undefined` unless the URL is the instance's address or lies below it. */
+export function toServiceUrl(url: URL, name: string, address: string): URL | undefined {
+  const own = URL.canParse(address) ? new URL(address) : undefined;
+  if (own?.origin !== url.origin) return undefined;
+  const prefix = own.pathname.replace(/\/$/, '');
+  const path = url.pathname === own.pathname ? '/' : url.pathname.slice(prefix.length);
+  if (url.pathname !== own.pathname && !(url.pathname.startsWith(`${prefix}/`) && path !== '/')) return undefined;
+  const hasOwnQuery = own.search !== '' && `${url.search}&`.startsWith(`${own.search}&`);
+  const query = url.search.slice(hasOwnQuery ? own.search.length + 1 : 1);
+  return new URL(`http://${name}${path}${query && `?${query}`}${url.hash}`);
+}
+
+/**
+ * Returns a link to one of the instances as a URL of its service. The longest registered path wins.
+ * @throws RegistryError `invalid_parameter` if several services have the address, as they can after a crash
+ */
+export function resolveLink(link: URL, records: readonly InstanceRecord[], type: string): URL | undefined {
+  // The test of the text spares most instances the parsing of their address. An IPv6 address has several spellings.
+  const host = link.hostname.startsWith('[') ? '[' : link.host;
+  const found = records
+    .filter(({ interfaces }) => interfaces[type]?.toLowerCase().includes(host))
+    .flatMap(({ name, interfaces }) => toServiceUrl(link, name, interfaces[type] ?? '') ?? [])
+    .sort((a, b) => a.pathname.length - b.pathname.length);
+  const [best] = found;
+  const rival = found.find(({ host, pathname }) => pathname === best?.pathname && host !== best.host);
+  if (!best || !rival) return best;
+  const message = `The services '${best.host}' and '${rival.host}' both have the address ${link.host}. Begin the URL with the name of the service that you mean.`;
+  throw new RegistryError('invalid_parameter', message, { field: 'url' });
+}

@@ -1,0 +1,109 @@
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { fetchByName, ManifestClient } from '../../../src/client/index.ts';
+import { servedAsKey, serviceHeader } from '../../../src/model/served-as.ts';
+import { billing, type Handler, listening, post, replaceFirst, textOf } from './billing.ts';
+
+/** Redirects to the parameter `to`, or else responds with what it has received. */
+const redirecting: Handler = (response, { url = '', headers }) => {
+  const query = new URL(url, 'http://any').searchParams;
+  const location = query.get('to');
+  if (location === null) response.end(`${url} ${headers.authorization} ${headers[serviceHeader]}`);
+  else response.writeHead(Number(query.get('status') ?? 302), { location }).end();
+};
+
+const via = (to: string, status = 302) => `http://billing/a/b?${new URLSearchParams({ to, status: String(status) })}`;
+
+async function belowBasePath() {
+  const setup = await billing('closed');
+  const origin = await listening(redirecting, setup.seen, 'first');
+  await replaceFirst(setup.client, `${origin}/base`, { [servedAsKey]: 'billing' });
+  await setup.add('archive-1', redirecting, { name: 'archive' });
+  return { ...setup, origin };
+}
+
+test('a GET follows redirects, and keeps its credentials only within its service', async () => {
+  const { call, origin } = await belowBasePath();
+  const outside = await listening(redirecting);
+  const expected = {
+    c: '/base/a/c key billing',
+    [`${origin}/base/c?d`]: '/base/c?d key billing',
+    '/beside': '/beside key undefined',
+    'http://archive/c': '/c undefined undefined',
+    [`${outside}/c`]: '/c undefined undefined',
+    [`${outside}/?to=http://billing/c`]: '/base/c undefined billing',
+  };
+  for (const [to, text] of Object.entries(expected)) {
+    const response = await call(via(to), { headers: { authorization: 'key' } });
+    expect([to, response.redirected, await response.text()]).toEqual([to, true, text]);
+  }
+});
+
+test('a redirect whose target fails does not count against the instance', async () => {
+  const { call, seen } = await belowBasePath();
+  await expect(call(via(await listening('closed')))).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
+  await expect(call(via('http://unknown/'))).rejects.toMatchObject({ code: 'service_not_found' });
+  await expect(call(via('https://archive/'))).rejects.toMatchObject({ code: 'invalid_parameter' });
+  await expect(call(via('data:,text'))).rejects.toThrow('fetch failed');
+  await expect(call(via('c'), { redirect: 'error' })).rejects.toThrow('fetch failed');
+  expect(seen).toMatchObject(Array(5).fill({ id: 'first' }));
+});
+
+test('a call follows at most 20 redirects', async () => {
+  const { call, seen } = await billing((response) => response.writeHead(307, { location: '/' }).end());
+  await expect(call('http://billing/')).rejects.toMatchObject({ cause: { message: 'redirect count exceeded' } });
+  expect(seen).toHaveLength(21);
+});
+
+test("a returned Location below the instance's address is a URL of the service", async () => {
+  const { call, origin } = await belowBasePath();
+  const locations = [
+    await call(via('/base/7?x#y', 201), post),
+    await call(via(`${origin}/base`, 307), post),
+    await call(via('/basement'), { redirect: 'manual' }),
+  ].map((response) => response.clone().headers.get('location'));
+  expect(locations).toEqual(['http://billing/7?x#y', 'http://billing/', `${origin}/basement`]);
+});
+
+test("an instance's address is a URL of its service, unless another service has it too", async () => {
+  const { client, call, origin } = await belowBasePath();
+  const link = `${origin}/base/items?page=2`;
+  await textOf(call('http://billing/'));
+  expect(await textOf(call(link))).toBe('/base/items?page=2 undefined billing');
+  await expect(call(`${origin}/beside`)).rejects.toMatchObject({ code: 'service_not_found' });
+  await client.register({ name: 'reports', version: '1.0.0', interfaces: { REST: `${origin}/base` } });
+  await textOf(call('http://reports/'));
+  await expect(call(link)).rejects.toThrow('both have the address');
+});
+
+test('encoded dots stay below the base path', async () => {
+  const { call } = await belowBasePath();
+  expect(await textOf(call('http://billing/a/%2e%2e/%2E./admin'))).toMatch(/^\/base\/admin /);
+});
+
+test('as the global fetch, it calls services by name, and leaves other hosts to the earlier fetch', async () => {
+  const { call } = await billing((response) => response.end('first'));
+  onTestFinished(() => void vi.unstubAllGlobals());
+  vi.stubGlobal('fetch', call);
+  expect(await textOf(fetch('http://billing/'))).toBe('first');
+  expect(await textOf(fetch(await listening((response) => response.end('outside'))))).toBe('outside');
+  vi.stubGlobal('fetch', (url: string, init: RequestInit) => call(url, { ...init }));
+  expect(await textOf(fetch('http://billing/'))).toBe('first');
+});
+
+test('only a caller without an environment warns that it mixes two, and does so once', async () => {
+  const { registry, client, add } = await billing('closed');
+  for (const environment of ['staging', 'production'])
+    await add(environment, (response) => response.end(), { name: 'mixed', metadata: { environment } });
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const staging = new ManifestClient(registry.url, { environment: 'staging' });
+  onTestFinished(() => {
+    warned.mockRestore();
+    staging.close();
+  });
+  await textOf(fetchByName(staging)('http://mixed/'));
+  expect(warned).not.toHaveBeenCalled();
+  for (const call of [fetchByName(client), fetchByName(client)]) await textOf(call('http://mixed/'));
+  expect(warned.mock.calls).toEqual([
+    [expect.stringContaining('production and staging'), 'ManifestEnvironmentWarning'],
+  ]);
+});
