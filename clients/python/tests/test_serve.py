@@ -1,9 +1,10 @@
-"""One call makes a server a service. ``test/process/examples.test.ts`` runs it with Uvicorn and Flask."""
+"""One call makes a server a service. ``test_served_requests.py`` runs it with each kind of server."""
 
 import asyncio
 import os
 import signal
 import socket
+import socketserver
 import threading
 import time
 import unittest
@@ -46,7 +47,8 @@ class Serve(unittest.TestCase):
         with ThreadPoolExecutor() as threads:
             result = threads.submit(call)
             client.serve("billing", "1.0.0", ThreadingHTTPServer(("", 0), Handler))
-        self.assertEqual(result.result(), ({"environment": "staging", "zone": "eu-1"}, b"deregistered"))
+        metadata = {"environment": "staging", "zone": "eu-1", "manifest_served_as": "billing/staging"}
+        self.assertEqual(result.result(), (metadata, b"deregistered"))
         self.assertEqual(signal.getsignal(signal.SIGTERM), earlier)
 
     def test_answers_the_requests_that_wait_for_a_busy_server(self) -> None:
@@ -63,6 +65,17 @@ class Serve(unittest.TestCase):
             caller.sendall(b"POST / HTTP/1.0\r\n\r\n")
         self.client.serve("billing", "1.0.0", server)
         self.assertEqual([caller.recv(4) for caller in callers], [b"paid"] * 4)
+
+    def test_a_server_whose_requests_are_not_seen_gets_no_mark(self) -> None:
+        def look() -> object:
+            record = self.client.wait_for(["billing"])["billing"]
+            os.kill(os.getpid(), signal.SIGTERM)
+            return record["metadata"]
+
+        with ThreadPoolExecutor() as threads:
+            result = threads.submit(look)
+            self.client.serve("billing", "1.0.0", socketserver.TCPServer(("", 0), socketserver.BaseRequestHandler))
+        self.assertEqual(result.result(), {"environment": "staging"})
 
     def test_takes_the_address_of_a_host_agent_but_not_of_a_member(self) -> None:
         bodies = [
@@ -113,21 +126,11 @@ class Serve(unittest.TestCase):
                 listener.listen()
                 record = (await self.client.wait_for_async(["billing"]))["billing"]
                 self.assertEqual((status_of(record), record["interfaces"]), ("up", {"gRPC": f"127.0.0.1:{port}"}))
+                self.assertEqual(record["metadata"], {"environment": "staging"})
 
         with socket.socket() as listener, mock.patch.object(port_block, "_accepts", wraps=port_block._accepts) as probes:
             listener.bind(("127.0.0.1", 0))
             asyncio.run(asyncio.wait_for(run(listener.getsockname()[1]), 30))
-
-    def test_stops_uvicorn_through_the_method_that_libraries_wrap(self) -> None:
-        from chora_manifest_client.serve.servers import control_of
-
-        server = mock.Mock()
-        post = mock.Mock(cycle=mock.Mock(scope={"method": "POST"}, response_complete=False))
-        states = [[post], []]
-        type(server.server_state).connections = mock.PropertyMock(side_effect=lambda: states.pop(0))
-        server.handle_exit.side_effect = lambda *_: self.assertEqual(states, [])
-        control_of(server).stop()
-        server.handle_exit.assert_called_once_with(signal.SIGTERM, None)
 
     def test_other_registrations_get_no_environment_and_warn_once(self) -> None:
         with self.assertLogs("chora_manifest_client", "WARNING") as logs:

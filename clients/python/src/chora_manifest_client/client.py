@@ -120,8 +120,11 @@ class ManifestClient(SyncManifestClient):
         """Runs a server of Uvicorn, Werkzeug or ``http.server`` as a service, until SIGTERM or SIGINT.
 
         It registers the server's address when the server listens, in the client's environment and in ``MANIFEST_ZONE``. At
-        a signal, it deregisters the instance, finishes the open requests, and returns. If those requests take more than
-        ``grace`` seconds, the process ends. If the registration fails, it stops the server and raises the error.
+        a signal, it deregisters the instance, works until requests stop arriving, finishes the open requests, ends the
+        streams, and returns. If a request is still open ``grace`` seconds after the deregistration, the process ends. If the
+        registration fails, it stops the server and raises the error.
+
+        It refuses a call by name that is meant for another service or environment, which ``serving_async`` cannot do.
         """
         service = Definition(name, version, options, self._addresses, self._environment)
         ServerRun(self.registered, service, server, arguments.positive_seconds(grace, "grace")).run()

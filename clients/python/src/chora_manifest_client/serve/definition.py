@@ -11,6 +11,7 @@ from ..address import Address
 from ..errors import UnavailableError, ValidationError
 from ..heartbeat_schedule import HookResult
 from ..literals import StrictCheck
+from ..served_as import SERVED_AS_KEY, served_as
 from ..typed_dict import TypedDict
 from .own_host import own_host
 
@@ -57,6 +58,7 @@ class Definition:
         place = {"environment": environment, "zone": os.environ.get("MANIFEST_ZONE")}
         metadata = {**{key: value for key, value in place.items() if value}, **options.get("metadata", {})}
         self._arguments: Dict[str, Any] = {**options, "name": name, "version": version, "metadata": metadata}
+        self.mark = served_as(self.name, metadata.get("environment"))
         self._members = members
         self._has_warned = False
 
@@ -72,9 +74,10 @@ class Definition:
             self._has_warned = True
             return None
 
-    def at(self, host: str, port: int, has_tls: bool = False) -> Dict[str, Any]:
-        """Returns the arguments of ``registered``."""
+    def at(self, host: str, port: int, has_tls: bool = False, is_marked: bool = False) -> Dict[str, Any]:
+        """Returns the arguments of ``registered``. Only a server that refuses the calls for other services is marked."""
         address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         given = self._arguments.get("interfaces", {"REST": "https://{address}" if has_tls else "http://{address}"})
         filled = {kind: text.replace("{address}", address) if isinstance(text, str) else text for kind, text in given.items()}
-        return {**self._arguments, "interfaces": filled}
+        metadata = {**self._arguments["metadata"], **({SERVED_AS_KEY: self.mark} if is_marked else {})}
+        return {**self._arguments, "interfaces": filled, "metadata": metadata}

@@ -13,12 +13,15 @@ from typing import Any, Callable, Dict, Optional
 from .. import fork_safety
 from ..end_reasons import reason_of_exception, reason_of_signal
 from ..errors import ValidationError
-from ..exit_handlers import PROPAGATION_SECONDS, SIGNALS
+from ..exit_handlers import SIGNALS
 from ..registered import RegisteredInstance
 from .definition import POLL_SECONDS, ROUTE_SECONDS, Definition
 from .servers import Server, control_of
 
 _logger = logging.getLogger("chora_manifest_client")
+
+#: If streams have used up the grace, the program's clean-up gets the grace once more, and at least this time.
+_CLEAN_UP_SECONDS = 5.0
 
 
 class ServerRun:
@@ -29,9 +32,9 @@ class ServerRun:
     ) -> None:
         self._registered = registered
         self._service = service
-        self._server = control_of(server)
-        self._deadline = threading.Timer(grace, self._cut_off, [grace])
-        self._deadline.daemon = True
+        self._server = control_of(server, service.mark)
+        self._grace = grace
+        self._stopped = threading.Event()
         self._pid = os.getpid()
         # A queue and not an event, because a signal handler may interrupt any line.
         self._end_reasons: "queue.SimpleQueue[Optional[str]]" = queue.SimpleQueue()
@@ -52,7 +55,7 @@ class ServerRun:
             self._end(reason_of_exception(error))
             raise
         finally:
-            self._deadline.cancel()
+            self._stopped.set()
             self._end(None)
             keeper.join()
             self._restore_handlers()
@@ -77,19 +80,22 @@ class ServerRun:
             self._instance._stop_trying()
 
     def _keep(self) -> None:
+        was_registered = False
         try:
             self._instance = self._prepare()
             if self._instance is not None:
                 if not self._end_reasons.empty():
                     self._instance._stop_trying()
                 with self._instance:
+                    was_registered = True
                     self._instance.manager.note_reason(self._end_reasons.get())
-                time.sleep(PROPAGATION_SECONDS)
         except Exception as error:
             if self._end_reasons.empty():
                 self._failure = error
         finally:
-            self._deadline.start()
+            fork_safety.daemon_thread(self._enforce_grace, "manifest-serve-grace").start()
+            if was_registered and not self._stopped.is_set():
+                self._server.arrivals.wait_for_quiet(self._grace, self._server.catch_up)
             self._server.stop()
 
     def _prepare(self) -> Optional[RegisteredInstance]:
@@ -100,12 +106,16 @@ class ServerRun:
                 message = "Other machines cannot reach a Unix socket. Let the server listen on a TCP port."
                 raise ValidationError("validation_error", message, field="server")
             if bound and (host := self._service.host(bound[0])):
-                return self._registered(**self._service.at(host, bound[1], self._server.has_tls))
+                return self._registered(**self._service.at(host, bound[1], self._server.has_tls, self._server.sees_requests))
             time.sleep(ROUTE_SECONDS if bound else POLL_SECONDS)
         return None
 
-    def _cut_off(self, grace: float) -> None:
+    def _enforce_grace(self) -> None:
+        if self._stopped.wait(self._grace):
+            return
+        if self._server.cut_streams() and self._stopped.wait(max(self._grace, _CLEAN_UP_SECONDS)):
+            return
         text = "service %r did not stop within %g s, so the process ends. If its requests need longer, raise grace"
-        _logger.error(text, self._service.name, grace)
+        _logger.error(text, self._service.name, self._grace)
         # Python cannot interrupt the thread of a request, and a normal exit would wait for that thread.
         os._exit(1)

@@ -1,0 +1,114 @@
+"""Sees the requests of an ASGI application before the application does."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import Any, Awaitable, Callable, Dict, List, Set, Tuple
+
+from ..served_as import REFUSAL_STATUS, SERVICE_HEADER
+from .arrivals import Arrivals
+from .open_work import Work, work_of
+from .refusal import DISCARD_SECONDS, refusal_headers
+
+Message = Dict[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+
+_SERVICE_HEADER = SERVICE_HEADER.encode()
+
+
+class Exchange:
+    """A request whose response is not complete, or a WebSocket."""
+
+    def __init__(self, scope: Message) -> None:
+        self.scope = scope
+        self.task: Any = asyncio.current_task()
+        self.work = Work.ENDLESS_STREAM if scope["type"] == "websocket" else Work.REQUEST
+        self.is_cancelled = False
+
+    def cancel(self) -> None:
+        self.is_cancelled = True
+        self.task.cancel()
+
+
+class AsgiGuard:
+    """An ASGI application that refuses the requests for other services, and knows which of the others are open."""
+
+    def __init__(self, app: Callable[[Message, Receive, Send], Awaitable[None]], mark: str, arrivals: Arrivals) -> None:
+        self.app = app
+        self._mark = mark
+        self._arrivals = arrivals
+        self.open: Set[Exchange] = set()
+
+    async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
+        if scope["type"] == "lifespan":
+            return await self.app(scope, receive, send)
+        self._arrivals.note()
+        requested = [value.decode("latin-1") for name, value in scope["headers"] if name == _SERVICE_HEADER]
+        if requested:
+            scope["headers"] = [each for each in scope["headers"] if each[0] != _SERVICE_HEADER]
+        exchange = Exchange(scope)
+        self.open.add(exchange)
+        try:
+            if refusal := refusal_headers(self._mark, requested):
+                exchange.work = Work.ENDLESS_STREAM
+                await _refuse(scope, receive, send, refusal)
+            elif scope["type"] == "websocket":
+                await self.app(scope, _noting_disconnect(exchange, receive), send)
+            else:
+                await self.app(scope, receive, self._noting_response(exchange, send))
+        except asyncio.CancelledError:
+            if not exchange.is_cancelled:
+                raise
+            # A finite stream stays incomplete, so that its caller sees the loss.
+            if scope["type"] == "http" and exchange.work is Work.ENDLESS_STREAM and exchange in self.open:
+                await send({"type": "http.response.body"})
+        finally:
+            self.open.discard(exchange)
+
+    def _noting_response(self, exchange: Exchange, send: Send) -> Send:
+        method = exchange.scope["method"]
+
+        async def noting(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                headers = list(message.get("headers", ()))
+                content_type = next((value for name, value in headers if name.lower() == b"content-type"), b"")
+                exchange.work = work_of(method, content_type.decode("latin-1"))
+                if self._arrivals.is_stopping:
+                    headers = [*(each for each in headers if each[0].lower() != b"connection"), (b"connection", b"close")]
+                message = {**message, "headers": headers}
+            await send(message)
+            if message["type"] == "http.response.body" and not message.get("more_body"):
+                self.open.discard(exchange)
+
+        return noting
+
+
+def _noting_disconnect(exchange: Exchange, receive: Receive) -> Receive:
+    async def noting() -> Message:
+        message = await receive()
+        if message["type"] == "websocket.disconnect":
+            exchange.work = Work.FINITE_STREAM  # The handler is cleaning up.
+        return message
+
+    return noting
+
+
+async def _refuse(scope: Message, receive: Receive, send: Send, headers: List[Tuple[str, str]]) -> None:
+    head = {"status": REFUSAL_STATUS, "headers": [(name.encode(), value.encode()) for name, value in headers]}
+    if scope["type"] == "http":
+        await send({"type": "http.response.start", **head})
+        with suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(_discard_body(receive), DISCARD_SECONDS)
+        await send({"type": "http.response.body"})
+    elif "websocket.http.response" in (scope.get("extensions") or {}):
+        await send({"type": "websocket.http.response.start", **head})
+        await send({"type": "websocket.http.response.body", "body": b""})
+    else:
+        await send({"type": "websocket.close"})
+
+
+async def _discard_body(receive: Receive) -> None:
+    while (await receive()).get("more_body"):
+        pass

@@ -1,0 +1,144 @@
+"""Runs and stops a server of ``socketserver``, such as those of ``http.server``, wsgiref and Werkzeug."""
+
+from __future__ import annotations
+
+import selectors
+import socket
+import socketserver
+import ssl
+import threading
+import time
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler
+from typing import Any, Callable, Dict, List
+
+from .arrivals import Arrivals
+from .handler_guard import Connection, guarded_handler
+from .open_work import REACTION_SECONDS, Work
+
+#: A request may be on its way over a connection that has been idle for less than this time.
+_IDLE_SECONDS = 0.5
+_POLL_SECONDS = 0.02
+
+
+class SocketServerControl:
+    """All public methods but ``run`` are called from other threads than that of the server."""
+
+    def __init__(self, server: socketserver.TCPServer, mark: str) -> None:
+        self._server: Any = server
+        self.has_tls = isinstance(server.socket, ssl.SSLSocket)
+        self.arrivals = Arrivals()
+        self._connections: Dict[socket.socket, Connection] = {}
+        self._is_port_closed = False
+        self._is_cut = False
+        self._closed = threading.Event()
+        handler: Any = server.RequestHandlerClass
+        self.sees_requests = isinstance(handler, type) and issubclass(handler, BaseHTTPRequestHandler)
+        if self.sees_requests:
+            server.RequestHandlerClass = guarded_handler(handler, mark, self.arrivals, self._connections)
+
+    def address(self) -> Any:
+        return self._server.socket.getsockname()
+
+    def run(self, _: Callable[[int, Any], None]) -> None:
+        if isinstance(self._server, socketserver.ThreadingMixIn):
+            # Python cannot interrupt the thread of a stream, so the process must be able to end without that thread.
+            self._server.daemon_threads = self.sees_requests
+        self._before("process_request", self._note_connection)
+        for method in ("shutdown_request", "close_request"):
+            self._before(method, lambda request: self._connections.pop(request, None))
+        self._before("server_close", self._close_port)
+        try:
+            with self._server:
+                self._server.serve_forever()
+        finally:
+            self._closed.set()
+
+    def catch_up(self, seconds: float) -> None:
+        until = time.monotonic() + seconds
+        while self._has_backlog() and time.monotonic() < until:
+            self.arrivals.note()
+            time.sleep(_POLL_SECONDS)
+
+    def stop(self) -> None:
+        threading.Thread(target=self._server.shutdown, daemon=True).start()
+        while not self._closed.wait(_POLL_SECONDS):
+            # A handler of ``http.server`` waits for the next request without a limit.
+            for request, state in self._connections.copy().items():
+                if (since := state.idle_since) is not None and time.monotonic() - since >= _IDLE_SECONDS:
+                    _shut_down(request, socket.SHUT_RD)
+            # An open request may need a stream, so the streams end last.
+            if not self._open(Work.REQUEST, Work.FINITE_STREAM):
+                for request in self._open(Work.ENDLESS_STREAM):
+                    _shut_down(request, socket.SHUT_RDWR)
+
+    def cut_streams(self) -> bool:
+        """Returns false, and does nothing, if streams are not what delays the stop."""
+        streams = self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM)
+        if not streams or self._open(Work.REQUEST):
+            return False
+        for request in streams:
+            _shut_down(request, socket.SHUT_RDWR)
+        self._is_cut = True
+        return True
+
+    def _before(self, method: str, action: Callable[..., object]) -> None:
+        original = getattr(self._server, method)
+
+        def extended(*arguments: Any) -> Any:
+            action(*arguments)
+            return original(*arguments)
+
+        setattr(self._server, method, extended)
+
+    def _note_connection(self, request: socket.socket, _: Any) -> None:
+        self.arrivals.note()
+        self._connections[request] = Connection()
+
+    def _close_port(self) -> None:
+        """Closing the port would reset the connections that are not accepted yet, so this accepts and serves them."""
+        if self._is_port_closed:
+            return
+        self._is_port_closed = True
+        accepted = []
+        until = time.monotonic() + REACTION_SECONDS
+        while self._has_backlog() and time.monotonic() < until:
+            with suppress(OSError):
+                accepted.append(self._server.get_request())
+        self._server.socket.close()
+        for request, address in accepted:
+            self._serve(request, address)
+        if self.sees_requests:
+            self._wait_for_handlers()
+
+    def _serve(self, request: socket.socket, address: Any) -> None:
+        try:
+            if self._server.verify_request(request, address):
+                self._server.process_request(request, address)
+                return
+        except Exception:
+            self._server.handle_error(request, address)
+        self._server.shutdown_request(request)
+
+    def _wait_for_handlers(self) -> None:
+        while self._open(Work.REQUEST, Work.FINITE_STREAM) and not self._is_cut:
+            time.sleep(_POLL_SECONDS)
+        until = time.monotonic() + REACTION_SECONDS
+        while self._connections and time.monotonic() < until:
+            time.sleep(_POLL_SECONDS)
+
+    def _has_backlog(self) -> bool:
+        # A failed server has closed its port already.
+        with suppress(ValueError, OSError), selectors.DefaultSelector() as waiting:
+            waiting.register(self._server.socket, selectors.EVENT_READ)
+            return bool(waiting.select(0))
+        return False
+
+    def _open(self, *kinds: Work) -> List[socket.socket]:
+        return [request for request, state in self._connections.copy().items() if state.work in kinds]
+
+
+def _shut_down(request: socket.socket, how: int) -> None:
+    # The method of a TLS socket would also end the encryption, while its handler still uses the socket.
+    with suppress(OSError):
+        socket.socket.shutdown(request, how)

@@ -1,0 +1,118 @@
+"""Runs and stops a ``uvicorn.Server``, without importing its package."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import threading
+from contextlib import suppress
+from typing import Any, Callable, List, Optional
+
+from ..exit_handlers import PROPAGATION_SECONDS
+from .arrivals import Arrivals
+from .asgi_guard import AsgiGuard, Exchange
+from .open_work import REACTION_SECONDS, Work
+
+_POLL_SECONDS = 0.05
+
+
+class UvicornControl:
+    """All methods but ``run`` are called from other threads than that of the event loop."""
+
+    sees_requests = True
+
+    def __init__(self, server: Any, mark: str) -> None:
+        self._server = server
+        self._mark = mark
+        self.has_tls = bool(server.config.is_ssl)
+        self.arrivals = Arrivals()
+        self._handle_exit = server.handle_exit
+        self._guard: Optional[AsgiGuard] = None
+        self._ended = threading.Event()
+
+    def address(self) -> Any:
+        """Returns ``None`` until the server listens."""
+        if not self._server.started:
+            return None
+        return min(self._server.servers[0].sockets, key=lambda each: int(each.family)).getsockname()
+
+    def run(self, on_signal: Callable[[int, Any], None]) -> None:
+        config = self._server.config
+        load = config.load
+
+        # Uvicorn loads the application in its event loop, which a factory may need.
+        def load_guarded() -> None:
+            if not config.loaded:
+                load()
+            config.loaded_app = self._guard = AsgiGuard(config.loaded_app, self._mark, self.arrivals)
+
+        config.load = load_guarded
+        if config.loaded:
+            load_guarded()
+        # Uvicorn installs this method as its signal handler.
+        self._server.handle_exit = on_signal
+        try:
+            self._server.run()
+        finally:
+            self._ended.set()
+            del config.load
+            if self._guard is not None:
+                config.loaded_app = self._guard.app
+
+    def catch_up(self, seconds: float) -> None:
+        done = threading.Event()
+        # The event loop needs several turns to accept a connection and to read its request.
+        if self._in_loop(lambda: asyncio.get_running_loop().call_later(0.02, done.set)):
+            done.wait(seconds)
+
+    def stop(self) -> None:
+        # Uvicorn would close new connections with the port, although their requests are on their way.
+        if self._in_loop(lambda: [each.close() for each in self._server.servers]) and self._server.server_state.connections:
+            self._ended.wait(PROPAGATION_SECONDS)
+        self._server.should_exit = True
+        # An open request may need a stream, as an MCP tool does, so the streams end last.
+        while not self._ended.wait(_POLL_SECONDS):
+            if not self._open(Work.REQUEST, Work.FINITE_STREAM):
+                break
+        else:
+            return
+        # sse-starlette wraps this method to end its streams, such as those of an MCP server.
+        self._handle_exit(signal.SIGTERM, None)
+        if self._ended.wait(REACTION_SECONDS):
+            return
+        streams = self._open(Work.ENDLESS_STREAM)
+        self._in_loop(self._cancel_endless_streams)
+        if not self._ended.wait(REACTION_SECONDS):
+            self._in_loop(lambda: self._abandon(streams))
+
+    def cut_streams(self) -> bool:
+        """Returns false, and does nothing, if streams are not what delays the stop."""
+        streams = self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM)
+        return bool(streams) and not self._open(Work.REQUEST) and self._in_loop(lambda: self._abandon(streams))
+
+    def _cancel_endless_streams(self) -> None:
+        for each in self._open(Work.ENDLESS_STREAM):
+            each.cancel()
+
+    def _abandon(self, streams: List[Exchange]) -> None:
+        """Lets Uvicorn go on to the lifespan function, even if a peer reads nothing or a handler waits for a thread."""
+        state = self._server.server_state
+        scopes = {id(each.scope) for each in streams}
+        for connection in list(state.connections):
+            if id(getattr(connection, "scope", None)) in scopes:
+                connection.transport.abort()
+        for each in streams:
+            if not each.is_cancelled:
+                each.cancel()
+            state.tasks.discard(each.task)
+
+    def _open(self, *kinds: Work) -> List[Exchange]:
+        return [each for each in self._guard.open.copy() if each.work in kinds] if self._guard else []
+
+    def _in_loop(self, action: Callable[[], object]) -> bool:
+        """Returns false if the server does not run."""
+        if self._server.started and not self._ended.is_set():
+            with suppress(RuntimeError):  # The event loop has just been closed.
+                self._server.servers[0].get_loop().call_soon_threadsafe(action)
+                return True
+        return False

@@ -1,0 +1,88 @@
+"""Serves ``billing`` with the kind of server and the grace in its arguments, and prints when it has cleaned up.
+
+``/events`` sends one event and then waits for ever, ``/hang`` never responds, and other paths return the names of the headers.
+"""
+
+import asyncio
+import importlib
+import sys
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from socketserver import ThreadingMixIn
+from typing import Any, Iterator
+from wsgiref.simple_server import WSGIServer, make_server
+
+from chora_manifest_client import ManifestClient
+
+EVENT = b"data: 1\n\n"
+
+
+def wsgi(environ: Any, start_response: Any) -> Iterator[bytes]:
+    environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
+    if environ["PATH_INFO"] == "/events":
+        start_response("200 OK", [("Content-Type", "text/event-stream")])
+        yield EVENT
+    if environ["PATH_INFO"] != "/":
+        threading.Event().wait()
+    start_response("200 OK", [])
+    yield " ".join(key for key in environ if key.startswith("HTTP_")).lower().encode()
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self) -> None:
+        self.rfile.read(int(self.headers.get("content-length", 0)))
+        if self.path == "/hang":
+            threading.Event().wait()
+        body = EVENT if self.path == "/events" else " ".join(self.headers).lower().encode()
+        self.send_response(200)
+        self.send_header(*(("Content-Type", "text/event-stream") if body == EVENT else ("Content-Length", str(len(body)))))
+        self.end_headers()
+        self.wfile.write(body)
+        if body == EVENT:
+            threading.Event().wait()
+
+    do_POST = do_GET
+
+
+async def asgi(scope: Any, receive: Any, send: Any) -> None:
+    await receive()
+    if scope["type"] == "lifespan":
+        await send({"type": "lifespan.startup.complete"})
+        await receive()
+        await asyncio.sleep(0.05)
+        print("lifespan ended")
+        await send({"type": "lifespan.shutdown.complete"})
+        return
+    if scope["type"] == "websocket":
+        await send({"type": "websocket.accept"})
+    elif scope["path"] == "/events":
+        await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/event-stream")]})
+        await send({"type": "http.response.body", "body": EVENT, "more_body": True})
+    if scope["path"] != "/":
+        await asyncio.Event().wait()
+    await send({"type": "http.response.start", "status": 200})
+    await send({"type": "http.response.body", "body": b" ".join(name for name, _ in scope["headers"])})
+
+
+def server_of(kind: str) -> Any:
+    if kind == "uvicorn":
+        uvicorn = importlib.import_module("uvicorn")
+        server = uvicorn.Server(uvicorn.Config(asgi, port=0, log_level="warning"))
+        # sse-starlette wraps this method to end its streams.
+        server.handle_exit = lambda *_: print("streams were told")
+        return server
+    if kind == "werkzeug":
+        return importlib.import_module("werkzeug.serving").make_server("127.0.0.1", 0, wsgi, threaded=True)
+    if kind == "wsgiref":
+        return make_server("127.0.0.1", 0, wsgi, type("Threaded", (ThreadingMixIn, WSGIServer), {}))
+    return ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+
+
+if __name__ == "__main__":
+    place = {"environment": "production"}
+    ManifestClient(environment="staging").serve(
+        "billing", "1.0.0", server_of(sys.argv[1]), grace=float(sys.argv[2]), metadata=place
+    )
+    print("returned")

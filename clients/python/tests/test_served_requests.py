@@ -1,0 +1,156 @@
+"""What ``serve`` does with the requests of each kind of server. A kind whose package is not installed is skipped."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+import unittest
+from http.client import HTTPConnection, HTTPResponse
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Dict
+from urllib.parse import urlsplit
+
+import support  # noqa: F401
+
+from chora_manifest_client import ManifestClient, testing
+from chora_manifest_client.served_as import REFUSAL_HEADER, SERVICE_HEADER, mark_of
+
+TESTS = Path(__file__).resolve().parent
+EVENTS = {"accept": "text/event-stream"}
+
+
+class Wsgiref(unittest.TestCase):
+    """The other kinds of server inherit these tests."""
+
+    kind = "wsgiref"
+
+    def start(self, grace: float = 600) -> None:
+        registry = testing.TestRegistry().__enter__()
+        self.addCleanup(registry.__exit__, None, None, None)
+        self.client = ManifestClient(registry.url, environment="")
+        self.addCleanup(self.client.close)
+        path = os.pathsep.join([str(TESTS.parent / "src"), *filter(None, [os.environ.get("PYTHONPATH")])])
+        self.program = subprocess.Popen(
+            [sys.executable, "-B", str(TESTS / "support/served_program.py"), self.kind, str(grace)],
+            env={**os.environ, "MANIFEST_URL": registry.url, "PYTHONPATH": path},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
+        self.addCleanup(self.program.communicate)
+        self.addCleanup(self.program.kill)
+        self.record = self.client.wait_for(["billing"], timeout=30)["billing"]
+
+    def connect(self) -> HTTPConnection:
+        connection = HTTPConnection(urlsplit(self.record["interfaces"]["REST"]).netloc, timeout=30)
+        self.addCleanup(connection.close)
+        return connection
+
+    def call(self, method: str, path: str, headers: Dict[str, str], body: bytes = b"") -> HTTPResponse:
+        connection = self.connect()
+        connection.request(method, path, body, headers)
+        response = connection.getresponse()
+        self.addCleanup(response.close)
+        return response
+
+    def expect_clean_end(self) -> None:
+        output, errors = self.program.communicate(timeout=30)
+        self.assertEqual(self.program.returncode, 0, errors)
+        self.assertNotIn("Traceback", errors)
+        self.assertTrue(output.endswith("lifespan ended\nreturned\n" if self.kind == "uvicorn" else "returned\n"), output)
+        self.output = output
+
+    def test_refuses_only_the_calls_for_another_service_or_environment(self) -> None:
+        self.start()
+        self.assertEqual(mark_of(self.record["metadata"]), "billing/production")
+        for headers in [{"accept": "*/*"}, {SERVICE_HEADER: "billing/production"}]:
+            response = self.call("POST", "/", headers)
+            self.assertEqual(response.status, 200)
+            self.assertRegex(response.read(), b"^(?!.*manifest).*host")
+        for mark, repeated in [("billing/staging", True), ("billing", True), ("mail/production", True), ("No mark", False)]:
+            # The body exceeds the buffers of the connection.
+            response = self.call("POST", "/hang", {SERVICE_HEADER: mark, "connection": "close"}, bytes(16_000_000))
+            self.assertEqual((response.status, response.getheader(REFUSAL_HEADER)), (421, mark if repeated else None))
+            response.close()
+
+    def test_ends_the_events_of_a_get_long_before_the_grace(self) -> None:
+        self.start()
+        self.assertEqual(self.call("GET", "/events", EVENTS if self.kind == "wsgiref" else {}).read(4), b"data")
+        self.program.send_signal(signal.SIGTERM)
+        self.expect_clean_end()
+        self.assertEqual("streams were told" in self.output, self.kind == "uvicorn")
+
+
+@unittest.skipUnless(find_spec("werkzeug"), "Werkzeug is not installed")
+class Werkzeug(Wsgiref):
+    kind = "werkzeug"
+
+
+class HttpServer(Wsgiref):
+    """The servers above stop through the same code as this one, so only this one and Uvicorn get the slow tests."""
+
+    kind = "http.server"
+
+    def test_answers_a_caller_that_learns_of_the_stop_late(self) -> None:
+        self.start()
+        connection = self.connect()
+
+        def post() -> None:
+            connection.request("POST", "/", b"pay")
+            self.assertIn(b"host", connection.getresponse().read())
+            time.sleep(0.02)
+
+        post()
+        self.program.send_signal(signal.SIGTERM)
+        while self.client.get_instances("billing"):
+            post()
+        until = time.monotonic() + 1.5
+        while time.monotonic() < until:
+            post()
+        self.expect_clean_end()
+
+    def test_stops_although_calls_keep_arriving(self) -> None:
+        self.start(grace=6)
+        connection = self.connect()
+        self.program.send_signal(signal.SIGTERM)
+        with self.assertRaises(ConnectionError):
+            while True:
+                connection.request("POST", "/", b"pay")
+                connection.getresponse().read()
+                time.sleep(0.02)
+        self.expect_clean_end()
+
+    def test_cuts_off_the_events_of_a_post_at_the_grace_and_cleans_up(self) -> None:
+        self.start(grace=1)
+        self.assertEqual(self.call("POST", "/events", EVENTS).read(4), b"data")
+        began = time.monotonic()
+        self.program.send_signal(signal.SIGTERM)
+        self.expect_clean_end()
+        self.assertGreater(time.monotonic() - began, 1)
+
+    def test_a_request_that_outlasts_the_grace_ends_the_process(self) -> None:
+        self.start(grace=1)
+        self.connect().request("POST", "/hang")
+        self.call("GET", "/events", EVENTS)
+        self.program.send_signal(signal.SIGTERM)
+        output, errors = self.program.communicate(timeout=30)
+        self.assertEqual((self.program.returncode, output), (1, ""))
+        self.assertIn("did not stop within 1 s", errors)
+
+
+@unittest.skipUnless(find_spec("uvicorn"), "Uvicorn is not installed")
+class Uvicorn(HttpServer):
+    kind = "uvicorn"
+
+    @unittest.skipUnless(find_spec("wsproto") or find_spec("websockets"), "no package for WebSockets is installed")
+    def test_a_websocket_does_not_prevent_the_clean_up(self) -> None:
+        self.start()
+        key = {"sec-websocket-key": "dGhlIHNhbXBsZSBub25jZQ==", "sec-websocket-version": "13"}
+        headers = {"connection": "Upgrade", "upgrade": "websocket", **key}
+        # An old Uvicorn can refuse a WebSocket only with 403.
+        self.assertIn(self.call("GET", "/socket", {**headers, SERVICE_HEADER: "mail"}).status, (421, 403))
+        self.assertEqual(self.call("GET", "/socket", headers).status, 101)
+        self.program.send_signal(signal.SIGTERM)
+        self.expect_clean_end()
