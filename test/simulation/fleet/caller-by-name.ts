@@ -6,16 +6,14 @@ import type { ServiceView } from '../../../src/client/discovery/service-view.ts'
 import type { InstanceRecord } from '../../../src/model/records.ts';
 import type { SimulatedRandom } from '../random.ts';
 import { addressOf, type Caller } from './callers.ts';
+import { deliver } from './delivery.ts';
 import type { Fleet } from './fleet.ts';
-import { type Attempt, CallsSucceed } from './promises/calls-succeed.ts';
-import { refusals, type Truth } from './truth.ts';
+import { CallsSucceed } from './promises/calls-succeed.ts';
+import { Story } from './story.ts';
 
-/** All attempts of a call end before the caller's next look at its view. */
 const attemptTimeoutMs = 300;
 
 const methods = ['GET', 'GET', 'GET', 'POST'];
-
-const outcomes = { connection: 'unreached', timeout: 'failed', 503: 'failed' } as const;
 
 interface Options {
   readonly reporter?: AttemptListener | undefined;
@@ -30,7 +28,6 @@ export class CallerByName {
   readonly #balancer: Balancer;
   readonly #promise: CallsSucceed;
   readonly #host: string;
-  readonly #judgesCalls: boolean;
   #records: readonly InstanceRecord[] = [];
 
   constructor(
@@ -46,9 +43,13 @@ export class CallerByName {
     this.#fleet = fleet;
     this.#random = random;
     this.#balancer = new Balancer(service.name, { interface: 'REST', zone: undefined, facilities, reporter });
-    this.#promise = new CallsSucceed(fleet, name, machine.name);
+    this.#promise = new CallsSucceed(fleet.truth, judgesCalls ? fleet.story : new Story(fleet.world), {
+      name,
+      service,
+      host: machine.name,
+      callsAtOnce: methods.length,
+    });
     this.#host = machine.name;
-    this.#judgesCalls = judgesCalls;
   }
 
   /** Begins several calls at once. @param allowed the addresses that `pick` returns, which promises 1 and 2 judge */
@@ -58,36 +59,25 @@ export class CallerByName {
       this.#records = records;
       // The containers of the fleet declare only a port for gRPC.
       this.#balancer.update(records.map((each) => ({ ...each, interfaces: { REST: `http://${addressOf(each)}` } })));
-      this.#promise.instancesChanged();
+      this.#promise.instancesChanged(records.flatMap((each) => addressOf(each) ?? []));
     }
-    if (allowed.length > 0) for (const method of this.#random.shuffled(methods)) void this.#send(method, allowed);
+    this.#promise.allow(allowed);
+    if (allowed.length > 0) for (const method of this.#random.shuffled(methods)) void this.#send(method);
   }
 
-  async #send(method: string, allowed: readonly string[]): Promise<void> {
+  async #send(method: string): Promise<void> {
     const { truth } = this.#fleet;
     const call = new Call(this.#balancer, { method, resource: '/', hasIdempotencyKey: false, session: null });
-    const start = this.#promise.begin(method, allowed);
-    const attempts: Attempt[] = [];
+    const judged = this.#promise.begin(method);
     for (let goesOn = true; goesOn; ) {
       const address = call.url('/', '').slice('http://'.length);
-      const failure = truth.isWalled(this.#host) ? 'timeout' : failureAt(truth, address);
+      const { outcome, isSilent, arrivesAt } = deliver(truth, this.#host, address, call.target.mark);
+      this.#promise.sent(judged, address);
       // An immediate response needs no event of the world, and still lets the other calls begin first.
-      await (failure === 'timeout' ? this.#fleet.sleep(attemptTimeoutMs) : undefined);
-      const attempt = { address, outcome: failure ? outcomes[failure] : 'worked' } as const;
-      this.#promise.note(attempt, attempts.at(-1));
-      attempts.push(attempt);
-      goesOn = call.repeatsAfter(failure === '503' ? 503 : (failure ?? 200));
+      await (isSilent ? this.#fleet.sleep(attemptTimeoutMs) : undefined);
+      this.#promise.ended(judged, { address, arrivesAt, status: typeof outcome === 'number' ? outcome : undefined });
+      goesOn = call.repeatsAfter(outcome);
     }
-    if (this.#judgesCalls) this.#promise.judge(start, attempts);
+    this.#promise.judge(judged);
   }
-}
-
-/** A host without power refuses nothing, so the caller cannot tell it from a process that hangs. */
-function failureAt(truth: Truth, address: string): 'connection' | 'timeout' | '503' | undefined {
-  const { place, leftMs } = truth.at(address);
-  if (!place || leftMs < Infinity) return 'timeout';
-  const hidden = place.hiddenFault?.kind;
-  if (place.answers && !hidden) return undefined;
-  if (place.has('power', 'hung') || hidden === 'hung-in-wrapper') return 'timeout';
-  return place.has(...refusals) || hidden === 'wrong-port' ? 'connection' : '503';
 }

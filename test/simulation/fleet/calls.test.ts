@@ -29,6 +29,41 @@ test('a call tries an address only once, although several registrations have it'
   expect(breaches, text).toEqual([]);
 });
 
+const deadHosts = `fleet members=1 hosts=6
+service web health=heartbeats on=h1,h2,h3,h4,h5,h6
+20s power-off h1,h2,h3,h4,h5
+26s end`;
+
+test('a request that nobody has seen continues past five hosts without power', { timeout: 60_000 }, async () => {
+  const { breaches, counts, text } = await live(deadHosts, [6]);
+  expect(breaches, text).toEqual([]);
+  expect(counts['6-unseen-lost'], 'the calls that met a host without power').toBeGreaterThan(0);
+});
+
+const reusedAddresses = `fleet members=1 hosts=3
+service web.production health=heartbeats on=h1,h2,h3 serve=yes
+20s reuse web.production h1 by=mail.production for=5
+30s reuse web.production h2 by=web.staging
+36s end`;
+
+test('no call reaches another service or environment at a reused address', { timeout: 60_000 }, async () => {
+  const { breaches, counts, text } = await live(reusedAddresses, [6]);
+  expect(breaches, text).toEqual([]);
+  expect(counts['6-unseen-lost'], 'the calls that were refused').toBeGreaterThan(0);
+});
+
+const errors = `fleet members=1 hosts=4
+service web health=heartbeats on=h1,h2,h3,h4
+15s reset-calls web h1,h2,h3,h4 for=1
+25s answer-500 web h1
+70s end`;
+
+test('an instance that answers 500 gets few calls, and a reset repeats no POST', { timeout: 60_000 }, async () => {
+  const { breaches, counts, text } = await live(errors, [6]);
+  expect(breaches, text).toEqual([]);
+  expect(counts['6-errors-unbounded'], 'the responses with the status 500').toBeGreaterThan(0);
+});
+
 const healthyDay = `fleet members=1 hosts=3 witnesses=desk
 service web health=heartbeats on=h1,h2,h3 min_up=2 wrapped=yes
 25s roll-out web h1,h2,h3

@@ -38,6 +38,8 @@ export interface Service {
   readonly hasLeader: boolean;
   /** Whether a wrapper sends the heartbeats from the moment at which the process is ready. */
   readonly isWrapped: boolean;
+  /** Whether its processes use `serve`, which marks their registrations. It is `serve=yes` in the text. */
+  readonly usesServe: boolean;
   /** The label of a service without which the probes of this service fail. */
   readonly needs: string | undefined;
 }
@@ -69,6 +71,12 @@ export interface Day {
 
 export function hostNames(count: number): string[] {
   return Array.from({ length: count }, (_, position) => `h${position + 1}`);
+}
+
+/** Returns the lines of a day in the order of their times. */
+export function inOrder(lines: readonly string[]): string[] {
+  const secondOf = (line: string) => Number.parseInt(line, 10) || 0;
+  return lines.toSorted((one, other) => secondOf(one) - secondOf(other));
 }
 
 export function parseDay(text: string): Day {
@@ -113,6 +121,7 @@ function serviceOf(label: string, options: Line['options'], port: number): Servi
     hasNewIds: options.ids === 'new',
     hasLeader: options.leader === 'yes',
     isWrapped: options.wrapped === 'yes',
+    usesServe: options.serve === 'yes',
     needs: options.needs,
   };
 }

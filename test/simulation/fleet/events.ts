@@ -3,6 +3,7 @@
  * `for=`, the event is undone after that time. A new program is ready after `start=`, and crashes after `lives=`.
  * A `reboot` that names a service installs a new program for it. After `power-off` with `restart=no`, containers stay down.
  * `remove` is a scale-in, and `stop` is a clean stop that nobody wanted. With `pre=`, a new program is a pre-release.
+ * `reuse` kills a process, and gives its address to the service that `by=` names, until the next process starts.
  */
 
 import { checkPace } from './bounds.ts';
@@ -55,6 +56,12 @@ export function perform(fleet: Fleet, operators: Operators, event: DayEvent): vo
     kill: (unit) => die(unit, 'killed'),
     'out-of-memory': (unit) => die(unit, 'memory'),
     hang: (unit) => unit.hang(forMs),
+    reuse: (unit) => {
+      die(unit, 'killed');
+      unit.place.stranger = options.by;
+    },
+    'reset-calls': (unit) => unit.failCalls('reset', forMs),
+    'answer-500': (unit) => unit.failCalls('500', forMs),
     'answer-503': (unit) => unit.failCalls('503', forMs),
     'wrong-port': (unit) => unit.failCalls('wrong-port', forMs),
     'crash-loop': (unit) => {

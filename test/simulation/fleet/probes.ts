@@ -29,6 +29,7 @@ export function probeOnHost(place: Place | undefined): Probed {
 }
 
 function responseOf(place: Place | undefined): Probed {
+  if (place?.stranger) return atOnce('critical', 'HTTP 404');
   if (!place || place.has(...refusals)) return atOnce('critical', 'connection refused');
   if (place.has('hung', 'probe')) return timeout;
   if (!place.answers) return atOnce('critical', 'HTTP 503');

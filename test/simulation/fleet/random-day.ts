@@ -6,6 +6,7 @@ import { withContainers } from './random-containers.ts';
 import { withQuietLosses } from './random-losses.ts';
 import { randomLongWait, randomRestarts } from './random-restarts.ts';
 import { withWitnesses } from './random-witnesses.ts';
+import { withWrongResponses } from './random-wrong-responses.ts';
 
 /** Returns the text of a day. */
 export function randomDay(random: SimulatedRandom): string {
@@ -15,7 +16,9 @@ export function randomDay(random: SimulatedRandom): string {
   const day = waits.chance(0.5) ? withLongCuts(plain) : plain;
   const whole = withQuietLosses(random.fork('losses'), day);
   const witnesses = random.fork('witnesses');
-  return witnesses.chance(0.5) ? withWitnesses(witnesses, whole) : whole;
+  const witnessed = witnesses.chance(0.5) ? withWitnesses(witnesses, whole) : whole;
+  const calls = random.fork('calls');
+  return calls.chance(0.5) ? withWrongResponses(calls, witnessed) : witnessed;
 }
 
 /** Lets the longest cuts outlast an expiry and the minute after which a restart can pass as a repair. */

@@ -1,7 +1,7 @@
 /** Adds callers that report, and the faults that only they can see, to a day. */
 
 import type { SimulatedRandom } from '../random.ts';
-import { parseDay } from './day.ts';
+import { inOrder, parseDay } from './day.ts';
 
 export function withWitnesses(random: SimulatedRandom, text: string): string {
   const { services, hosts, endMs } = parseDay(text);
@@ -13,9 +13,7 @@ export function withWitnesses(random: SimulatedRandom, text: string): string {
     return `${30 + random.integer(endMs / 1_000 - 80)}s ${event}${random.pick(['', ' for=10', ' for=45', ' for=80'])}`;
   });
   const [fleet, ...rest] = text.split('\n');
-  const secondOf = (line: string) => Number.parseInt(line, 10) || 0;
-  return [`${fleet} witnesses=${random.pick([host, `${host},desk`])}`, ...rest, ...added]
-    .sort((one, other) => secondOf(one) - secondOf(other))
+  return inOrder([`${fleet} witnesses=${random.pick([host, `${host},desk`])}`, ...rest, ...added])
     .map((line) => (line.includes('health=heartbeats') && random.chance(0.7) ? `${line} wrapped=yes` : line))
     .join('\n');
 }

@@ -4,6 +4,7 @@ import type { Labels } from '../../../src/agent/containers/engine.ts';
 import type { HostConfig } from '../../../src/agent/services/host.ts';
 import { toHostedRegistration } from '../../../src/consul/hosted-registration.ts';
 import type { RegistrationBody } from '../../../src/model/records.ts';
+import { servedAs, servedAsKey } from '../../../src/model/served-as.ts';
 import { checkPace, ttl } from './bounds.ts';
 import type { Day, Service } from './day.ts';
 import type { Place, Program } from './truth.ts';
@@ -49,7 +50,7 @@ export function labelsOf({ service, host }: Place, { services }: Day): Labels {
 }
 
 export function registrationOf(service: Service, id: string, ip: string, { version }: Program): RegistrationBody {
-  const { name, port, health, environment, minUp, hasLeader } = service;
+  const { name, port, health, environment, minUp, hasLeader, usesServe } = service;
   const dependency = dependencyOf(service);
   const url = `http://${ip}:${port}`;
   const probe = { type: 'http', target: url, ...checkPace } as const;
@@ -62,6 +63,7 @@ export function registrationOf(service: Service, id: string, ip: string, { versi
       ...(environment && { environment }),
       ...(minUp > 0 && { min_up: minUp }),
       ...(dependency && { dependencies: [dependency] }),
+      ...(usesServe && { [servedAsKey]: servedAs(name, environment) }),
     },
     // Nobody registers a probed instance again, so its registration must outlast its failures.
     ttl: health === 'probes' ? { ...ttl, remove_after: 3_600 } : ttl,

@@ -35,6 +35,7 @@ test.each([
   'counter-evidence.ts',
   'day.ts',
   'promises/calls-succeed.ts',
+  'promises/errors-bounded.ts',
   'promises/witnesses-heard.ts',
 ])('%s takes no rule from the product', (file) => {
   expect(readFileSync(new URL(file, import.meta.url), 'utf8')).not.toContain('/src/');

@@ -15,7 +15,7 @@ export const deaths = [
   'power',
 ] as const;
 
-/** During these deaths, nothing listens on the port of the place. */
+/** During these deaths, no process of the place listens on its port. */
 export const refusals = ['starting', 'crashed', 'killed', 'memory', 'stopped', 'power'] as const;
 
 /** The process answers, but the registry cannot learn that. */
@@ -52,11 +52,12 @@ export interface Spell extends Period {
 /**
  * A period in which all calls to a process fail, while its heartbeats and probes go on:
  * - `hung-in-wrapper`: the process hangs, and its wrapper does not.
- * - `503`: the process gives this status to everything but its probes.
+ * - `500` and `503`: the process gives this status to everything but its probes.
+ * - `reset`: the process reads each call, and then closes the connection.
  * - `wrong-port`: the process does not listen on the port that it has registered.
  */
 export interface HiddenFault extends Period {
-  readonly kind: 'hung-in-wrapper' | '503' | 'wrong-port';
+  readonly kind: 'hung-in-wrapper' | '500' | '503' | 'reset' | 'wrong-port';
 }
 
 /** A program that calls every service by name, and reports its failures. */
@@ -97,6 +98,8 @@ export class Place {
   firstAnswerMs = Infinity;
   /** Since when every probe of this place has failed. It is infinite if the latest probe has not. */
   failsProbesSinceMs = Infinity;
+  /** The label of another service that listens at the address of this dead place. It uses `serve`. */
+  stranger: string | undefined;
   readonly #truth: Truth;
 
   constructor(truth: Truth, service: Service, host: string) {

@@ -66,6 +66,7 @@ export class Unit {
     const after = (delayMs: number, work: () => void) =>
       life.process.clock.after(delayMs, () => this.#life === life && work());
     this.#life = life;
+    this.place.stranger = undefined;
     this.#enter(startMs === Infinity ? 'broken' : 'starting');
     this.#endUnwantedStop();
     if (this.isContainer) this.machine.engine.up(this.place, this.program);
@@ -83,6 +84,7 @@ export class Unit {
   /** A process that has `crashed` or was `stopped` deregisters, unless it hangs. In the other cases, it just vanishes. */
   die(how: Ending): void {
     if (how === 'stopped') this.#fleet.kubernetes.delete(this.place);
+    if (how === 'power') this.place.stranger = undefined;
     const life = this.#life;
     if (!life) return;
     this.#life = null;
