@@ -69,6 +69,12 @@ export const tools: readonly Tool[] = [
     file: 'scripts/bench/calls/main.ts',
     before: build,
   },
+  {
+    name: 'bench:haproxy',
+    summary: 'Counts failed calls by name beside HAProxy.',
+    file: 'scripts/bench/haproxy/main.ts',
+    before: build,
+  },
   { name: 'bench:history', summary: 'Measures searches in the history, and "why".', file: 'scripts/bench/history.ts' },
   {
     name: 'bench:metrics',

@@ -1,0 +1,56 @@
+/** The four instances of a measured service, and the ways in which the first of them fails. */
+
+import { once } from 'node:events';
+import { createServer, type RequestListener, type Server } from 'node:http';
+
+export const instanceCount = 4;
+const workMs = 200;
+
+const worksFor =
+  (ms: number): RequestListener =>
+  (_, response) =>
+    setTimeout(() => response.end('ok'), ms);
+
+const answers =
+  (status: number): RequestListener =>
+  (_, response) =>
+    response.writeHead(status).end();
+
+const works = worksFor(workMs);
+
+export type Fault = (server: Server) => void;
+
+function handleWith(server: Server, listener: RequestListener): void {
+  server.removeAllListeners('request').on('request', listener);
+}
+
+function close(server: Server): void {
+  server.close();
+  server.closeAllConnections();
+}
+
+export const faults: Readonly<Record<string, Fault>> = {
+  'refuses connections': close,
+  'resets each request': (server) => handleWith(server, ({ socket }) => socket.resetAndDestroy()),
+  hangs: (server) => handleWith(server, () => {}),
+  'answers 503': (server) => handleWith(server, answers(503)),
+  'answers 500': (server) => handleWith(server, answers(500)),
+  'answers 429': (server) => handleWith(server, answers(429)),
+  'answers 500 to 4 of 5 requests': (server) => {
+    let turn = 0;
+    handleWith(server, (request, response) => (turn++ % 5 > 0 ? answers(500) : works)(request, response));
+  },
+  'is five times as slow': (server) => handleWith(server, worksFor(5 * workMs)),
+};
+
+export interface Instances {
+  /** Gives the first instance a fault. */
+  fail(fault: Fault): void;
+  stop(): void;
+}
+
+export async function startInstances(ports: readonly number[]): Promise<Instances> {
+  const servers = ports.map((port) => createServer(works).listen(port, '127.0.0.1'));
+  await Promise.all(servers.map((server) => once(server, 'listening')));
+  return { fail: (fault) => fault(servers[0] as Server), stop: () => servers.forEach(close) };
+}
