@@ -1,18 +1,28 @@
 """Calls by name with each HTTP library that is installed. The server records what really arrives."""
 
 import asyncio
+import functools
+import io
 import os
+import pickle
+import shutil
 import socket
+import ssl
+import subprocess
+import tempfile
 import threading
+import time
 import unittest
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import Any, List, NamedTuple
+from types import SimpleNamespace
+from typing import Any, Dict, List, NamedTuple, Set, Tuple
 from unittest import mock
 
-from support.http_libraries import adapter_of, sender
+from support.http_libraries import adapter_of, connection_error_of, sender
 
 from chora_manifest_client import ServiceNotFoundError, ValidationError
 from chora_manifest_client.by_name.reporter import Reporter
+from chora_manifest_client.served_as import REFUSAL_HEADER, REFUSAL_STATUS, SERVED_AS_KEY, SERVICE_HEADER
 from chora_manifest_client.testing import TestRegistry
 
 
@@ -26,26 +36,63 @@ class Seen(NamedTuple):
 class Instance(BaseHTTPRequestHandler):
     """The first part of the path is the kind of the instance, which decides how it behaves."""
 
+    protocol_version = "HTTP/1.1"
     server: Any
+    is_reused = False
+
+    def read_body(self, is_slow: bool) -> bytes:
+        body, length = bytearray(), int(self.headers.get("content-length", 0))
+        while len(body) < length and (piece := self.rfile.read(min(length - len(body), 1 << 20))):
+            body += piece
+            time.sleep(0.04 if is_slow else 0)
+        while "transfer-encoding" in self.headers and not body.endswith(b"0\r\n\r\n"):
+            body += self.rfile.readline() or b"0\r\n\r\n"
+        return bytes(body)
 
     def respond(self) -> None:
         _, kind, path = self.path.split("/", 2)
-        body = self.rfile.read(int(self.headers.get("content-length", 0)))
-        while "transfer-encoding" in self.headers and not body.endswith(b"0\r\n\r\n"):
-            body += self.rfile.readline() or b"0\r\n\r\n"
-        self.server.seen.append(Seen(kind, path, self.headers, body))
+        # Only the kind "idle" keeps its connection, and closes it when the next request arrives.
+        self.close_connection = kind != "idle" or self.is_reused
+        self.server.seen.append(Seen(kind, path, self.headers, self.read_body(kind == "slow")))
         if kind == "hanging":
             self.rfile.read()
-        if kind in ("hanging", "broken"):
+        if kind == "garbled":
+            os.write(self.connection.fileno(), b"This is no TLS record.")
+        if kind in ("hanging", "broken", "garbled") or self.is_reused:
             return
+        self.is_reused = True
         origin = f"http://{self.headers['host']}"
-        location = {"absolute": f"{origin}/{kind}/x", "relative": f"/{kind}/x", "away": f"{origin}/other/x"}.get(path)
-        self.send_response_only(307 if location else 503 if kind == "sick" else 200)
-        for header in {"Location": location or "", "Set-Cookie": "a=b; Path=/", "Mcp-Session-Id": kind}.items():
+        locations = {"absolute": f"{origin}/{kind}/x", "relative": f"/{kind}/x", "away": f"{origin}/other/x"}
+        location = {**locations, "archive": "http://archive/x"}.get(path)
+        statuses = {"sick": 503, "buggy": 500, "reused": REFUSAL_STATUS, "relaying": REFUSAL_STATUS}
+        self.send_response_only(307 if location else statuses.get(kind, 200))
+        headers = {"Location": location or "", "Set-Cookie": "a=b; Path=/", "Mcp-Session-Id": kind, "Content-Length": "0"}
+        headers[REFUSAL_HEADER] = self.headers.get(SERVICE_HEADER, "") if kind == "reused" else "mail"
+        for header in {**headers, "Connection": "close" if self.close_connection else "keep-alive"}.items():
             self.send_header(*header)
         self.end_headers()
 
     do_GET = do_POST = do_PUT = respond
+
+
+class Server(ThreadingHTTPServer):
+    request_queue_size = 64
+
+    def handle_error(self, *_: Any) -> None:
+        """The tests break connections on purpose."""
+
+
+@functools.lru_cache(maxsize=None)
+def certificate_for_billing() -> str:
+    """Returns a file with a self-signed certificate and its key."""
+    if not shutil.which("openssl"):
+        raise unittest.SkipTest("This test needs openssl.")
+    folder = tempfile.mkdtemp()
+    unittest.addModuleCleanup(shutil.rmtree, folder)
+    command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout - -subj /CN=billing"
+    with open(f"{folder}/billing.pem", "wb") as file:
+        file.write(subprocess.check_output([*command.split(), "-addext", "subjectAltName=DNS:billing"], stderr=subprocess.PIPE))
+    return file.name
 
 
 class Httpx(unittest.TestCase):
@@ -62,32 +109,64 @@ class Httpx(unittest.TestCase):
         self.addCleanup(registry.stop)
         self.client = registry.client()
         self.seen: List[Seen] = []
-        server: Any = ThreadingHTTPServer(("127.0.0.1", 0), Instance)
-        server.seen = self.seen
-        threading.Thread(target=server.serve_forever, args=(0.005,), daemon=True).start()
-        closed = socket.socket()
-        closed.bind(("127.0.0.1", 0))
-        for cleanup in (closed.close, server.server_close, server.shutdown):
-            self.addCleanup(cleanup)
-        self.host, self.dead = (f"127.0.0.1:{each.getsockname()[1]}" for each in (server.socket, closed))
+        self.options: Dict[str, Any] = {}
+        self.host, self.dead = self.serve(), self.bind()[1]
+        patch = mock.patch.object(Reporter, "note")
+        self.note = patch.start()
+        self.addCleanup(patch.stop)
 
-    def call(self, other: str, method: str, url: str, body: Any = None, timeout: float = 30, **headers: str) -> List[Any]:
-        """Makes four calls to a service with a good instance and another one. Returns their statuses or classes of errors."""
-        for kind in ("good", other):
-            address = f"http://{self.dead if kind == 'dead' else self.host}/{kind}"
-            self.client.register("billing", "1.0.0", {"REST": address}, instance_id=kind)
+    def bind(self) -> Tuple[socket.socket, str]:
+        bound = socket.socket()
+        self.addCleanup(bound.close)
+        bound.bind(("127.0.0.1", 0))
+        return bound, f"127.0.0.1:{bound.getsockname()[1]}"
+
+    def serve(self, certificate: str = "") -> str:
+        server: Any = Server(("127.0.0.1", 0), Instance)
+        server.seen = self.seen
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificate)
+            server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=(0.005,), daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return f"127.0.0.1:{server.server_port}"
+
+    def register(self, kind: str, origin: str = "", mark: str = "", name: str = "billing") -> None:
+        address = f"{origin or 'http://' + (self.dead if kind == 'dead' else self.host)}/{kind}"
+        self.client.register(name, "1.0.0", {"REST": address}, {SERVED_AS_KEY: mark} if mark else {}, instance_id=kind)
+
+    def failures(self) -> Set[Tuple[str, str]]:
+        """Returns the instances that the reporter has learned a failure of, with its kind."""
+        return {(each.args[1].record["id"], each.args[2]) for each in self.note.call_args_list if each.args[2]}
+
+    def send(self, method: str, urls: List[str], body: Any = None, timeout: float = 30, **headers: str) -> List[Any]:
+        """Makes one call after another. Returns their statuses or errors. ``body`` can be a function that returns it."""
         results: List[Any] = []
+        named = {key.replace("_", "-"): value for key, value in headers.items()}
 
         async def run() -> None:
-            async with sender(self.library, self.client, timeout, trust_env=True) as send:
-                for _ in range(4):
+            async with sender(self.library, self.client, timeout, trust_env=True, **self.options) as send:
+                for url in urls:
                     try:
-                        results.append(await send(method, url, body, {k.replace("_", "-"): v for k, v in headers.items()}))
+                        results.append(await send(method, url, body() if callable(body) else body, named))
                     except Exception as error:
-                        results.append(type(error))
+                        results.append(error)
 
         asyncio.run(run())
         return results
+
+    def call(self, other: str, method: str, url: str, body: Any = None, timeout: float = 30, **headers: str) -> List[Any]:
+        """Makes four calls to a service with a good instance and another one."""
+        for kind in ("good", other):
+            self.register(kind)
+        return self.send(method, [url] * 4, body, timeout, **headers)
+
+    def assert_errors(self, results: List[Any], *classes: Any) -> None:
+        for result in results:
+            for each in classes:
+                self.assertIsInstance(result, each)
 
     def test_a_post_continues_after_a_refused_connection(self) -> None:
         self.assertEqual(self.call("dead", "POST", "http://billing/a%2Fb?c=d", b"x"), [200] * 4)
@@ -107,11 +186,129 @@ class Httpx(unittest.TestCase):
         self.assertEqual((self.call("broken", "PUT", "http://billing/x", b"x").count(200), len(self.seen)), (2, 4))
 
     def test_the_reporter_learns_the_kind_of_each_failure(self) -> None:
-        for kind, failure in {"dead": "connection", "broken": "reset", "sick": "503", "hanging": "timeout"}.items():
-            with mock.patch.object(Reporter, "note") as note:
-                self.call(kind, "GET", "http://billing/x", timeout=0.2 if kind == "hanging" else 30)
-            self.assertIn((kind, failure), [(each.args[1].record["id"], each.args[2]) for each in note.call_args_list])
+        for kind, failure in dict(dead="connection", broken="reset", sick="503", buggy="500", hanging="timeout").items():
+            self.call(kind, "GET", "http://billing/x", timeout=0.2 if kind == "hanging" else 30)
+            self.assertIn((kind, failure), self.failures())
             self.client.deregister("billing", kind)
+
+    def test_a_stream_or_a_file_that_was_not_read_continues(self) -> None:
+        self.assertEqual(self.call("dead", "POST", "http://billing/x", [b"content"]), [200] * 4)
+        # An asynchronous client of httpx takes no file.
+        if not self.library.endswith("-async"):
+            self.assertEqual(self.call("dead", "POST", "http://billing/x", lambda: io.BytesIO(b"content")), [200] * 4)
+        self.assertTrue(all(b"content" in each.body for each in self.seen))
+
+    def test_an_error_of_the_own_stream_blames_nobody(self) -> None:
+        error = ValueError() if self.library == "aiohttp" else connection_error_of(self.library)("The source has failed.")
+        self.assert_errors(self.call("second", "POST", "http://billing/x", [b"x", error]), Exception)
+        self.assertEqual(self.failures(), set())
+
+    def test_a_post_continues_if_no_connection_is_made_in_time(self) -> None:
+        (full, full_host), (silent, silent_host) = self.bind(), self.bind()
+        full.listen(0)
+        silent.listen()
+        # Linux drops the SYN while the queue of a port is full, as a host that is switched off does.
+        self.addCleanup(socket.create_connection(full.getsockname()).close)
+        self.register("good")
+        self.register("full", f"https://{full_host}")
+        self.register("silent", f"https://{silent_host}")
+        self.send("POST", [f"http://billing/{at}" for at in range(3)], [b"x"], timeout=0.5)
+        self.assertCountEqual([each.path for each in self.seen], "012")
+        self.assertLessEqual({("full", "connection"), ("silent", "connection")}, self.failures())
+
+    def test_a_get_but_no_post_is_sent_again_after_an_idle_connection_was_closed(self) -> None:
+        self.register("idle")
+        self.assertEqual(self.send("GET", ["http://billing/x"] * 3), [200] * 3)
+        self.assertEqual((len(self.seen), self.failures()), (5, set()))
+        self.assertEqual((self.send("POST", ["http://billing/x"] * 2, b"x").count(200), len(self.seen)), (1, 7))
+
+    def test_an_upload_that_makes_progress_outlasts_the_time_limit(self) -> None:
+        self.register("slow")
+        body = bytes(range(256)) * 160_000
+        self.assertEqual(self.send("POST", ["http://billing/x"], body, timeout=1.2), [200])
+        self.assertTrue(self.seen[0].body == body)
+
+    def test_a_stalled_event_loop_blames_nobody(self) -> None:
+        if not self.library.endswith(("-async", "aiohttp")):
+            self.skipTest("This library has no event loop.")
+        self.register("hanging")
+
+        async def run() -> None:
+            async with sender(self.library, self.client, 0.5) as send:
+                call = asyncio.ensure_future(send("POST", "http://billing/x", None, None))
+                while not (self.seen or call.done()):
+                    await asyncio.sleep(0.001)
+                time.sleep(0.6)
+                self.assert_errors(list(await asyncio.gather(call, return_exceptions=True)), Exception)
+
+        asyncio.run(run())
+        self.assertEqual((len(self.seen), self.failures()), (1, set()))
+
+    def test_each_attempt_has_only_the_mark_of_its_instance(self) -> None:
+        self.register("reused", mark="billing/staging")
+        self.register("good")
+        self.assertEqual(self.send("POST", ["http://billing/x"] * 2, b"x", Manifest_Service="own"), [200] * 2)
+        marks = [(each.kind, each.headers.get_all(SERVICE_HEADER)) for each in self.seen]
+        self.assertCountEqual(marks, [("reused", ["billing/staging"]), ("good", None), ("good", None)])
+        self.assertEqual(self.failures(), {("reused", "connection")})
+
+    def test_a_refusal_is_never_returned_but_the_same_status_of_a_program_is(self) -> None:
+        self.register("reused", mark="billing")
+        self.register("relaying", mark="shop", name="shop")
+        refused, relayed = self.send("GET", ["http://billing/x", "http://shop/x"])
+        self.assert_errors([refused], connection_error_of(self.library))
+        self.assertIn("another service has that address", str(refused))
+        self.assertEqual((relayed, len(self.seen)), (REFUSAL_STATUS, 2))
+
+    def test_a_stream_that_was_read_before_a_refusal_does_not_continue(self) -> None:
+        self.register("reused", mark="billing")
+        self.register("good")
+        self.assertEqual((self.send("POST", ["http://billing/x"] * 2, [b"x"]).count(200), len(self.seen)), (1, 2))
+
+    def test_a_redirect_to_a_name_is_a_call_of_its_own(self) -> None:
+        self.register("good", mark="billing")
+        self.register("sick", name="archive")
+        self.assertEqual(self.send("GET", ["http://billing/archive"]), [503])
+        self.assertEqual([each.headers[SERVICE_HEADER] for each in self.seen], ["billing", None])
+        self.assertEqual(self.failures(), {("sick", "503")})
+
+    def test_the_address_of_an_instance_is_a_url_of_its_service(self) -> None:
+        self.register("good", mark="billing")
+        self.register("dead")
+        self.assertEqual(self.send("GET", ["http://billing/x", f"http://{self.dead}/dead/x?page=2"]), [200] * 2)
+        last = self.seen[-1]
+        self.assertEqual((last.path, last.headers["host"], last.headers[SERVICE_HEADER]), ("x?page=2", self.host, "billing"))
+
+    def test_encoded_dots_stay_below_the_base_path(self) -> None:
+        self.call("second", "GET", "http://billing/a/%2e%2e/%2E%2e/admin")
+        self.assertEqual([each.path for each in self.seen], ["admin"] * 4)
+
+    def test_the_name_of_the_service_is_kept_as_an_explicit_host(self) -> None:
+        self.assertEqual(self.call("second", "GET", "http://billing/absolute", Host="billing"), [200] * 4)
+        self.assertEqual([(each.path, each.headers.get_all("host")) for each in self.seen[1::2]], [("x", ["billing"])] * 4)
+
+    def test_a_certificate_for_the_service_needs_the_server_name(self) -> None:
+        certificate = self.options["ca_file"] = certificate_for_billing()
+        self.register("secure", f"https://{self.serve(certificate)}")
+        self.assertEqual(self.call("second", "POST", "http://billing/x", [b"x"]), [200] * 4)
+        self.assertEqual(self.failures(), {("secure", "certificate")})
+        self.options["server_name"] = "billing"
+        self.assertEqual(self.send("POST", ["http://billing/x"] * 3, b"x"), [200] * 3)
+        self.assertCountEqual([each.kind for each in self.seen[4:]], ["good", "second", "secure"])
+
+    def test_a_post_is_not_repeated_after_a_tls_error_on_an_open_connection(self) -> None:
+        self.options.update(ca_file=certificate_for_billing(), server_name="billing")
+        self.register("garbled", f"https://{self.serve(certificate_for_billing())}")
+        self.register("good")
+        self.assertEqual((self.send("POST", ["http://billing/x"] * 2, b"x").count(200), len(self.seen)), (1, 2))
+        self.assertEqual(self.failures(), {("garbled", "reset")})
+
+    def test_a_service_without_instances_raises_an_error_of_both_kinds(self) -> None:
+        [error] = self.send("GET", ["http://billing/x"])
+        for each in (error, pickle.loads(pickle.dumps(type(error)(*error.args)))):
+            self.assert_errors([each], ServiceNotFoundError, connection_error_of(self.library))
+            self.assertRegex(str(each), "^service_not_found: This caller finds no instance")
+        self.assertEqual(error.value, "billing")
 
     def test_a_stream_is_sent_once(self) -> None:
         self.assertCountEqual(self.call("sick", "POST", "http://billing/x", [b"x"], Idempotency_Key="k"), [200, 503] * 2)
@@ -130,8 +327,8 @@ class Httpx(unittest.TestCase):
 
     def test_the_host_is_always_a_service(self) -> None:
         for url in ("http://localhost/x", f"http://{self.host}/good/x", "http://billing/away"):
-            self.assertEqual(self.call("second", "GET", url), [ServiceNotFoundError] * 4)
-        self.assertEqual(self.call("second", "GET", "http://billing:81/x"), [ValidationError] * 4)
+            self.assert_errors(self.call("second", "GET", url), ServiceNotFoundError)
+        self.assert_errors(self.call("second", "GET", "http://billing:81/x"), ValidationError)
         self.assertEqual([each.path for each in self.seen], ["away"] * 4)
 
 
@@ -153,3 +350,8 @@ class Requests(Httpx):
 
 class Aiohttp(Httpx):
     library = "aiohttp"
+
+    def test_a_response_with_other_private_fields_keeps_its_location(self) -> None:
+        response = SimpleNamespace(headers={"Location": "/x"})
+        adapter_of(self.library)._set_location(response, "http://billing/x")
+        self.assertEqual(vars(response), {"headers": {"Location": "/x"}})

@@ -90,7 +90,8 @@ class WithClient(unittest.TestCase):
 
     def reports(self, *options: Any) -> List[Any]:
         """Fails one call with each value of ``report_as``, and returns the reports that the registry has accepted."""
-        balancers = [CalledServices(self.client, "REST", None, None, each).balancer("http", "billing") for each in options]
+        callers = [CalledServices(self.client, "REST", None, None, each) for each in options]
+        calls = [caller.begin("http", "billing", "/", "", "GET", {}) for caller in callers]
         tasks: List[Any] = []
         accepted: List[Any] = []
         send = self.client._calls.call
@@ -103,8 +104,8 @@ class WithClient(unittest.TestCase):
 
         environment = Environment(sleep=lambda _: None, in_background=tasks.append)
         with mock.patch.multiple(self.client._calls, environment=environment, call=call):
-            for balancer in balancers:
-                Call(balancer, "GET", "/", "", False, None).end(503)
+            for each in calls:
+                each.end(503)
             for task in tasks:
                 task()
         return accepted

@@ -1,11 +1,14 @@
 """``test/client-cases/calls.test.ts`` runs the same cases, so that both clients call by the same rules."""
 
+import contextlib
+import itertools
 import json
 import random
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Dict, List, Optional
 from unittest import mock
+from urllib.parse import urlsplit
 
 import support
 from support.forking import in_forked_child
@@ -16,6 +19,7 @@ from chora_manifest_client.by_name.call import Call
 from chora_manifest_client.by_name.called_services import CalledServices
 from chora_manifest_client.by_name.circuit_breaker import CircuitBreaker
 from chora_manifest_client.by_name.outcomes import Outcome
+from chora_manifest_client.by_name.paths import resolve_dots
 from chora_manifest_client.by_name.target import Target
 from chora_manifest_client.testing import TestRegistry
 
@@ -40,7 +44,7 @@ class Scene:
     def begin(self, step: Any, path: str = "/") -> Call:
         self.balancer.update(self.records)
         call = Call(self.balancer, step.get("method", "GET"), path, "", step.get("key"), step.get("session"))
-        call.is_body_used = step.get("stream") == "read"
+        call.is_final = step.get("stream") == "read"
         return call
 
     def play(self, step: Any) -> None:
@@ -68,7 +72,7 @@ class Scene:
     def attempt(self, call: Call, session: Optional[str]) -> None:
         host, mark = call.target.host, call.target.mark
         self.attempts.append(host)
-        behaviour = 500 if call.path == "/bad" else self.behaviours.get(host, 200)
+        behaviour: Any = 500 if call.path == "/bad" else self.behaviours.get(host, 200)
         if behaviour == "hangs":
             self.hanging.append(call)
             return
@@ -125,16 +129,16 @@ class Rules(unittest.TestCase):
         for case in CASES["urls"]:
             self.assertEqual(target_at(case["address"]).url(case["path"], case["query"]), case["url"])
 
-    def test_only_a_location_below_the_address_gets_the_name(self) -> None:
-        for location, named in {
-            "y?t=1&a=2#f": "http://billing/y?a=2#f",
-            "https://h:443/api": "http://billing/",
-            "/api/": "https://h/api/",
-            "/apiary": "https://h/apiary",
-            "//other/api/y": "https://other/api/y",
-            "http://[": "http://[",
+    def test_dots_are_resolved_within_the_path(self) -> None:
+        for path, resolved in {
+            "/a/%2e%2E/.%2e/b": "/b",
+            "/a/b/..": "/a/",
+            "/a/%2e": "/a/",
+            "/..": "/",
+            "/..\\b": "/..%5Cb",
+            "/.well-known//a%2Fb/...": "/.well-known//a%2Fb/...",
         }.items():
-            self.assertEqual(target_at("https://h/api?t=1").named_location("https://h/api/x?t=1", location), named)
+            self.assertEqual(resolve_dots(path), resolved)
 
 
 class Lookups(unittest.TestCase):
@@ -147,7 +151,71 @@ class Lookups(unittest.TestCase):
         self.services = CalledServices(self.client, "REST", None, {"billing": {"version": "^2"}})
 
     def begin(self, _: object = None) -> Call:
-        return Call(self.services.balancer("http", "billing"), "GET", "/", "", False, None)
+        return self.services.begin("http", "billing", "/", "", "GET", {})
+
+    def call(self, url: str) -> Call:
+        parts = urlsplit(url)
+        return self.services.begin(parts.scheme, parts.netloc, parts.path, parts.query, "GET", {})
+
+    def add(self, name: str, address: str) -> Call:
+        self.client.register(name, "1.0.0", {"REST": address}, instance_id=name)
+        return self.call(f"http://{name}/")
+
+    def test_only_a_location_below_a_known_address_gets_the_name(self) -> None:
+        target = self.add("shop", "https://h/api?t=1").target
+        self.add("mail", "https://m")
+        for location, named in {
+            "y?t=1&a=2#f": "http://shop/y?a=2#f",
+            "https://h:443/api": "http://shop/",
+            "https://own.example/api/y": "http://shop/y",
+            "https://m/y": "http://mail/y",
+            "http://mail/y": "http://mail/y",
+            "/api/": "https://h/api/",
+            "/api/%2e%2e/y": "https://h/api/%2e%2e/y",
+            "/apiary": "https://h/apiary",
+            "//other/api/y": "https://other/api/y",
+            "http://[": "http://[",
+        }.items():
+            self.assertEqual(self.services.named_location(target, "own.example", "https://h/api/x?t=1", location), named)
+
+    def test_a_link_belongs_to_the_longest_base_path_and_a_name_comes_first(self) -> None:
+        for name, address in {"shop": "http://h:1", "mail": "http://h:1/mail", "odd": "http://shop"}.items():
+            self.add(name, address)
+        self.begin()
+        links = {"http://h:1/x": "shop", "http://H:1/mail/x": "mail", "http://a2/x": "billing", "http://shop/x": "shop"}
+        for url, name in links.items():
+            call = self.call(url)
+            self.assertEqual((call.target.record["name"], call.path), (name, "/x"))
+
+    def test_a_link_is_never_guessed_between_two_services(self) -> None:
+        first, _ = self.add("shop", "http://h:1"), self.add("mail", "http://h:1")
+        self.assertRaisesRegex(ServiceNotFoundError, "services mail and shop", self.call, "http://h:1/x")
+        first.end("misdirected")
+        self.assertEqual(self.call("http://h:1/x").target.record["name"], "mail")
+
+    def test_a_caller_without_an_environment_warns_once_when_it_mixes_two(self) -> None:
+        for name, environment in itertools.product(("shop", "mail"), ("staging", "production")):
+            self.client.register(name, "1.0.0", {"REST": "http://h"}, {"environment": environment}, instance_id=environment)
+        with self.assertLogs("chora_manifest_client", "WARNING") as logs:
+            own = CalledServices(self.registry.client(environment="staging"), "REST", None, None)
+            own.begin("http", "mail", "/", "", "GET", {})
+            for name in ("billing", "shop", "mail", "shop"):
+                self.call(f"http://{name}/")
+        [warning] = logs.output
+        self.assertIn("'shop' go to instances in the environments production and staging", warning)
+
+    def test_the_limits_of_followed_services_fail_no_call(self) -> None:
+        names = [f"s{at}" for at in range(12)]
+        for name in names:
+            self.client.register(name, "1.0.0", {"REST": f"http://{name}:1"})
+        with contextlib.ExitStack() as limits:
+            for limit in ("by_name.called_services._MAX_BALANCERS", "service_view.MAX_SERVICES", "cached_registry.MAX_WATCHES"):
+                limits.enter_context(mock.patch(f"chora_manifest_client.{limit}", 2))
+            filters: Any = {name: {"version": f"<{at + 2}"} for at, name in enumerate(names[:6])}
+            self.services = CalledServices(self.client, "REST", None, filters)
+            with ThreadPoolExecutor(len(names)) as threads:
+                calls = list(threads.map(self.call, [f"http://{name}/" for name in names * 2]))
+        self.assertEqual([call.target.record["name"] for call in calls if call.repeats_after("reset")], names * 2)
 
     def test_get_service_rotates_within_each_version(self) -> None:
         sources: Any = (self.client, CachedRegistry(self.client))

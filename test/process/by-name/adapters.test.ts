@@ -3,6 +3,9 @@ import { howToInstall, httpLibraries, withHttpLibraries } from '../../harness/ht
 import { runPython } from '../../harness/python.ts';
 import { isMissing } from '../programs/program.ts';
 
-test.skipIf(isMissing([httpLibraries], howToInstall))('Python calls by name with each HTTP library', async () => {
-  await runPython(['-m', 'unittest', 'test_adapters'], { ...withHttpLibraries, MANIFEST_TEST_ALL_LIBRARIES: 'true' });
+const testClasses = ['Httpx', 'AsyncHttpx', 'Httpx2', 'AsyncHttpx2', 'Requests', 'Aiohttp'];
+
+test.skipIf(isMissing([httpLibraries], howToInstall)).each(testClasses)('Python calls by name: %s', async (name) => {
+  const environment = { ...withHttpLibraries, MANIFEST_TEST_ALL_LIBRARIES: 'true' };
+  await runPython(['-m', 'unittest', `test_adapters.${name}`], environment);
 });

@@ -13,15 +13,24 @@ from typing import Optional
 import aiohttp
 from yarl import URL
 
-from .by_name.call import Call
-from .by_name.called_services import CalledServices, Registry, ServiceFilters, begin_call
+from .by_name.called_services import CalledServices, Registry, ServiceFilters
+from .by_name.failures import NoInstanceError, classify_response, describe_refusal
+from .by_name.outcomes import Outcome
+from .by_name.stalls import get_stall_detector
 from .by_name.target import has_location
 from .by_name.witness import ReportAs
+from .served_as import SERVICE_HEADER
 
 __all__ = ["ServiceMiddleware"]
 
 if not hasattr(aiohttp, "ClientHandlerType"):
     raise ImportError(f"aiohttp {aiohttp.__version__} has no middlewares for clients. Install aiohttp 3.12 or newer.")
+
+_REPEATED_BY_SESSION = (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError)
+
+
+class _NoInstanceError(NoInstanceError, aiohttp.ClientConnectionError):
+    pass
 
 
 class ServiceMiddleware:
@@ -49,60 +58,89 @@ class ServiceMiddleware:
             report_as: the service in whose name failed calls are reported, or ``False`` to report nothing. The default is
                 the instance that the client has registered.
         """
-        self._services = CalledServices(registry, interface, zone, filters, report_as)
+        self._services = CalledServices(registry, interface, zone, filters, report_as, _NoInstanceError)
 
     async def __call__(self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType) -> aiohttp.ClientResponse:
-        named, headers, body = request.url, request.headers, request.body
-        host = headers["Host"]
-        balancer = await self._services.balancer_async(named.scheme, named.host_port_subcomponent or "")
+        named, headers = request.url, request.headers
+        host, authority = headers["Host"], named.host_port_subcomponent or ""
+        # The library's own header is the very string of the URL. An equal string comes from the program, and is kept.
+        is_default_host = host is authority
+        is_stream = not isinstance(request.body, (bytes, aiohttp.BytesPayload))
         # The session has chosen its proxy for the name of the service, and not for an instance.
         request.proxy = None
-        is_streamed = not isinstance(body, (bytes, aiohttp.BytesPayload))
-        call = begin_call(balancer, request.method, named.raw_path, named.raw_query_string, headers, is_streamed)
+        stalls = get_stall_detector()
+        call = await self._services.begin_async(
+            named.scheme, authority, named.raw_path, named.raw_query_string, request.method, headers
+        )
+        stalls.enter()
         try:
             while True:
                 target = call.target
-                path, query = target.path_and_query(named.raw_path, named.raw_query_string)
+                path, query = target.path_and_query(call.path, call.query)
                 url = URL.build(scheme=target.scheme, authority=target.authority, path=path, query_string=query, encoded=True)
                 # The response gets the request's ``original_url``, so cookies belong to the service.
                 request.url = url
-                if host == balancer.name:
+                if is_default_host:
                     headers["Host"] = target.host
+                if target.mark:
+                    headers[SERVICE_HEADER] = target.mark
+                else:
+                    headers.popall(SERVICE_HEADER, None)
+                began_at = stalls.loop.time()
                 try:
                     response = await handler(request)
                 except Exception as error:
-                    if _repeats_after(call, error):
+                    outcome = _classify(error)
+                    # The library reads the body as soon as it has a connection.
+                    is_stream_used = is_stream and outcome not in ("connection", "certificate")
+                    # Any other error, such as the timeout ``total``, ends all attempts.
+                    call.is_final = is_stream_used or not isinstance(error, aiohttp.ClientError)
+                    if stalls.repeats_after(call, outcome, began_at):
                         continue
+                    # After these errors, the session would repeat the whole call, even a PUT. It lets their base class pass.
+                    if isinstance(error, _REPEATED_BY_SESSION) and not isinstance(error, aiohttp.ClientConnectorError):
+                        raise aiohttp.ClientConnectionError(str(error)) from error
                     raise
-                if not call.repeats_after(response.status, response.headers.get("mcp-session-id")):
+                call.is_final = is_stream
+                outcome = classify_response(target, response.status, response.headers)
+                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                if not repeats and outcome != "misdirected":
                     break
                 response.release()
+                if not repeats:
+                    raise aiohttp.ClientConnectionError(describe_refusal(target))
         finally:
+            stalls.leave()
             call.end()
             # An earlier middleware may send this request again.
             request.url, headers["Host"] = named, host
+            if call.target.mark:
+                headers.popall(SERVICE_HEADER, None)
         if has_location(response.status) and "location" in response.headers:
-            _set_location(response, call.target.named_location(str(url), response.headers["location"]))
+            _set_location(response, self._services.named_location(target, host, str(url), response.headers["location"]))
         return response
 
 
-def _repeats_after(call: Call, error: Exception) -> bool:
+def _classify(error: Exception) -> Outcome:
+    if isinstance(error, (aiohttp.ClientSSLError, aiohttp.ServerFingerprintMismatch)):
+        return "certificate"
     if isinstance(error, (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)):
-        return call.repeats_after("connection")
-    if not isinstance(error, (aiohttp.ClientConnectionError, aiohttp.ClientResponseError)):
-        # The timeout ``total`` covers all attempts.
-        call.end("timeout" if isinstance(error, asyncio.TimeoutError) else "cancelled")
-        return False
-    if call.repeats_after("timeout" if isinstance(error, asyncio.TimeoutError) else "reset"):
-        return True
-    # After these errors, the session would repeat the whole call, even a PUT or a DELETE. It lets their base class pass.
-    if isinstance(error, (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError)):
-        raise aiohttp.ClientConnectionError(str(error)) from error
-    return False
+        return "connection"
+    if isinstance(error, asyncio.TimeoutError):
+        return "timeout"
+    # In this way the library wraps an error of the program's own stream.
+    if type(error) is aiohttp.ClientConnectionError and not isinstance(error.__cause__, (OSError, type(None))):
+        return "cancelled"
+    return "reset" if isinstance(error, (aiohttp.ClientConnectionError, aiohttp.ClientResponseError)) else "cancelled"
 
 
 def _set_location(response: aiohttp.ClientResponse, location: str) -> None:
-    """aiohttp has no public way to change a header of a response."""
-    headers = response.headers.copy()
-    headers["Location"] = location
-    response._headers = response._cache["headers"] = type(response.headers)(headers)
+    """aiohttp has no public way to change a header of a response, so its private fields must have the known form.
+
+    Otherwise the header stays, and an instance's address in it still works as a URL of the service.
+    """
+    known, cache = response.headers, getattr(response, "_cache", None)
+    if getattr(response, "_headers", None) is known and isinstance(cache, dict) and cache.get("headers") is known:
+        headers = known.copy()
+        headers["Location"] = location
+        response._headers = cache["headers"] = type(known)(headers)

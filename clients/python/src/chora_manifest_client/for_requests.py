@@ -7,20 +7,29 @@
 
 from __future__ import annotations
 
-import ssl
-from typing import Any, Optional
+import socket
+import traceback
+from typing import Any, Iterator, Optional
 from urllib.parse import urlsplit
 
 import requests
 from requests.adapters import DEFAULT_POOLSIZE, HTTPAdapter
 from urllib3.exceptions import ConnectTimeoutError, NewConnectionError
 
-from .by_name.called_services import CalledServices, Registry, ServiceFilters, begin_call
+from .by_name.call import Call
+from .by_name.called_services import CalledServices, Registry, ServiceFilters
+from .by_name.failures import NoInstanceError, classify_failed_connect, classify_response, describe_refusal, list_causes
 from .by_name.outcomes import Outcome
 from .by_name.target import has_location
+from .by_name.upload import PIECE_BYTES, Upload
 from .by_name.witness import ReportAs
+from .served_as import SERVICE_HEADER
 
 __all__ = ["ServiceAdapter"]
+
+
+class _NoInstanceError(NoInstanceError, requests.ConnectionError):
+    pass
 
 
 class ServiceAdapter(HTTPAdapter):
@@ -49,7 +58,7 @@ class ServiceAdapter(HTTPAdapter):
             pool_connections: the number of instances to which connections stay open.
             pool_maxsize: the number of connections that stay open to each instance.
         """
-        self._services = CalledServices(registry, interface, zone, filters, report_as)
+        self._services = CalledServices(registry, interface, zone, filters, report_as, _NoInstanceError)
         super().__init__(pool_connections, pool_maxsize)
 
     def send(
@@ -63,41 +72,82 @@ class ServiceAdapter(HTTPAdapter):
     ) -> requests.Response:
         """Ignores ``proxies``, because the session has chosen them for the name of the service and not for an instance."""
         named = urlsplit(request.url or "")
-        attempt = requests.PreparedRequest()
-        vars(attempt).update(vars(request))
-        # After a redirect, the session adds the password of its proxy, which the instance must not get.
-        if proxies and "Proxy-Authorization" in request.headers:
-            attempt.headers = request.headers.copy()
-            del attempt.headers["Proxy-Authorization"]
-        is_streamed = request.body is not None and not isinstance(request.body, (bytes, bytearray, str))
-        balancer = self._services.balancer(named.scheme, named.netloc)
-        call = begin_call(balancer, request.method or "", named.path, named.query, request.headers, is_streamed)
+        headers = request.headers
+        call = self._services.begin(named.scheme, named.netloc, named.path or "/", named.query, request.method or "", headers)
         try:
+            attempt = requests.PreparedRequest()
+            vars(attempt).update(vars(request))
+            if request.body is not None:
+                attempt.body = _prepare_body(call, request)
+            # After a redirect, the session adds the password of its proxy, which the instance must not get.
+            if SERVICE_HEADER in headers or (proxies and "Proxy-Authorization" in headers):
+                headers = headers.copy()
+                for name in (SERVICE_HEADER, "Proxy-Authorization") if proxies else (SERVICE_HEADER,):
+                    headers.pop(name, None)
             while True:
-                attempt.url = url = call.target.url(named.path or "/", named.query)
+                target = call.target
+                attempt.url = url = target.url(call.path, call.query)
+                attempt.headers = headers.copy() if target.mark else headers
+                if target.mark:
+                    attempt.headers[SERVICE_HEADER] = target.mark
                 try:
                     response = super().send(attempt, stream, timeout, verify, cert, {})
                 except requests.RequestException as error:
-                    if call.repeats_after(_outcome_of(error)):
+                    if call.repeats_after("cancelled" if getattr(attempt.body, "has_failed", False) else _classify(error)):
                         continue
+                    # A program that sends the error's request again must get the name and the body that it has passed.
+                    error.request = request
                     raise
-                if not call.repeats_after(response.status_code, response.headers.get("mcp-session-id")):
+                outcome = classify_response(target, response.status_code, response.headers)
+                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                if not repeats and outcome != "misdirected":
                     break
                 response.close()
+                if not repeats:
+                    raise requests.ConnectionError(describe_refusal(target), request=request)
         finally:
             call.end()
         # The session drops the credentials at a redirect whose host differs from that of the response's request.
         response.request, response.url = request, request.url or ""
         if has_location(response.status_code) and "location" in response.headers:
-            response.headers["Location"] = call.target.named_location(url, response.headers["location"])
+            host, location = headers.get("host", ""), response.headers["location"]
+            response.headers["Location"] = self._services.named_location(target, host, url, location)
         return response
 
 
-def _outcome_of(error: Exception) -> Outcome:
-    reason = getattr(error.args[0], "reason", None) if error.args else None
-    is_untrusted = any(isinstance(each, ssl.SSLCertVerificationError) for each in getattr(reason, "args", ()))
-    if is_untrusted or isinstance(reason, (NewConnectionError, ConnectTimeoutError)):
-        return "connection"
-    if isinstance(error, requests.Timeout):
+def _prepare_body(call: Call, request: requests.PreparedRequest) -> Any:
+    body: Any = request.body
+    if isinstance(body, (bytes, bytearray, str)):
+        if len(body) <= PIECE_BYTES:
+            return body
+        content = body.encode() if isinstance(body, str) else body
+        # urllib3 1 encodes text as Latin-1, which gives another length.
+        is_same = str(len(content)) == request.headers.get("content-length")
+        return Upload(call, [content], is_stream=False) if is_same else body
+    if not hasattr(body, "read"):
+        try:
+            return Upload(call, [memoryview(body).cast("B")], is_stream=False)
+        except TypeError:
+            pass  # the body is no buffer
+    return Upload(call, _read_chunks(body), is_stream=True)
+
+
+def _read_chunks(stream: Any) -> Iterator[bytes]:
+    for chunk in iter(lambda: stream.read(PIECE_BYTES) or None, None) if hasattr(stream, "read") else stream:
+        yield chunk.encode() if isinstance(chunk, str) else chunk
+
+
+def _classify(error: Exception) -> Outcome:
+    causes = list_causes(error)
+    if any(isinstance(each, (NewConnectionError, ConnectTimeoutError)) or _arose_in_connect(each) for each in causes):
+        return classify_failed_connect(error)
+    # The library reports a timeout during the upload as a broken connection.
+    if any(isinstance(each, (requests.Timeout, socket.timeout)) for each in causes):
         return "timeout"
     return "reset" if isinstance(error, requests.ConnectionError) else "cancelled"
+
+
+def _arose_in_connect(error: BaseException) -> bool:
+    """urllib3 raises the same classes during the TLS handshake as after the request, so only the place tells them apart."""
+    frames = (frame for frame, _ in traceback.walk_tb(error.__traceback__))
+    return any(each.f_code.co_name == "connect" and each.f_globals.get("__name__") == "urllib3.connection" for each in frames)

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import functools
 import importlib
+import ssl
 from concurrent.futures import Executor
 from contextlib import asynccontextmanager
-from typing import Any, AsyncIterator, Awaitable, Callable, Iterator, Optional
+from typing import Any, AsyncIterator, Awaitable, Callable, Dict, Iterator, Optional
 
-#: Takes a method, a URL, a body and headers. It reads the response and returns its status. A list is sent as a stream.
+#: Takes a method, a URL, a body and headers. It reads the response and returns its status. A list is sent as a stream,
+#: which raises an error that is in the list.
 Send = Callable[[str, str, Any, Any], Awaitable[int]]
 
 
@@ -19,29 +21,54 @@ def adapter_of(library: str) -> Any:
 
 @asynccontextmanager
 async def sender(
-    library: str, registry: Any, timeout: float = 30, threads: Optional[Executor] = None, trust_env: bool = False
+    library: str,
+    registry: Any,
+    timeout: float = 30,
+    threads: Optional[Executor] = None,
+    trust_env: bool = False,
+    ca_file: Optional[str] = None,
+    server_name: Optional[str] = None,
 ) -> AsyncIterator[Send]:
     """Without a registry, the calls are direct. Without threads, a synchronous library blocks the event loop."""
     module, adapter = importlib.import_module(library.removesuffix("-async")), adapter_of(library)
+    context = _tls_context(ca_file)
     if library == "aiohttp":
         limits = module.ClientTimeout(sock_connect=timeout, sock_read=timeout)
         middlewares = [adapter.ServiceMiddleware(registry)] if registry else []
         async with module.ClientSession(middlewares=middlewares, timeout=limits, trust_env=trust_env) as http:
-            yield functools.partial(_with_aiohttp, http)
-    elif library == "requests":
+            yield functools.partial(_with_aiohttp, functools.partial(http.request, ssl=context, server_hostname=server_name))
+        return
+    if library == "requests":
         with module.Session() as http:
             http.trust_env = trust_env
             if registry:
                 http.mount("http://", adapter.ServiceAdapter(registry))
-            yield functools.partial(_blocking, functools.partial(http.request, timeout=timeout), "data", threads)
-    elif library.endswith("-async"):
-        transport = registry and adapter.AsyncServiceTransport(registry)
-        async with module.AsyncClient(transport=transport, timeout=timeout, follow_redirects=True, trust_env=trust_env) as http:
-            yield functools.partial(_with_async_httpx, http)
+            if server_name:
+                http.adapters["http://"].init_poolmanager(100, 10, server_hostname=server_name)
+            request = functools.partial(http.request, timeout=timeout, verify=ca_file or True)
+            yield functools.partial(_blocking, request, "data", threads)
+        return
+    options: Dict[str, Any] = {"timeout": timeout, "follow_redirects": True, "trust_env": trust_env}
+    extensions = {"sni_hostname": server_name} if server_name else None
+    if library.endswith("-async"):
+        transport = registry and adapter.AsyncServiceTransport(registry, transport=module.AsyncHTTPTransport(verify=context))
+        async with module.AsyncClient(transport=transport, **options) as http:
+            yield functools.partial(_with_async_httpx, functools.partial(http.request, extensions=extensions))
     else:
-        transport = registry and adapter.ServiceTransport(registry)
-        with module.Client(transport=transport, timeout=timeout, follow_redirects=True, trust_env=trust_env) as http:
-            yield functools.partial(_blocking, http.request, "content", threads)
+        transport = registry and adapter.ServiceTransport(registry, transport=module.HTTPTransport(verify=context))
+        with module.Client(transport=transport, **options) as http:
+            yield functools.partial(_blocking, functools.partial(http.request, extensions=extensions), "content", threads)
+
+
+@functools.lru_cache(maxsize=None)
+def _tls_context(ca_file: Optional[str]) -> ssl.SSLContext:
+    """Loading the system's certificates would be the largest cost of a test."""
+    return ssl.create_default_context(cafile=ca_file)
+
+
+def connection_error_of(library: str) -> Any:
+    name = {"aiohttp": "ClientConnectionError", "requests": "ConnectionError"}.get(library, "ConnectError")
+    return getattr(importlib.import_module(library.removesuffix("-async")), name)
 
 
 async def _blocking(request: Any, field: str, threads: Any, method: str, url: str, body: Any, headers: Any) -> int:
@@ -49,21 +76,24 @@ async def _blocking(request: Any, field: str, threads: Any, method: str, url: st
     return int((await asyncio.wrap_future(threads.submit(send)) if threads else send()).status_code)
 
 
-async def _with_async_httpx(http: Any, method: str, url: str, body: Any, headers: Any) -> int:
-    response = await http.request(method, url, content=_async_stream(body) if type(body) is list else body, headers=headers)
+async def _with_async_httpx(request: Any, method: str, url: str, body: Any, headers: Any) -> int:
+    response = await request(method, url, content=_async_stream(body) if type(body) is list else body, headers=headers)
     return int(response.status_code)
 
 
-async def _with_aiohttp(http: Any, method: str, url: str, body: Any, headers: Any) -> int:
-    async with http.request(method, url, data=_async_stream(body) if type(body) is list else body, headers=headers) as response:
+async def _with_aiohttp(request: Any, method: str, url: str, body: Any, headers: Any) -> int:
+    async with request(method, url, data=_async_stream(body) if type(body) is list else body, headers=headers) as response:
         await response.read()
         return int(response.status)
 
 
 def _stream(chunks: Any) -> Iterator[bytes]:
-    yield from chunks
+    for chunk in chunks:
+        if isinstance(chunk, Exception):
+            raise chunk
+        yield chunk
 
 
 async def _async_stream(chunks: Any) -> AsyncIterator[bytes]:
-    for chunk in chunks:
+    for chunk in _stream(chunks):
         yield chunk

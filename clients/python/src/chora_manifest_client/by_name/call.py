@@ -15,14 +15,14 @@ _MAX_ATTEMPTS = 3
 _MAX_ATTEMPTS_WITH_UNSEEN = 10
 
 _SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
-_REPEATABLE = UNSEEN | UNSERVED
+_REPEATABLE = UNSEEN.union(UNSERVED)
 
 
 class Call:
     """The attempts of one call. The first attempt begins at once. An adapter must call ``end`` in a ``finally`` block."""
 
-    #: An adapter sets this when it begins to read a body that can be read only once.
-    is_body_used = False
+    #: An adapter sets this if no attempt can follow the current one, as when the reading of a stream has begun.
+    is_final = False
 
     _attempts: Tuple[Tuple[Target, Outcome], ...] = ()
     #: Whether the current attempt costs a retry of the budget if it fails.
@@ -97,7 +97,7 @@ class Call:
                 balancer.budget.take()
 
     def _may_repeat(self, outcome: Outcome) -> bool:
-        return (outcome in UNSEEN or (outcome in UNSERVED and self._is_safe)) and not self.is_body_used
+        return (outcome in UNSEEN or (outcome in UNSERVED and self._is_safe)) and not self.is_final
 
     def _continues_after(self, outcome: Outcome) -> bool:
         target = self._next_after(outcome)

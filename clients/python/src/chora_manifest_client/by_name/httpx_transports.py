@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 import functools
-from typing import Any, Optional, Tuple
+import ssl
+from typing import Any, Optional, Tuple, Type
 
 from ..errors import ValidationError
-from .balancer import Balancer
+from ..served_as import SERVICE_HEADER
 from .call import Call
-from .called_services import CalledServices, Registry, ServiceFilters, begin_call
+from .called_services import CalledServices, Registry, ServiceFilters
+from .failures import NoInstanceError, classify_failed_connect, classify_response, describe_refusal
 from .outcomes import Outcome
+from .stalls import get_stall_detector
 from .target import has_location
+from .upload import PIECE_BYTES, Upload
 from .witness import ReportAs
+
+_SERVICE_HEADER = SERVICE_HEADER.encode("ascii")
 
 
 class _Address:
@@ -39,9 +45,15 @@ class _Address:
 _address_of = functools.lru_cache(maxsize=10_000)(_Address)
 
 
+@functools.lru_cache(maxsize=None)
+def _upload_class(library: Any) -> Type[Upload]:
+    return type("Upload", (Upload, library.SyncByteStream, library.AsyncByteStream), {})
+
+
 class _Transport:
     #: The module ``httpx`` or ``httpx2``.
     _library: Any
+    _not_found: Type[NoInstanceError]
 
     def __init__(
         self,
@@ -64,58 +76,81 @@ class _Transport:
                 the instance that the client has registered.
             transport: sends the attempts. It has the settings for TLS and for the pool, as in ``HTTPTransport(verify=...)``.
         """
-        self._services = CalledServices(registry, interface, zone, filters, report_as)
+        self._services = CalledServices(registry, interface, zone, filters, report_as, self._not_found)
         default = self._library.HTTPTransport if isinstance(self, SyncTransport) else self._library.AsyncHTTPTransport
         self._transport = transport or default()
 
-    def _origin_of(self, request: Any) -> Tuple[str, str]:
+    def _split_url(self, request: Any) -> Tuple[str, str, str, str]:
+        """Returns the scheme, the authority, the path and the query."""
         if not isinstance(request, self._library.Request):
             other = type(request).__module__.partition(".")[0]
             message = f"This transport is for {self._library.__name__}. Import it from chora_manifest_client.for_{other}."
             raise ValidationError("validation_error", message, field="transport")
-        return request.url.scheme, request.url.netloc.decode("ascii")
+        url = request.url
+        path, _, query = url.raw_path.decode("ascii").partition("?")
+        return url.scheme, url.netloc.decode("ascii"), path, query
 
-    def _begin(self, balancer: Balancer, request: Any) -> Call:
-        is_streamed = not isinstance(request.stream, self._library.ByteStream)
-        return begin_call(balancer, request.method, request.url.path, request.url.query.decode(), request.headers, is_streamed)
+    def _body(self, call: Call, request: Any) -> Any:
+        stream = request.stream
+        is_stream = not isinstance(stream, self._library.ByteStream)
+        if is_stream or sum(map(len, stream)) > PIECE_BYTES:
+            return _upload_class(self._library)(call, stream, is_stream)
+        return stream
 
-    def _attempt(self, call: Call, request: Any) -> Any:
+    def _attempt(self, call: Call, request: Any, authority: str, body: Any) -> Any:
         """Returns a copy. The client keeps the request with the name, so cookies belong to the service."""
-        path, _, query = request.url.raw_path.decode("ascii").partition("?")
-        address = _address_of(self._library, call.target.address)
-        url = address.parse(call.target.url(path, query))
-        attempt = self._library.Request(
-            request.method, url, headers=request.headers, stream=request.stream, extensions=request.extensions
-        )
-        if request.headers.get("host") == call.target.record["name"]:
-            attempt.headers["Host"] = address.host
-        return attempt
+        target = call.target
+        address = _address_of(self._library, target.address)
+        headers = [each for each in request.headers.raw if each[0].lower() != _SERVICE_HEADER]
+        # The library puts the header that it derives from the URL first. The program's headers follow the client's own.
+        if headers and headers[0] == (b"Host", authority.encode("ascii")):
+            headers[0] = (b"Host", address.host.encode("ascii"))
+        if target.mark:
+            headers.append((_SERVICE_HEADER, target.mark.encode("ascii")))
+        url = address.parse(target.url(call.path, call.query))
+        return self._library.Request(request.method, url, headers=headers, stream=body, extensions=request.extensions)
 
-    def _outcome_of(self, error: Exception) -> Outcome:
+    def _classify(self, error: Exception, body: Any) -> Outcome:
         library = self._library
-        if isinstance(error, (library.ConnectError, library.ConnectTimeout, library.InvalidURL)):
-            return "connection"
-        is_own_fault = isinstance(error, (library.PoolTimeout, library.LocalProtocolError))
-        if is_own_fault or not isinstance(error, library.TransportError):
+        if isinstance(error, (library.PoolTimeout, library.LocalProtocolError)) or getattr(body, "has_failed", False):
             return "cancelled"
-        return "timeout" if isinstance(error, library.TimeoutException) else "reset"
+        if isinstance(error, library.ConnectError):
+            return classify_failed_connect(error)
+        if isinstance(error, (library.ConnectTimeout, library.InvalidURL)):
+            return "connection"
+        if isinstance(error, library.TimeoutException):
+            return "timeout"
+        # Under asyncio, the library does not wrap a TLS error on an open connection.
+        return "reset" if isinstance(error, (library.TransportError, ssl.SSLError)) else "cancelled"
+
+    def _named(self, response: Any, call: Call, attempt: Any) -> Any:
+        if has_location(response.status_code) and "location" in response.headers:
+            host, location = attempt.headers.get("host", ""), response.headers["location"]
+            response.headers["location"] = self._services.named_location(call.target, host, str(attempt.url), location)
+        return response
 
 
 class SyncTransport(_Transport):
     def handle_request(self, request: Any) -> Any:
-        call = self._begin(self._services.balancer(*self._origin_of(request)), request)
+        scheme, authority, path, query = self._split_url(request)
+        call = self._services.begin(scheme, authority, path, query, request.method, request.headers)
         try:
+            body = self._body(call, request)
             while True:
                 try:
-                    attempt = self._attempt(call, request)
+                    attempt = self._attempt(call, request, authority, body)
                     response = self._transport.handle_request(attempt)
                 except Exception as error:
-                    if call.repeats_after(self._outcome_of(error)):
+                    if call.repeats_after(self._classify(error, body)):
                         continue
                     raise
-                if not call.repeats_after(response.status_code, response.headers.get("mcp-session-id")):
-                    return _named(response, call, attempt)
+                outcome = classify_response(call.target, response.status_code, response.headers)
+                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                if not repeats and outcome != "misdirected":
+                    return self._named(response, call, attempt)
                 response.close()
+                if not repeats:
+                    raise self._library.ConnectError(describe_refusal(call.target))
         finally:
             call.end()
 
@@ -125,27 +160,31 @@ class SyncTransport(_Transport):
 
 class AsyncTransport(_Transport):
     async def handle_async_request(self, request: Any) -> Any:
-        call = self._begin(await self._services.balancer_async(*self._origin_of(request)), request)
+        scheme, authority, path, query = self._split_url(request)
+        stalls = get_stall_detector()
+        call = await self._services.begin_async(scheme, authority, path, query, request.method, request.headers)
+        stalls.enter()
         try:
+            body = self._body(call, request)
             while True:
+                began_at = stalls.loop.time()
                 try:
-                    attempt = self._attempt(call, request)
+                    attempt = self._attempt(call, request, authority, body)
                     response = await self._transport.handle_async_request(attempt)
                 except Exception as error:
-                    if call.repeats_after(self._outcome_of(error)):
+                    if stalls.repeats_after(call, self._classify(error, body), began_at):
                         continue
                     raise
-                if not call.repeats_after(response.status_code, response.headers.get("mcp-session-id")):
-                    return _named(response, call, attempt)
+                outcome = classify_response(call.target, response.status_code, response.headers)
+                repeats = call.repeats_after(outcome, response.headers.get("mcp-session-id"))
+                if not repeats and outcome != "misdirected":
+                    return self._named(response, call, attempt)
                 await response.aclose()
+                if not repeats:
+                    raise self._library.ConnectError(describe_refusal(call.target))
         finally:
+            stalls.leave()
             call.end()
 
     async def aclose(self) -> None:
         await self._transport.aclose()
-
-
-def _named(response: Any, call: Call, attempt: Any) -> Any:
-    if has_location(response.status_code) and "location" in response.headers:
-        response.headers["location"] = call.target.named_location(str(attempt.url), response.headers["location"])
-    return response

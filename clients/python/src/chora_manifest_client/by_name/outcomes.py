@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import FrozenSet, Literal, Optional, Union
+from typing import Dict, FrozenSet, Literal, Optional, Union
 
 #: A number is the status of the instance's response. Otherwise:
 #:
@@ -23,7 +23,8 @@ UNSERVED: FrozenSet[Outcome] = frozenset(["reset", "timeout", 502, 503, 504])
 #: The program has answered with an error, which can be the fault of the instance or of the request.
 ERROR_STATUSES: FrozenSet[Outcome] = frozenset([500, 429])
 
-_FAILURES = {**{each: str(each) for each in (*UNSEEN, *UNSERVED, 500)}, "misdirected": "connection"}
+_FAILURES: Dict[Outcome, str] = {each: str(each) for each in UNSEEN.union(UNSERVED, [500])}
+_FAILURES["misdirected"] = "connection"
 
 
 def failure_of(outcome: Outcome) -> Optional[str]:

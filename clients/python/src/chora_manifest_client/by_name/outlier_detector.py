@@ -24,7 +24,7 @@ class RecentResponses:
         self.is_outlier = False
 
     def add(self, is_error: bool) -> None:
-        self._bits = (self._bits << 1 | is_error) % (1 << _WINDOW_SIZE)
+        self._bits = (2 * self._bits + is_error) % (1 << _WINDOW_SIZE)
         self.errors = bin(self._bits).count("1")
 
 

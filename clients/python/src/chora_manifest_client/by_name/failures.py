@@ -1,0 +1,54 @@
+"""What the adapters need to classify the errors and responses of their libraries, and to raise errors of their own."""
+
+from __future__ import annotations
+
+import ssl
+from typing import Any, List, Mapping
+
+from ..errors import ServiceNotFoundError
+from ..served_as import REFUSAL_HEADER, REFUSAL_STATUS
+from .outcomes import Outcome
+from .target import Target
+
+
+class _MessageOnly(Exception):
+    """Gives the library's class only the message, because that class takes no error code."""
+
+    def __init__(self, error_code: str, message: str) -> None:
+        super().__init__(message)
+        self.args = (error_code, message)
+
+
+class NoInstanceError(ServiceNotFoundError, _MessageOnly):
+    """Each adapter combines this class with the connection error of its library, which must be the later base."""
+
+
+def classify_response(target: Target, status: int, headers: Mapping[str, Any]) -> Outcome:
+    is_refusal = status == REFUSAL_STATUS and target.mark is not None and headers.get(REFUSAL_HEADER) == target.mark
+    return "misdirected" if is_refusal else status
+
+
+def describe_refusal(target: Target) -> str:
+    return (
+        f"The server at {target.host} has refused a call for {target.mark}, because another service has that address now. "
+        "No program has seen the request, so it is safe to send it again."
+    )
+
+
+def classify_failed_connect(error: BaseException) -> Outcome:
+    """A connection that merely ends during the handshake says nothing about the certificate."""
+    is_tls = any(isinstance(each, ssl.SSLError) and not isinstance(each, _CLOSED) for each in list_causes(error))
+    return "certificate" if is_tls else "connection"
+
+
+_CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
+
+
+def list_causes(error: BaseException) -> List[BaseException]:
+    """Returns the error and all that it wraps. ``__context__`` is left out, because it can be any error of the program."""
+    causes = [error]
+    for cause in causes:
+        for each in (cause.__cause__, getattr(cause, "reason", None), *cause.args):
+            if isinstance(each, BaseException) and each not in causes:
+                causes.append(each)
+    return causes
