@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient, type ServiceDefinition } from '../../../src/client/index.ts';
 import { refusalHeader, servedAsKey, serviceHeader } from '../../../src/model/served-as.ts';
 import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
+import { destroySession } from '../../http2/destroy-session.ts';
 
 let registry: TestRegistry;
 beforeAll(async () => {
@@ -107,7 +108,7 @@ test('Fastify and the compatibility API of HTTP/2 refuse, too', async () => {
   expect(await text(session.request({ [serviceHeader]: 'billing/production' }))).toMatch(/^(?!.*manifest).*:path/);
   const [headers] = await once(session.request({ ':method': 'POST', [serviceHeader]: 'stock' }).resume(), 'response');
   expect(headers).toMatchObject({ ':status': 421, [refusalHeader]: 'stock' });
-  session.destroy();
+  await destroySession(session);
 });
 
 test('a server whose requests serve cannot see has no mark, not even a copied one', async () => {
