@@ -144,6 +144,13 @@ class HttpServer(Wsgiref):
 class Uvicorn(HttpServer):
     kind = "uvicorn"
 
+    def test_a_stream_that_cannot_be_cancelled_does_not_prevent_the_clean_up(self) -> None:
+        self.start()
+        self.assertEqual(self.call("GET", "/shielded", {}).read(4), b"data")
+        self.program.send_signal(signal.SIGTERM)
+        output, _ = self.program.communicate(timeout=30)
+        self.assertEqual((self.program.returncode, output), (0, "streams were told\nlifespan ended\nreturned\n"))
+
     @unittest.skipUnless(find_spec("wsproto") or find_spec("websockets"), "no package for WebSockets is installed")
     def test_a_websocket_does_not_prevent_the_clean_up(self) -> None:
         self.start()

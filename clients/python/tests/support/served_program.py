@@ -7,6 +7,7 @@ import asyncio
 import importlib
 import sys
 import threading
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from socketserver import ThreadingMixIn
 from typing import Any, Iterator
@@ -57,9 +58,12 @@ async def asgi(scope: Any, receive: Any, send: Any) -> None:
         return
     if scope["type"] == "websocket":
         await send({"type": "websocket.accept"})
-    elif scope["path"] == "/events":
+    elif scope["path"] in ("/events", "/shielded"):
         await send({"type": "http.response.start", "status": 200, "headers": [(b"content-type", b"text/event-stream")]})
         await send({"type": "http.response.body", "body": EVENT, "more_body": True})
+    while scope["path"] == "/shielded":  # AnyIO waits for a thread in this way.
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
     if scope["path"] != "/":
         await asyncio.Event().wait()
     await send({"type": "http.response.start", "status": 200})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import signal
 import threading
 from contextlib import suppress
@@ -28,6 +29,8 @@ class UvicornControl:
         self.arrivals = Arrivals()
         self._handle_exit = server.handle_exit
         self._guard: Optional[AsgiGuard] = None
+        self._abandoned: List[Exchange] = []
+        self._is_loop_stopped = False
         self._ended = threading.Event()
 
     def address(self) -> Any:
@@ -49,10 +52,14 @@ class UvicornControl:
         config.load = load_guarded
         if config.loaded:
             load_guarded()
+        self._server.serve = functools.partial(self._serve, self._server.serve)
         # Uvicorn installs this method as its signal handler.
         self._server.handle_exit = on_signal
         try:
             self._server.run()
+        except RuntimeError:
+            if not self._is_loop_stopped:
+                raise
         finally:
             self._ended.set()
             del config.load
@@ -90,12 +97,23 @@ class UvicornControl:
         streams = self._open(Work.FINITE_STREAM, Work.ENDLESS_STREAM)
         return bool(streams) and not self._open(Work.REQUEST) and self._in_loop(lambda: self._abandon(streams))
 
+    async def _serve(self, serve: Any, *arguments: Any, **options: Any) -> None:
+        await serve(*arguments, **options)
+        asyncio.get_running_loop().call_later(REACTION_SECONDS, self._leave_abandoned_streams)
+
+    def _leave_abandoned_streams(self) -> None:
+        """``asyncio.run`` waits for all tasks, but AnyIO does not let a task end while it waits for a thread."""
+        if not all(each.task.done() for each in self._abandoned):
+            self._is_loop_stopped = True
+            asyncio.get_running_loop().stop()
+
     def _cancel_endless_streams(self) -> None:
         for each in self._open(Work.ENDLESS_STREAM):
             each.cancel()
 
     def _abandon(self, streams: List[Exchange]) -> None:
         """Lets Uvicorn go on to the lifespan function, even if a peer reads nothing or a handler waits for a thread."""
+        self._abandoned += streams
         state = self._server.server_state
         scopes = {id(each.scope) for each in streams}
         for connection in list(state.connections):
