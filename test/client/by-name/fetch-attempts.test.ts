@@ -148,12 +148,13 @@ test('a body that fails and a request that fetch refuses blame no instance', asy
 });
 
 test("a wait for the source of a stream does not count towards the attempt's limit", async () => {
-  const { call } = await billing((response) => response.end('stored'));
+  const { client } = await billing((response) => response.end('stored'));
+  const call = fetchByName(client, { zone: 'first', attemptTimeoutMs: 1_000 });
   const slow = streamed(async function* () {
     yield 'a';
     yield await sleep(1_500, 'b');
   });
-  expect(await textOf(call('http://billing/', { ...slow, attemptTimeoutMs: 1_000 }))).toBe('stored');
+  expect(await textOf(call('http://billing/', slow))).toBe('stored');
 });
 
 test('a large body is cut off only if the instance stops reading it', async () => {
