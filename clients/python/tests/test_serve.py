@@ -19,6 +19,7 @@ from chora_manifest_client import ManifestClient, ValidationError, status_of, te
 from chora_manifest_client.address import parse_addresses
 from chora_manifest_client.serve import port_block
 from chora_manifest_client.serve.own_host import own_host
+from chora_manifest_client.serve.definition import Definition
 
 
 class Serve(unittest.TestCase):
@@ -50,6 +51,13 @@ class Serve(unittest.TestCase):
         metadata = {"environment": "staging", "zone": "eu-1", "manifest_served_as": "billing/staging"}
         self.assertEqual(result.result(), (metadata, b"deregistered"))
         self.assertEqual(signal.getsignal(signal.SIGTERM), earlier)
+
+    def test_an_instance_with_an_http_address_at_another_server_has_no_mark(self) -> None:
+        own = {"REST": "http://{address}/v1", "gRPC": "other:9000"}
+        for interfaces, mark in ((own, "billing"), ({**own, "MCP": "http://gateway/billing"}, None)):
+            options = {"interfaces": interfaces, "metadata": {"manifest_served_as": "copied"}}
+            metadata = Definition("billing", "1.0.0", options, [], None).at("10.0.0.1", 80, is_marked=True)["metadata"]
+            self.assertEqual(metadata.get("manifest_served_as"), mark)
 
     def test_answers_the_requests_that_wait_for_a_busy_server(self) -> None:
         class Slow(BaseHTTPRequestHandler):

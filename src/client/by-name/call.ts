@@ -15,6 +15,11 @@ const maxAttemptsWithUnseen = 10;
 
 const safeMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
+/** Whether a request may be sent again although an instance may have seen it. */
+export function isSafe(method: string, hasIdempotencyKey: boolean): boolean {
+  return safeMethods.has(method) || hasIdempotencyKey;
+}
+
 export interface RequestFacts {
   /** The method, in upper case. */
   readonly method: string;
@@ -32,7 +37,6 @@ export class Call {
   readonly #balancer: Balancer;
   readonly #request: string;
   readonly #isBodyUsed: (() => boolean) | undefined;
-  /** Whether the request may be sent again although an instance may have seen it. */
   readonly #isSafe: boolean;
   /** Another instance would not know the session, and its 404 would make the caller give the session up. */
   readonly #isOfSession: boolean;
@@ -50,7 +54,7 @@ export class Call {
     if (!target) throw noInstance(balancer.name, balancer.settings.interface);
     this.#balancer = balancer;
     this.#isBodyUsed = isBodyUsed;
-    this.#isSafe = safeMethods.has(method) || hasIdempotencyKey;
+    this.#isSafe = isSafe(method, hasIdempotencyKey);
     this.#isOfSession = owner !== undefined;
     this.#target = target;
     target.breaker.inFlight++;

@@ -45,7 +45,7 @@ export async function callService(balancer: Balancer, hop: Hop, send: Send, limi
     const isRefused = response.status === refusalStatus && response.headers.get(refusalHeader) === markFor(target);
     const repeats = repeatsAfter(isRefused ? 'misdirected' : response.status, response.headers.get('mcp-session-id'));
     if (!repeats && !isRefused) {
-      rewriteLocation(response, url, target);
+      rewriteLocation(response, named, url, target);
       return response;
     }
     response.body?.cancel().catch(() => {});
@@ -69,7 +69,7 @@ function attemptOptions(
 ): RequestInit {
   const init = withMark(given, headers, markFor(target));
   // A browser hides the Location of a redirect, so only the browser itself can follow it.
-  if (!isBrowser || !(isFollowing(init.method ?? 'GET') || init.redirect === 'error')) init.redirect = 'manual';
+  if (!isBrowser || !(isFollowing(init) || init.redirect === 'error')) init.redirect = 'manual';
   if (stream) init.body = stream.open();
   return init;
 }

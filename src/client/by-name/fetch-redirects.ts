@@ -1,12 +1,14 @@
 /** `fetch` would send a redirect's host to DNS, and hide which server has failed. So a call follows its redirects itself. */
 
 import type { Target } from './balancer.ts';
-import { networkError } from './fetch-requests.ts';
+import { isSafe } from './call.ts';
+import { isStream, networkError } from './fetch-requests.ts';
 import { toServiceUrl } from './service-urls.ts';
 
 /** These are the values of the Fetch standard. */
 const maxRedirects = 20;
 const redirectStatuses: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+const bodyHeaders = ['content-encoding', 'content-language', 'content-length', 'content-location', 'content-type'];
 
 /** The `fetch` of Node.js drops these headers when a redirect leads to another origin. */
 const credentialHeaders = ['authorization', 'proxy-authorization', 'cookie'];
@@ -17,26 +19,30 @@ export interface Hop {
 }
 
 /**
- * Makes a `Location` below the instance's address a URL of the service, and any other one absolute.
+ * Makes a `Location` below the instance's address a URL of the service, and any other one absolute. A relative one stays
+ * if it means the same for the service.
+ * @param named the URL of the call
  * @param requested the URL at the instance
  */
-export function rewriteLocation(response: Response, requested: string, { record, address }: Target): void {
+export function rewriteLocation(response: Response, named: URL, requested: string, { record, address }: Target): void {
   const { status } = response;
   const location = status === 201 || (status >= 300 && status < 400) ? parseLocation(response, requested) : undefined;
-  if (!location) return;
+  const href = location && (toServiceUrl(location, record.name, address) ?? location).href;
+  if (!href || href === parseLocation(response, named.href)?.href) return;
   const headers = new Headers(response.headers);
-  headers.set('location', (toServiceUrl(location, record.name, address) ?? location).href);
+  headers.set('location', href);
   override(response, 'headers', headers);
 }
 
-/** Whether the response is a redirect that the caller does not get. Only GET and HEAD follow one, so no method changes. */
-export function isRedirected({ status, headers }: Response, { method = 'GET', redirect }: RequestInit): boolean {
-  if (!redirectStatuses.has(status) || redirect === 'manual') return false;
-  return redirect === 'error' || (isFollowing(method) && headers.has('location'));
+/** Whether the response is a redirect that the caller does not get. */
+export function isRedirected({ status, headers }: Response, init: RequestInit): boolean {
+  if (!redirectStatuses.has(status) || init.redirect === 'manual') return false;
+  return init.redirect === 'error' || (isFollowing(init) && headers.has('location'));
 }
 
-export function isFollowing(method: string): boolean {
-  return /^(GET|HEAD)$/i.test(method);
+/** Only a request that is safe to repeat follows a redirect. */
+export function isFollowing({ method = 'GET', headers, body }: RequestInit): boolean {
+  return isSafe(method.toUpperCase(), Boolean(new Headers(headers).get('idempotency-key'))) && !isStream(body);
 }
 
 /** Follows a response for which `isRedirected` holds, and returns the last response. */
@@ -62,10 +68,13 @@ function nextHop(response: Response, { url: from, init }: Hop): Hop {
   const url = parseLocation(response, from.href);
   if (!url || !/^https?:$/.test(url.protocol)) throw networkError('The Location of a redirect is no HTTP URL.');
   // The origin of a service includes that of the instance that has answered.
-  if (url.origin === from.origin || response.url.startsWith(`${url.origin}/`)) return { url, init };
+  const isSameOrigin = url.origin === from.origin || response.url.startsWith(`${url.origin}/`);
+  const method = init.method?.toUpperCase() ?? 'GET';
+  const becomesGet = response.status === 303 ? method !== 'HEAD' : response.status < 303 && method === 'POST';
   const headers = new Headers(init.headers);
-  for (const name of credentialHeaders) headers.delete(name);
-  return { url, init: { ...init, headers } };
+  for (const name of [...(isSameOrigin ? [] : credentialHeaders), ...(becomesGet ? bodyHeaders : [])])
+    headers.delete(name);
+  return { url, init: { ...init, headers, ...(becomesGet && { method: 'GET', body: null }) } };
 }
 
 function parseLocation({ headers }: Response, base: string): URL | undefined {

@@ -67,7 +67,9 @@ export async function serve(
   const leave = async (reason?: string): Promise<void> => {
     if (traffic) traffic.keepsAlive = false;
     if (!instance) starting.abort();
-    await (await registering.catch(() => null))?.stop({ reason });
+    const { outcome, error } = (await (await registering.catch(() => null))?.stop({ reason })) ?? {};
+    const warning = `The service "${name}" could not be deregistered, and may still be listed: ${Object(error).message}`;
+    if (outcome === 'failed') warnFirst(warning, 'ManifestRegistrationWarning');
     await shutDown({ name, server, close: options.close, graceMs: options.graceMs ?? defaultGraceMs }).finally(
       stopAccepting,
     );
@@ -107,6 +109,10 @@ async function register(
     type,
     typeof text === 'string' ? text.replaceAll('{address}', address) : text,
   ]);
+  // Callers send the mark to every HTTP address, and another server, such as a gateway, could refuse it.
+  const leadsElsewhere = addresses.some(
+    ([, text]) => (/^https?:\/\/([^/?#]*)/i.exec(String(text))?.[1] ?? address) !== address,
+  );
   const zone = process.env.MANIFEST_ZONE;
   // The metadata may be a copy from another instance, whose mark this server does not accept.
   const { [servedAsKey]: _copied, ...own }: NonNullable<RegistrationBody['metadata']> = registration.metadata ?? {};
@@ -114,7 +120,7 @@ async function register(
     ...own,
     ...(environment && !own.environment && { environment }),
     ...(zone && !own.zone && { zone }),
-    ...(mark && { [servedAsKey]: mark }),
+    ...(mark && !leadsElsewhere && { [servedAsKey]: mark }),
   };
   return client.keepRegistered(
     { ...registration, interfaces: Object.fromEntries(addresses), metadata },

@@ -64,6 +64,32 @@ test("a returned Location below the instance's address is a URL of the service",
   expect(locations).toEqual(['http://billing/7?x#y', 'http://billing/', `${origin}/basement`]);
 });
 
+test('a relative Location stays as it is if it means the same for the service, so that a gateway can pass it on', async () => {
+  const { call } = await billing(redirecting);
+  for (const to of ['/home', 'c?d']) expect((await call(via(to, 303), post)).headers.get('location')).toBe(to);
+});
+
+test.each([301, 302, 303, 307, 308])(
+  'a POST with an Idempotency-Key follows a %i as the ordinary fetch does',
+  async (status) => {
+    const { call, seen } = await billing((response, request) =>
+      request.url === '/c' ? response.end(request.method) : redirecting(response, request),
+    );
+    const init = { method: 'POST', body: 'paid', headers: { 'idempotency-key': '1', 'content-type': 'text/x' } };
+    const byName = [await textOf(call(via('/c', status), init)), seen.at(-1)];
+    const direct: object[] = [];
+    const origin = await listening(
+      (response, request) => (request.url === '/c' ? response.end(request.method) : redirecting(response, request)),
+      direct,
+      'first',
+    );
+    expect(byName).toEqual([
+      await textOf(fetch(via('/c', status).replace('http://billing', origin), init)),
+      direct.at(-1),
+    ]);
+  },
+);
+
 test("an instance's address is a URL of its service, unless another service has it too", async () => {
   const { client, call, origin } = await belowBasePath();
   const link = `${origin}/base/items?page=2`;

@@ -51,6 +51,30 @@ test('a shared server accepts its own marks and no mark, and the program never s
   expect(seen.join()).not.toContain(serviceHeader);
 });
 
+test('an instance with an HTTP address at another server has no mark, which that server would refuse', async () => {
+  const server = createServer().listen(0);
+  const own = { REST: 'http://{address}/v1', gRPC: 'other:9000' };
+  expect(await serve({ server, interfaces: own })).toBe('billing/production');
+  expect(await serve({ server, name: 'stock', interfaces: { ...own, MCP: 'http://gateway/stock' } })).toBeUndefined();
+});
+
+test('a stop warns if the instance could not be deregistered', async () => {
+  const away = await startTestRegistry();
+  const client = new ManifestClient(away.url, { timeoutMs: 1_000 });
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => {
+    warned.mockRestore();
+    client.close();
+  });
+  const service = await client.serve(
+    { name: 'mail', version: '1.0.0', server: createServer().listen(0) },
+    { keepTrying: true },
+  );
+  await away.close();
+  await service.stop();
+  expect(warned).toHaveBeenCalledWith(expect.stringContaining('may still be listed'), 'ManifestRegistrationWarning');
+});
+
 test('the check applies before the registration, and during the stop', async () => {
   const client = new ManifestClient(registry.url);
   onTestFinished(() => client.close());

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import re
 from typing import Any, Callable, Dict, Iterable, Mapping, Optional, Sequence
 
 from .. import arguments
@@ -79,5 +80,10 @@ class Definition:
         address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         given = self._arguments.get("interfaces", {"REST": "https://{address}" if has_tls else "http://{address}"})
         filled = {kind: text.replace("{address}", address) if isinstance(text, str) else text for kind, text in given.items()}
-        metadata = {**self._arguments["metadata"], **({SERVED_AS_KEY: self.mark} if is_marked else {})}
+        # The metadata may be a copy from another instance, whose mark this server does not accept.
+        metadata = {key: value for key, value in self._arguments["metadata"].items() if key != SERVED_AS_KEY}
+        # Callers send the mark to every HTTP address, and another server, such as a gateway, could refuse it.
+        urls = (re.match(r"https?://([^/?#]*)", str(text), re.IGNORECASE) for text in filled.values())
+        if is_marked and all(url[1] == address for url in urls if url):
+            metadata[SERVED_AS_KEY] = self.mark
         return {**self._arguments, "interfaces": filled, "metadata": metadata}
