@@ -1,3 +1,4 @@
+import type { ServiceFact } from './causes/service-facts.ts';
 import type { NodeProblem } from './nodes/node-problems.ts';
 import type { Environment, Status } from './records.ts';
 import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
@@ -11,11 +12,7 @@ import type { DrainedInstance, Verdict, VerdictState } from './verdict.ts';
  * - `unhealthy`: some of its instances are unhealthy.
  * - `expired`: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and
  *   were not replaced.
- * - `flapping`: its instances probably crash. In the last 10 minutes, one instance became unhealthy or registered again
- *   with the same version at least 3 times, or 3 successive instances stopped within a minute of their registration.
- *   A stop during a drain does not count.
- *   The problem ends when there was no further stop for twice the time that the last three stops spanned, and for at
- *   least a minute.
+ * - `flapping`: its instances are in a crash loop, with 3 successive failures in 15 minutes.
  * - `unserved`: it has none of these problems, but an interface such as DNS returns no instance of it, for example
  *   because all instances are draining. This also applies if it has candidates, and none of them can lead.
  * - `below_minimum`: it has none of these problems, but fewer instances serve than its `min_up` asks for, or a restart is
@@ -55,6 +52,8 @@ export interface Problem {
   readonly kind: ProblemKind;
   /** Whether the service is up. Members of earlier releases omit it. */
   readonly verdict?: Verdict | undefined;
+  /** The current facts about the service. Only the 100 worst problems have them, and members of earlier releases omit them. */
+  readonly facts?: readonly ServiceFact[] | undefined;
   readonly instances: number;
   readonly instances_up: number;
   /** Instances that crashed or expired in the last hour, and were not replaced. */
@@ -141,7 +140,7 @@ export interface Silence {
   readonly silent_nodes?: readonly string[] | undefined;
 }
 
-/** Mentions the starting or failed instances of a service that needs no attention. */
+/** States the count and the facts of a service that needs no attention, but has a large or repeated loss, a start or failing calls. */
 export type ServiceNote = MinimumNote;
 
 /** What is registered, and what needs attention. */

@@ -135,6 +135,8 @@ export interface FailingCalls {
   readonly failures: number;
   /** The ids of the serving instances that fail their callers. */
   readonly instances: readonly string[];
+  /** The number of those instances. Members of earlier releases omit it. */
+  readonly instances_total?: number | undefined;
   /** The services to which those callers belong. */
   readonly callers: readonly string[];
   /** The services of which a process of this service reaches no instance. */
@@ -280,18 +282,43 @@ export function startingText({ starting, starting_version, served_before }: Envi
   return `${starting === 1 ? `1 instance${version} is` : `${starting} instances${version} are`} not ready yet${before}`;
 }
 
-/** Returns a phrase such as "1 of usually 6 instances serves: 4 were stopped, and web-2 crashed", or `null` if none lacks. */
-export function countText({ serving, served_before, vacancies }: EnvironmentVerdict): string | null {
+/** Returns a clause such as "1 of 3 instances is serving". The second number is the usual one, and is stated only if it is greater. */
+export function servingText({
+  serving,
+  served_before: usual,
+}: Pick<EnvironmentVerdict, 'serving' | 'served_before'>): string {
+  if (usual === 1 && serving === 0) return 'its only instance is not serving';
+  const instances = (usual ?? serving) === 1 ? 'instance' : 'instances';
+  return `${serving}${usual ? ` of ${usual}` : ''} ${instances} ${serving === 1 ? 'is' : 'are'} serving`;
+}
+
+/** Returns the words that follow "billing is" with the count, such as "partly down: 1 of 3 instances is serving". */
+export function stateText(verdict: Verdict): string {
+  return `${verdictText(verdict)}${verdict.serving > 0 || verdict.served_before ? `: ${servingText(verdict)}` : ''}`;
+}
+
+/** Returns a clause such as "web-2 crashed" or "4 were stopped". @param noun is put before the name, or after the number */
+export function vacancyText({ fate, count, instance, label = instance }: VacancyGroup, noun?: string): string {
+  const [one, several] = Object.hasOwn(fates, fate) ? fates[fate] : ['does not serve', 'do not serve'];
+  const subject = count === 1 && label ? [noun, label] : [count, noun && count > 1 ? `${noun}s` : noun];
+  return `${subject.filter(Boolean).join(' ')} ${count === 1 ? one : several}`;
+}
+
+/** Returns a phrase such as "1 of 6 instances is serving: 4 were stopped, and web-2 crashed", or `null` if none lacks. */
+export function countText(verdict: EnvironmentVerdict): string | null {
+  const { served_before, vacancies } = verdict;
   if (!served_before || !vacancies) return null;
   const parts = [...new Set(vacancies.map(({ fate }) => fate))].map((fate) => {
     const groups = vacancies.filter((group) => group.fate === fate);
-    const count = groups.reduce((sum, group) => sum + group.count, 0);
-    const [one, several] = Object.hasOwn(fates, fate) ? fates[fate] : ['does not serve', 'do not serve'];
-    return count === 1 ? `${groups[0]?.label ?? groups[0]?.instance ?? 1} ${one}` : `${count} ${several}`;
+    return vacancyText({ ...(groups[0] as VacancyGroup), count: groups.reduce((sum, group) => sum + group.count, 0) });
   });
   const last = parts.length > 1 ? `, and ${parts.pop()}` : '';
-  const usual = `${served_before} ${served_before === 1 ? 'instance' : 'instances'}`;
-  return `${serving} of usually ${usual} ${serving === 1 || served_before === 1 ? 'serves' : 'serve'}${parts.length > 0 ? ': ' : ''}${parts.join(', ')}${last}`;
+  return `${servingText(verdict)}${parts.length > 0 ? ': ' : ''}${parts.join(', ')}${last}`;
+}
+
+/** Returns how many serving instances have no alarm from callers. For people and for restarts, the others have failed. */
+export function countWorking({ serving, failing_calls }: EnvironmentVerdict): number {
+  return Math.max(0, serving - (failing_calls?.instances_total ?? failing_calls?.instances.length ?? 0));
 }
 
 /** Returns `countText` and `startingText` for a report that shows both, so that neither repeats the other. */
@@ -301,17 +328,20 @@ export function shortageTexts(verdict: EnvironmentVerdict): { count: string | nu
   return { count, starting: startingText(count ? { ...verdict, served_before: undefined } : verdict) };
 }
 
-/** Returns the sentence that says how a person can settle an alarm or a vanished service, or `null` if `expect` cannot. */
+/**
+ * Returns the sentence that says how a person can settle an alarm or a vanished service, or `null` if `expect` cannot.
+ * Reports show it only where the facts of the service have it.
+ */
 export function expectAdvice(
   service: string,
-  { state, ends_with_expect, vanished, needs_attention, serving, environment }: EnvironmentVerdict,
+  { ends_with_expect, vanished, needs_attention, serving, environment }: EnvironmentVerdict,
 ): string | null {
   if (needs_attention ? !ends_with_expect : !vanished) return null;
   if (service === membersService || standsForNodes(service)) return null;
   const flag = environment && environment !== assumedEnvironment ? ` --environment ${environment}` : '';
   const condition =
     serving === 0 ? `${service} is retired` : `${serving === 1 ? '1 instance is' : `${serving} instances are`} enough`;
-  return `If ${state === 'flapping' && serving > 0 ? 'you have repaired the cause' : condition}, run "chora-manifest expect ${service} ${serving}${flag}".`;
+  return `If ${condition}, run "chora-manifest expect ${service} ${serving}${flag}".`;
 }
 
 /** Returns how many instances usually serve in all environments of a verdict. */

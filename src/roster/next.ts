@@ -157,7 +157,8 @@ function vacancyAfter(before: Vacancy | undefined, of: Sighting): Vacancy {
   // An instance gets no further time by becoming ready during its drain, and failing again.
   const stoppedMs = of.drain && (before?.stoppedMs ?? (kind === 'awaited' ? of.atMs : undefined));
   const sinceMs = before?.kind === kind ? before.sinceMs : (kind === 'awaited' && stoppedMs) || of.atMs;
-  return { of, kind, sinceMs, stoppedMs, failure: kind === 'failure' ? (of.failure ?? before?.failure) : undefined };
+  const failure = kind === 'failure' ? (of.failure ?? before?.failure) : undefined;
+  return { of, kind, sinceMs, stoppedMs, failure, isAdded: kind === 'awaited' ? before?.isAdded : undefined };
 }
 
 function kindAfter(before: VacancyKind | undefined, seen: Sighting): VacancyKind {
@@ -179,7 +180,7 @@ function claim(roster: Roster, seen: Sighting, hasTwin: HasTwin): void {
   if (!place) return;
   starters.delete(of.id);
   roster.close(place);
-  roster.open({ of, kind: 'awaited', sinceMs: seen.atMs });
+  roster.open({ of, kind: 'awaited', sinceMs: seen.atMs, isAdded: place.isAdded });
 }
 
 /** A clean stop shortly before a boot was no decision, so its instance is awaited. */
@@ -211,7 +212,7 @@ function expect(roster: Roster, { count, atMs, revision }: Extract<Input, { type
   const empty = Math.min(maxExpectedPlaces, lacking - roster.vacancies.size);
   // No instance can have such an id.
   for (let place = 0; place < empty; place++)
-    roster.open({ of: { ...nobody, id: `#${place}` }, kind: 'awaited', sinceMs: atMs });
+    roster.open({ of: { ...nobody, id: `#${place}` }, kind: 'awaited', sinceMs: atMs, isAdded: true });
   for (const { of } of roster.notes.all()) roster.notes.delete(of.id);
   roster.surplus = Array.from({ length: roster.serving - count }, () => atMs + patienceMs);
   roster.relapses = [];

@@ -39,6 +39,8 @@ export interface Vacancy extends Entry {
   readonly stoppedMs?: number | undefined;
   /** The latest crash or expiry in this place. It stays while the next process starts. */
   readonly failure?: Failure | undefined;
+  /** True if `expect` has added the place, and it is still awaited. */
+  readonly isAdded?: true | undefined;
 }
 
 /** The quotas cover a listed instance, so only the sightings of departed instances count for the memory. */
@@ -136,8 +138,11 @@ export function isLost({ fate }: Pick<Sighting, 'fate'>): boolean {
 }
 
 /** Returns whether a vacancy makes its service partly down, or down. Every report uses this one rule. */
-export function isAlarming({ kind, of }: Vacancy, { serving, usual }: Pick<Roster, 'serving' | 'usual'>): boolean {
+export function isAlarming(
+  { kind, of, isAdded }: Vacancy,
+  { serving, usual }: Pick<Roster, 'serving' | 'usual'>,
+): boolean {
   // A release that is not ready is trouble under a safe restart too. Maintenance and planned reboots are not.
   const isPlanned = of.drain !== undefined && (of.drain !== 'restart' || isGone(of));
-  return kind === 'failure' || (kind === 'awaited' && !isPlanned && serving * 2 < usual);
+  return kind === 'failure' || (kind === 'awaited' && !isPlanned && !isAdded && serving * 2 < usual);
 }

@@ -104,7 +104,8 @@ export function sightingOfListed(instance: Instance, nowMs: number): Sighting {
   return sightingOf({ type: 'status', revision, atMs, instance, previous: instance });
 }
 
-function fateAfter(event: RegistryEvent): Fate {
+/** Classifies an event after which its instance does not serve. The roster and all reports use this one rule. */
+export function fateAfter(event: RegistryEvent): Fate {
   const { type, instance, previous } = event;
   if (isRemoval(event)) return type === 'expired' ? 'expired' : isLoss(event) ? 'crashed' : 'stopped';
   if (isTakenAsUp(instance) || isTerminating(instance)) return 'drained';

@@ -1,4 +1,4 @@
-/** Collects what the overview mentions although it needs no attention: drains, starts, failures that cost nothing, and vanished services. */
+/** Collects what the overview mentions although it needs no attention: drains, starts, large or repeated losses, and vanished services. */
 
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
@@ -8,9 +8,12 @@ import { membersService } from '../model/members-service.ts';
 import { standsForNodes } from '../model/nodes/nodes.ts';
 import { wholeOf } from '../model/outline.ts';
 import type { Overview, ServiceNote } from '../model/overview.ts';
-import { countText, expectAdvice, failureText, startingText, type Verdict, verdictsOf } from '../model/verdict.ts';
+import { assumedEnvironment } from '../model/records.ts';
+import { type EnvironmentVerdict, servingText, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
-import { isGone } from '../roster/roster.ts';
+import { isGone, type Roster } from '../roster/roster.ts';
+import type { Facts } from './facts/index.ts';
+import type { Finding } from './verdict/calls.ts';
 
 const maxNotes = 10;
 
@@ -23,55 +26,84 @@ type Fields =
   | 'vanished_services_total'
   | 'instances_lost';
 
+/** The roster remembers the failures of 15 minutes. This many of them are worth a line, even if they raise no alarm. */
+const severalFailures = 3;
+
+interface Noted {
+  readonly service: string;
+  readonly verdict: EnvironmentVerdict;
+}
+
+const isBefore = (one: Noted, other: Noted): boolean =>
+  `${one.service} ${one.verdict.environment}` < `${other.service} ${other.verdict.environment}`;
+
 export class Mentions {
   readonly #drained = new TopN<Drained>(maxDrained, isListedBefore);
-  readonly #notes = new TopN<ServiceNote>(maxNotes, (one, other) => one.text < other.text);
-  readonly #vanished = new TopN<ServiceNote>(maxNotes, (one, other) => one.text < other.text);
+  readonly #notes = new TopN<Noted>(maxNotes, isBefore);
+  readonly #vanished = new TopN<Noted>(maxNotes, isBefore);
   #lost = 0;
 
-  addLosses(service: string, whole: Verdict): void {
-    if (!whole.vacancies && !whole.others) return;
+  /** @param findings what callers have reported about the service, and what it has reported itself */
+  add(service: string, whole: Verdict, rosters: readonly Roster[], findings: readonly Finding[] = []): void {
     for (const verdict of verdictsOf(whole)) {
-      const { needs_attention, environment, vanished, serving, vacancies = [] } = verdict;
+      const { needs_attention, environment = assumedEnvironment, vanished, serving, vacancies = [] } = verdict;
       const isMissed = vanished || (needs_attention && serving === 0);
       for (const group of vacancies)
         if (isGone(group) && (isMissed || (needs_attention && group.kind !== 'planned'))) this.#lost += group.count;
-      if (!vanished || needs_attention) continue;
-      const text = `${service} is no longer running${environment ? ` in ${environment}` : ''}. ${countText(verdict)}. ${expectAdvice(service, verdict)}`;
-      this.#vanished.take({ service, ...(environment && { environment }), text });
+      if (needs_attention) continue;
+      const roster = rosters.find((each) => each.environment === environment);
+      const hasFailingCalls = findings.some(
+        (each) => each.role !== 'answers' && (each.environment ?? assumedEnvironment) === environment,
+      );
+      if (vanished) this.#vanished.take({ service, verdict });
+      // Members have a report of their own.
+      else if (service !== membersService && (hasFailingCalls || isNotable(verdict, roster)))
+        this.#notes.take({ service, verdict });
     }
   }
 
-  *adding(listed: ListedService, whole: Verdict): Sliced<void> {
-    if (listed.draining === 0 && !whole.others && !whole.starting && !whole.failure) return;
-    const { name: service } = listed;
+  *addingDrains(listed: ListedService): Sliced<void> {
     // Nodes and members have reports of their own.
-    if (standsForNodes(service) || service === membersService) return;
-    for (const instance of listed.draining > 0 ? listed.outlines() : []) {
-      const { registration, maintenance } = instance;
+    if (listed.draining === 0 || standsForNodes(listed.name) || listed.name === membersService) return;
+    for (const { registration, maintenance } of listed.outlines()) {
       const isOwn = holdersOf(maintenance).some((holder) => holder !== 'node' && holder !== 'node-restart');
       if (isOwn) this.#drained.take({ registration: wholeOf(registration), maintenance });
       if (slice.isOver()) yield;
     }
-    for (const verdict of verdictsOf(whole)) {
-      const { needs_attention, environment, serving, starting, failure } = verdict;
-      if (needs_attention || !(starting || failure)) continue;
-      const parts = [`${serving} serving`, startingText(verdict), failure && failureText(failure)];
-      const text = `${service}${environment ? ` in ${environment}` : ''}: ${parts.filter(Boolean).join('; ')}.`;
-      this.#notes.take({ service, ...(environment && { environment }), text });
-    }
   }
 
-  fields(nowMs: number): Pick<Overview, Fields> {
+  *describing(facts: Facts, nowMs: number): Sliced<Pick<Overview, Fields>> {
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
+    const vanished_services = yield* describingEach(this.#vanished.items, facts);
+    const service_notes = yield* describingEach(this.#notes.items, facts);
     return {
       ...(this.#lost > 0 && { instances_lost: this.#lost }),
-      ...(this.#vanished.total > 0 && {
-        vanished_services: this.#vanished.items,
-        vanished_services_total: this.#vanished.total,
-      }),
+      ...(this.#vanished.total > 0 && { vanished_services, vanished_services_total: this.#vanished.total }),
       ...(this.#drained.total > 0 && { drained_instances, drained_instances_total: this.#drained.total }),
-      ...(this.#notes.total > 0 && { service_notes: this.#notes.items, service_notes_total: this.#notes.total }),
+      ...(this.#notes.total > 0 && { service_notes, service_notes_total: this.#notes.total }),
     };
   }
+}
+
+/** Drains have lines of their own, so a loss counts only if something else has contributed to it. */
+function isNotable(
+  { serving, served_before = 0, starting, failure, vacancies = [] }: EnvironmentVerdict,
+  roster?: Roster,
+): boolean {
+  const failures = roster?.relapses.reduce((sum, series) => sum + series.failures.length, 0) ?? 0;
+  const isLarge = 2 * serving < served_before && vacancies.some(({ fate }) => fate !== 'drained');
+  return Boolean(starting || failure) || (serving > 0 && (isLarge || failures >= severalFailures));
+}
+
+function* describingEach(noted: readonly Noted[], facts: Facts): Sliced<ServiceNote[]> {
+  const notes: ServiceNote[] = [];
+  for (const { service, verdict } of noted) {
+    const { environment, vanished } = verdict;
+    const subject = `${service}${vanished ? ' is no longer running' : ''}${environment ? ` in ${environment}` : ''}`;
+    // The overview states these kinds in other fields.
+    const own = (yield* facts.listing(service, verdict)).filter(({ kind }) => kind !== 'minimum' && kind !== 'silence');
+    const text = [`${subject}: ${servingText(verdict)}.`, ...own.map((fact) => fact.text)].join(' ');
+    notes.push({ service, ...(environment && { environment }), text });
+  }
+  return notes;
 }

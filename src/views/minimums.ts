@@ -1,10 +1,10 @@
-/** Explains why a service is below its `min_up`, or why its minimum blocks every drain. `why` and the overview share it. */
+/** Explains why a service is below its `min_up`, or why its minimum blocks every drain. */
 
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
 import { nativeId } from '../model/consul/native-names.ts';
-import { environmentOf, whyNotCounted } from '../model/drains/guard.ts';
+import { environmentOf } from '../model/drains/guard.ts';
 import type { Instance, RegistryEvent, Tombstone } from '../model/machine.ts';
 import { hashAtEnd, instanceLabel } from '../model/nodes/instance-names.ts';
 import { nodeKey } from '../model/nodes/nodes.ts';
@@ -16,10 +16,8 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { nodesIn } from '../registry/catalog/node-instances.ts';
 import { isRemoval } from '../roster/sightings.ts';
 import type { VerdictContext } from './verdict/index.ts';
-import { isCrash } from './why/losses.ts';
-import { clauseOf, counted, listOf, removalClauseOf, sentence, timeOf } from './why/sentences.ts';
+import { counted, listOf } from './why/sentences.ts';
 
-const maxNamedDrains = 3;
 const maxNotes = 10;
 
 /** The node is searched for at most this many tombstones of a service, because each search reads all nodes. */
@@ -31,12 +29,6 @@ const maxEvents = 1_000;
 interface Noted {
   readonly service: ListedService;
   readonly verdict: EnvironmentVerdict;
-}
-
-/** The removal of a draining instance. */
-interface Absence {
-  readonly label: string;
-  readonly atWallMs: number;
 }
 
 /** Collects the overview's notes on minimums. Only the notes that the overview shows are put into words. */
@@ -62,7 +54,7 @@ export class MinimumNotes {
     for (const { service, verdict } of this.#first.items) {
       const tombstones = removed?.drainedTombstones(service.name) ?? [];
       const events = history.ofService(service.name);
-      const text = (yield* describingMinimum(catalog, service.name, verdict, events, tombstones)).join(' ');
+      const text = yield* describingMinimum(catalog, service.name, verdict, events, tombstones);
       const { environment } = verdict;
       // The service can have got another instance between two slices.
       if (text !== '') notes.push({ service: service.name, ...(environment && { environment }), text });
@@ -82,8 +74,7 @@ function filterFor({ environment = assumedEnvironment }: EnvironmentVerdict): (i
 }
 
 /**
- * Returns no sentence if the service has no minimum, or has a spare instance. The causes are the drains and the latest
- * removal. Failed instances are omitted, because the verdict names them.
+ * Returns an empty text if the service has no minimum, or has a spare instance. Other facts say why instances lack.
  * @param events the events of the service, latest first
  * @param tombstones the tombstones of the service that keep a drain, oldest first
  */
@@ -93,48 +84,37 @@ export function* describingMinimum(
   verdict: EnvironmentVerdict,
   events: Iterable<RegistryEvent>,
   tombstones: readonly Tombstone[],
-): Sliced<readonly string[]> {
+): Sliced<string> {
   const { min_up: minimum, counting: serving = verdict.serving, environment } = verdict;
   const service = catalog.service(name);
-  if (!service || !minimum) return [];
+  if (!service || !minimum) return '';
   const isThere = filterFor(verdict);
   const size = yield* counting(service, isThere);
   const needs = `${service.name} needs ${counted(minimum, 'instance')} up${environment ? ` in ${environment}` : ''}`;
-  if (serving >= minimum && size > minimum) return [];
+  if (serving >= minimum && size > minimum) return '';
   const latest = yield* takingLatest(events, isThere);
   const left = yield* findingUnreplaced(service, verdict, tombstones);
-  const blocks = size > minimum ? [] : sentencesOnBlock(size, verdict, yield* findingAbsent(catalog, latest, left));
-  if (serving >= minimum) return [`${needs}.`, ...blocks];
-  const causes = verdict.serving > 0 ? yield* findingCauses(service, isThere, latest) : [];
-  return [
-    `${needs}, and ${serving} ${serving === 1 ? 'serves' : 'serve'}${serving < verdict.serving ? ' without a warning' : ''}.`,
-    ...causes,
-    ...blocks,
-  ];
+  const warned = serving < verdict.serving ? `, and has ${serving} without a warning` : '';
+  if (size > minimum) return `${needs}${warned}.`;
+  return `${needs}${warned}${describeBlock(size, verdict, yield* findingAbsent(catalog, latest, left))}`;
 }
 
 /** A lower minimum would let a broken release continue, so it is not advised while an instance is absent or has failed. */
-function sentencesOnBlock(size: number, verdict: EnvironmentVerdict, absent: readonly Absence[]): readonly string[] {
-  const last = absent.at(-1);
-  if (!last)
-    return [
-      `Its minimum blocks every drain, because it has only ${counted(size, 'instance')}.`,
-      adviceOnBlock(size, verdict),
-    ];
-  const labels = listOf(absent.map(({ label }) => label));
-  return [
-    absent.length === 1
-      ? `Instance ${labels} left at ${timeOf(last.atWallMs)} while it was drained, and has not returned.`
-      : `Instances ${labels} left while they were drained, the last at ${timeOf(last.atWallMs)}, and have not returned.`,
-    'Further drains wait until an instance returns or is added.',
-  ];
-}
-
-function adviceOnBlock(size: number, { failed, served_before: usual = size }: EnvironmentVerdict): string {
-  if (failed > 0) return `Repair or replace the failed ${failed === 1 ? 'instance' : 'instances'} first.`;
+function describeBlock(
+  size: number,
+  { failed, served_before: usual = size }: EnvironmentVerdict,
+  absent: readonly string[],
+): string {
+  const labels = listOf(absent);
+  if (labels)
+    return `, so further drains wait until ${labels} ${absent.length > 1 ? 'return' : 'returns'} or an instance is added.`;
+  if (failed > 0) return ', which blocks every drain.';
   // A clean stop can be a scale-in or the beginning of a reboot, and only the operator knows which.
-  if (usual > size) return `It usually has ${usual}. If it is meant to stay smaller, lower min_up.`;
-  return 'Add an instance or lower min_up.';
+  const advice =
+    usual > size
+      ? `It usually has ${usual}. If it is meant to stay smaller, lower min_up.`
+      : 'Add an instance or lower min_up.';
+  return `, which blocks every drain. ${advice}`;
 }
 
 function* takingLatest(
@@ -169,7 +149,7 @@ function* findingUnreplaced(
 }
 
 /**
- * Returns the removals of draining instances that have not returned, and that no new id has replaced, oldest first. Only
+ * Returns the labels of the instances that left while draining and have not returned, and that no new id has replaced, oldest first. Only
  * the drain of a restart leaves a tombstone, so the events come first. The tombstones add the restarts from before the
  * events, such as those in a restored backup.
  */
@@ -177,13 +157,13 @@ function* findingAbsent(
   catalog: ReadonlyCatalog,
   latestFirst: readonly RegistryEvent[],
   tombstones: readonly Tombstone[],
-): Sliced<readonly Absence[]> {
-  const absent = new Map<string, Absence>();
+): Sliced<readonly string[]> {
+  const absent = new Map<string, string>();
   const inEvents = new Set(latestFirst.map(({ instance }) => instance.registration.id));
   for (const tombstone of tombstones) {
-    const { id, atWallMs } = tombstone;
+    const { id } = tombstone;
     if (inEvents.has(id)) continue;
-    absent.set(id, { label: absent.size < maxLabels ? yield* findingLabel(catalog, tombstone) : id, atWallMs });
+    absent.set(id, absent.size < maxLabels ? yield* findingLabel(catalog, tombstone) : id);
   }
   const known = new Set<string>();
   for (const event of latestFirst.toReversed()) {
@@ -192,7 +172,7 @@ function* findingAbsent(
     const [oldest = id] = absent.keys();
     if (event.previous === null) absent.delete(known.has(id) ? id : oldest);
     else if (isRemoval(event) && event.previous.maintenance?.draining)
-      absent.set(id, { label: instanceLabel(event.instance.registration), atWallMs: event.atMs });
+      absent.set(id, instanceLabel(event.instance.registration));
     known.add(id);
   }
   return [...absent.values()];
@@ -215,38 +195,4 @@ function* counting(service: ListedService, isThere: (instance: Instance) => bool
     if (slice.isOver()) yield;
   }
   return size;
-}
-
-function* findingCauses(
-  service: ListedService,
-  isThere: (instance: Instance) => boolean,
-  events: Iterable<RegistryEvent>,
-): Sliced<readonly string[]> {
-  const drains = new Map<string, RegistryEvent>();
-  /** The latest event that has added or removed an instance. */
-  let resizing: RegistryEvent | undefined;
-  for (const event of events) {
-    if (slice.isOver()) yield;
-    const { type, instance, previous } = event;
-    if (previous === null || type === 'deregistered') resizing ??= event;
-    const { id } = instance.registration;
-    if (instance.maintenance?.draining && previous && !previous.maintenance?.draining && !drains.has(id))
-      drains.set(id, event);
-  }
-  const draining: { readonly instance: Instance; readonly event: RegistryEvent | undefined }[] = [];
-  for (const instance of service.instances()) {
-    if (isThere(instance) && whyNotCounted(instance) === 'draining')
-      draining.push({ instance, event: drains.get(instance.registration.id) });
-    if (slice.isOver()) yield;
-  }
-  // The latest drains come first, because the earlier ones still had room.
-  draining.sort((one, other) => (other.event?.revision ?? 0) - (one.event?.revision ?? 0));
-  const named = draining.slice(0, maxNamedDrains);
-  const more = draining.length - named.length;
-  const stop = resizing?.type === 'deregistered' && !isCrash(resizing) ? resizing : undefined;
-  return [
-    ...named.map((each) => sentence(clauseOf({ ...each, kind: 'drain', release: undefined }))),
-    ...(more > 0 ? [`${counted(more, 'other instance')} ${more === 1 ? 'drains' : 'drain'} too.`] : []),
-    ...(stop ? [sentence(removalClauseOf(stop))] : []),
-  ];
 }

@@ -40,20 +40,28 @@ export function nodeInstanceOf(catalog: ReadonlyCatalog, { registration }: Insta
 }
 
 /** Returns the overview's fields on nodes. They are absent while no node needs attention. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function* findingNodeProblems(
-  catalog: ReadonlyCatalog,
-  refusals: Refusals | undefined,
-  nowMs: number,
-): Sliced<Pick<Overview, 'node_problems' | 'node_problems_total'>> {
-  const agents = serviceOfNodes(catalog);
-  if (!agents) return {};
-  const losses = yield* countingLosses(catalog);
-  const rivals = refusals?.rivalsSince(nowMs - conflictMs) ?? [];
+export function worstNodeProblems(
+  problems: readonly NodeProblem[],
+): Pick<Overview, 'node_problems' | 'node_problems_total'> {
   const worst = new TopN<NodeProblem>(
     maxNodeProblems,
     (one, other) => one.services > other.services || (one.services === other.services && one.node < other.node),
   );
+  for (const problem of problems) worst.take(problem);
+  return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
+}
+
+// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
+export function* listingNodeProblems(
+  catalog: ReadonlyCatalog,
+  refusals: Refusals | undefined,
+  nowMs: number,
+): Sliced<readonly NodeProblem[]> {
+  const agents = serviceOfNodes(catalog);
+  if (!agents) return [];
+  const losses = yield* countingLosses(catalog);
+  const rivals = refusals?.rivalsSince(nowMs - conflictMs) ?? [];
+  const problems: NodeProblem[] = [];
   const add = (
     instance: Instance,
     sinceMs: number,
@@ -63,7 +71,7 @@ export function* findingNodeProblems(
     // The other machine has the name once the first one has fallen silent.
     if (node === undefined || address === undefined || address === details.claimed_from) return;
     const services = details.kind === 'conflict' || details.kind === 'refused' ? 0 : (losses.get(node) ?? 0);
-    worst.take({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
+    problems.push({ node, address, ...details, services, since: formatTimestamp(Math.min(sinceMs, nowMs)) });
   };
   for (const instance of agents.counts.unhealthy + losses.size > 0 ? agents.instances() : []) {
     if (slice.isOver()) yield;
@@ -95,7 +103,7 @@ export function* findingNodeProblems(
     if (instance && silentSince(instance) === undefined)
       add(instance, firstMs, { kind: 'conflict', claimed_from: address });
   }
-  return worst.total > 0 ? { node_problems: worst.items, node_problems_total: worst.total } : {};
+  return problems;
 }
 
 function refusedTokenOf(

@@ -1,12 +1,11 @@
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import { leadingNames, TopN } from '../base/top-n.ts';
 import type { LocalEvents } from '../history/local-events.ts';
-import { lastingSilenceIn } from '../model/causes/cluster-events.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { instanceLabel } from '../model/nodes/instance-names.ts';
 import type { Overview, Problem, ProblemKind, Unserved } from '../model/overview.ts';
 import { standingOf } from '../model/traffic.ts';
-import { type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
+import { countWorking, type EnvironmentVerdict, servingOf, type Verdict, verdictsOf } from '../model/verdict.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { instanceOf } from '../registry/catalog/packed-registration.ts';
@@ -17,14 +16,14 @@ import { rostersLevel } from '../registry/levels.ts';
 import { unhealthySince } from '../roster/failures.ts';
 import { lapseMs } from '../roster/roster.ts';
 import { countsOfEnvironments } from './environments.ts';
+import { Facts, toServiceFact } from './facts/index.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
 import { Mentions } from './mentions.ts';
 import { MinimumNotes } from './minimums.ts';
-import { findingDrainedNodes, findingNodeProblems } from './nodes.ts';
+import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
 import { findingLastUpChange, findingUpHistory, removalOf } from './service-past.ts';
-import { Silences } from './silences.ts';
 import { type VerdictContext, Verdicts } from './verdict/index.ts';
 import { isOutsideProduction, maxMissing } from './verdict/needs.ts';
 import { type RecentFailures, recentFailuresIn } from './verdict/shortage.ts';
@@ -100,7 +99,9 @@ export function* makingOverview(
   // missed a change between two slices.
   const firstRevision = now.revision;
   const worst = new TopN<Candidate>(maxDetailedProblems, isWorse);
-  const verdicts = new Verdicts({ catalog, history, nowMs: now.wallMs, ...surroundings });
+  const records = { catalog, history, nowMs: now.wallMs, ...surroundings };
+  const verdicts = new Verdicts(records);
+  const facts = new Facts(records, verdicts);
   const failing = surroundings.rosters.notableServices();
   const lost = yield* verdicts.findingLostDependents();
   const { doubtful, serving } = yield* findingDoubtful(catalog);
@@ -111,7 +112,6 @@ export function* makingOverview(
   const regions = new FailedRegions(history);
   const minimums = new MinimumNotes();
   const mentions = new Mentions();
-  const silences = new Silences();
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
   for (const service of servicesToCheck(catalog, failing, lost, [...doubtful, ...reported.keys()])) {
@@ -123,13 +123,14 @@ export function* makingOverview(
     const verdict = yield* verdicts.judging(service);
     if (verdict.min_up || verdict.others) yield* minimums.adding(catalog.service(service), verdict);
     const listed = catalog.service(service);
-    if (listed) yield* mentions.adding(listed, verdict);
-    mentions.addLosses(service, verdict);
+    if (listed) yield* mentions.addingDrains(listed);
+    mentions.add(service, verdict, surroundings.rosters.of(service), reported.get(service));
     if (!verdict.needs_attention) continue;
     const failures = recentFailuresIn(surroundings.rosters.of(service));
     const removals = failures.expired.flatMap(({ of }) => removalOf(of, history) ?? []);
-    yield* silences.adding(listed, removals);
-    const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
+    const hasCause =
+      dependencies.some((name) => name !== service && isGone(catalog, name, history)) ||
+      (reported.get(service)?.some(({ role }) => role === 'suffers') ?? false);
     const candidate = candidateOf(catalog, service, verdict, failures, lost, hasCause, history);
     yield* regions.add(catalog.service(service), removals);
     worst.take(candidate);
@@ -137,10 +138,11 @@ export function* makingOverview(
     if (candidate.summary.kind === 'missing') missing++;
   }
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
-  const nodes = yield* findingNodeProblems(catalog, surroundings.refusals, now.wallMs);
+  const nodes = worstNodeProblems(yield* facts.hosts.listingNodeProblems());
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
   const notes = yield* minimums.describing(catalog, history, surroundings);
-  const silent = yield* silences.describing(now.wallMs, catalog, lastingSilenceIn(surroundings.clusterEvents ?? []));
+  const silences = yield* facts.hosts.listingSilences();
+  const mentioned = yield* mentions.describing(facts, now.wallMs);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found: Candidate[] = [];
@@ -186,6 +188,7 @@ export function* makingOverview(
     } else if (!canBeCalled && problem.kind !== 'flapping') {
       change = (yield* findingLastUpChange(problem.service, history, revision, downIn)) ?? last ?? null;
     }
+    const found = problem.verdict ? yield* facts.listing(problem.service, problem.verdict) : [];
     problems.push({
       ...problem,
       affected: failed ? leadingNames(failed, maxNames) : ids.items,
@@ -198,6 +201,7 @@ export function* makingOverview(
         maxNames,
       ),
       up_history,
+      ...(found.length > 0 && { facts: found.map(toServiceFact) }),
       ...detailsOfCalls(problem),
     });
   }
@@ -222,8 +226,8 @@ export function* makingOverview(
     instances_unknown: unknown,
     instances_serving: serving,
     failed_regions,
-    ...silent,
-    ...mentions.fields(wallMs),
+    ...(silences.length > 0 && { silences }),
+    ...mentioned,
     ...nodes,
     ...drained,
     ...notes,
@@ -418,7 +422,12 @@ function severityOf(candidate: Candidate): number {
 }
 
 function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
-  if (summary.kind === 'failing_calls') return 0.5;
+  const { verdict } = summary;
+  // An instance whose callers report an alarm counts like one that has failed a check.
+  if (verdict?.failing_calls && verdict.serving > 0 && countWorking(verdict) === 0) return hasCause ? 4 : 5;
+  if (verdict?.failing_calls && countWorking(verdict) * 2 < (verdict.served_before ?? verdict.serving) && canBeCalled)
+    return 2;
+  if (summary.kind === 'failing_calls') return 1;
   if (isUnheardOf) return 0;
   if (summary.kind === 'unserved' || summary.kind === 'below_minimum') return 1;
   if (canBeCalled && hasMostlyFailed(summary)) return 2;

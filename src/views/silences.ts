@@ -1,19 +1,21 @@
-/** Finds the instances that fell silent together, so that the overview can name their one cause. */
+/** Finds the instances that fell silent together, so that the reports can name their one cause. */
 
 import { type Sliced, slice } from '../base/slices.ts';
 import { leadingNames } from '../base/top-n.ts';
-import type { ClusterEvent } from '../model/causes/cluster-events.ts';
-import type { Instance, RegistryEvent } from '../model/machine.ts';
+import { type ClusterEvent, lastingSilenceIn } from '../model/causes/cluster-events.ts';
+import type { Instance } from '../model/machine.ts';
 import { isNodeInstance, silentSince } from '../model/nodes/nodes.ts';
-import type { Overview, Silence } from '../model/overview.ts';
+import type { Silence } from '../model/overview.ts';
 import { isTakenAsUp } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { nodesIn } from '../registry/catalog/node-instances.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { isSpared } from '../registry/presumptions.ts';
 import { lastFailedCheckOf, unhealthySince } from '../roster/failures.ts';
+import { removalOf } from './service-past.ts';
 import { groupingSilent, isSilentSince, type SilentGroup, summarizing } from './silent-groups.ts';
+import type { Records } from './verdict/index.ts';
+import { recentFailuresIn } from './verdict/shortage.ts';
 import { tallying } from './verdict/tally.ts';
 import { counted } from './why/sentences.ts';
 
@@ -24,43 +26,38 @@ const maxSilences = 10;
 const maxNames = 100;
 const maxNamedHosts = 5;
 
-export class Silences {
-  readonly #failed: Instance[] = [];
+export function* findingSilences(records: Records): Sliced<readonly Silence[]> {
+  const { catalog, clusterEvents = [], nowMs } = records;
+  const mass = lastingSilenceIn(clusterEvents);
+  const failed = yield* findingSilent(records);
+  const fromMs = mass ? Date.parse(mass.at) - recordingMs : Number.POSITIVE_INFINITY;
+  const isOfMass = (instance: Instance): boolean =>
+    !!mass && unhealthySince(instance) >= fromMs && isSilentSince(instance, mass.at);
+  const silences = mass ? [yield* describingMass(mass, failed.filter(isOfMass), catalog, fromMs)] : [];
+  const groups = yield* groupingSilent(mass ? failed.filter((each) => !isOfMass(each)) : failed);
+  for (const group of groups.sort((one, other) => other.instances.length - one.instances.length)) {
+    // The problem of a single node says as much.
+    if (group.hosts.length === 1 && group.nodes.size === 1) continue;
+    if (silences.push(yield* describingGroup(group, nowMs)) === maxSilences) break;
+  }
+  return silences;
+}
 
-  /** @param removals the crashes and expiries of the service that count as failures */
-  *adding(service: ListedService | undefined, removals: readonly RegistryEvent[]): Sliced<void> {
-    for (const { unhealthy } of service ? (yield* tallying(service)).values() : []) {
-      for (const id of unhealthy) {
-        const instance = service?.find(id);
-        if (instance) this.#add(instance);
-        if (slice.isOver()) yield;
-      }
-    }
-    for (const { type, instance } of removals) {
-      if (type === 'expired') this.#add(instance);
+function* findingSilent({ catalog, rosters, history }: Records): Sliced<Instance[]> {
+  const failed: Instance[] = [];
+  for (const name of new Set([...Array.from(catalog.unhealthy, (each) => each.name), ...rosters.notableServices()])) {
+    const service = catalog.service(name);
+    const ids = [...(service ? (yield* tallying(service)).values() : [])].flatMap(({ unhealthy }) => unhealthy);
+    const expired = recentFailuresIn(rosters.of(name)).expired.filter(({ of }) => of.fate === 'expired');
+    for (const each of [...ids, ...expired]) {
       if (slice.isOver()) yield;
+      const instance = typeof each === 'string' ? service?.find(each) : removalOf(each.of, history)?.instance;
+      if (instance && !instance.registration.source && !instance.maintenance?.draining && !lastFailedCheckOf(instance))
+        failed.push(instance);
     }
+    if (slice.isOver()) yield;
   }
-
-  #add(instance: Instance): void {
-    if (instance.registration.source || instance.maintenance?.draining || lastFailedCheckOf(instance)) return;
-    this.#failed.push(instance);
-  }
-
-  /** @param mass the beginning of the mass silence that lasts, if any */
-  *describing(nowMs: number, catalog: ReadonlyCatalog, mass?: ClusterEvent): Sliced<Pick<Overview, 'silences'>> {
-    const fromMs = mass ? Date.parse(mass.at) - recordingMs : Number.POSITIVE_INFINITY;
-    const isOfMass = (instance: Instance): boolean =>
-      !!mass && unhealthySince(instance) >= fromMs && isSilentSince(instance, mass.at);
-    const silences = mass ? [yield* describingMass(mass, this.#failed.filter(isOfMass), catalog, fromMs)] : [];
-    const groups = yield* groupingSilent(mass ? this.#failed.filter((each) => !isOfMass(each)) : this.#failed);
-    for (const group of groups.sort((one, other) => other.instances.length - one.instances.length)) {
-      // The problem of a single node says as much.
-      if (group.hosts.length === 1 && group.nodes.size === 1) continue;
-      if (silences.push(yield* describingGroup(group, nowMs)) === maxSilences) break;
-    }
-    return silences.length > 0 ? { silences } : {};
-  }
+  return failed;
 }
 
 function* describingMass(

@@ -132,8 +132,8 @@ const optionalLists = [
 ];
 
 /** Protobuf cannot tell an empty list from a missing one. As in REST, optional lists are omitted while they are empty. */
-function isOmittedWhenEmpty({ name, parent }: protobuf.Field): boolean {
-  if (parent?.name === 'Verdict' || optionalLists.includes(name)) return true;
+function isOmittedWhenEmpty({ name, parent, type }: protobuf.Field): boolean {
+  if (parent?.name === 'Verdict' || type === 'ServiceFact' || optionalLists.includes(name)) return true;
   const isOfInstance = ['Instance', 'RegisterRequest', 'UpdateRequest'].includes(parent?.name ?? '');
   return isOfInstance && instanceFields[name as FieldName]?.isOptional === true;
 }

@@ -51,10 +51,11 @@ export function clusterEventOf({ at, since, type, member, text }: ClusterEvent):
   return { at, since, type, member, text: cut(text, maxSentenceCharacters) };
 }
 
-export function explanationOf(explanation: Explanation): Result {
+/** The summary states the current facts, so their list is omitted. */
+export function explanationOf({ current_facts: _, ...explanation }: Explanation): Result {
   return {
     ...explanation,
-    summary: cut(explanation.summary, maxSentenceCharacters),
+    summary: cut(explanation.summary, 2 * maxSentenceCharacters),
     facts: explanation.facts.map((fact) => ({
       ...fact,
       actor: cut(fact.actor),

@@ -1,6 +1,6 @@
 import type { Problem } from '../../model/overview.ts';
 import type { Consistency } from '../../model/service.ts';
-import { expectAdvice, servingOf } from '../../model/verdict.ts';
+import { servingOf } from '../../model/verdict.ts';
 import { operations } from '../operations.ts';
 import { ownersOf, unlessUnavailable } from './lookups.ts';
 import type { Reader } from './reader.ts';
@@ -35,6 +35,7 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
     ...(value.vanished_services && {
       vanished_services: value.vanished_services.map(({ text }) => cut(text, maxNoteCharacters)),
     }),
+    ...(value.service_notes && { service_notes: value.service_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(value.silences && { silences: value.silences.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(value.minimum_notes && { minimum_notes: value.minimum_notes.map(({ text }) => cut(text, maxNoteCharacters)) }),
     ...(hints.length > 0 && { hint: hints.join(' ') }),
@@ -44,11 +45,14 @@ export async function readProblems(reader: Reader, consistency: Consistency): Pr
 function problemOf(problem: Problem, owner: string | undefined): Result {
   const { service, kind, since, instances, instances_up, dependents, dependents_total } = problem;
   const omitted = dependents_total - dependents.length;
-  const advice = problem.verdict && expectAdvice(service, problem.verdict);
+  const advice = problem.facts?.find(({ kind }) => kind === 'advice')?.text;
+  // The silences have a field of their own, and `verdictBeside` has the failing calls.
+  const facts = problem.facts?.filter(({ kind }) => kind !== 'advice' && kind !== 'silence' && kind !== 'calls') ?? [];
   return {
     service,
     kind,
     ...verdictBeside(kind, problem.verdict),
+    ...(facts.length > 0 && { facts: cut(facts.map(({ text }) => text).join(' '), maxNoteCharacters) }),
     since: since ?? undefined,
     owner: cutName(owner),
     instances,

@@ -12,7 +12,7 @@ import {
   verdictText,
 } from '../../model/verdict.ts';
 import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
-import { colourOfState, notesIn, problemsIn, problemText, shortageLines } from './verdicts.ts';
+import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
 
 /** The command prints at most this many problems, although the overview can contain more. */
 const maxProblems = 10;
@@ -74,7 +74,7 @@ export function renderOverview(whole: Overview, colour: boolean, environment?: s
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
   const counts = shown
-    .flatMap(shortageLines)
+    .flatMap((problem) => factLine(problem) ?? [])
     .map((line) => `${printable(line)}\n`)
     .join('');
   return `${up}, ${needs}${where}\n${regions.join('')}${nodes}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}${counts && `\n${counts}`}${notes}`;
@@ -127,7 +127,7 @@ function renderNotes(overview: Overview, environment: string | undefined): strin
     ),
     ...linesOf('minimums', overview.minimum_notes, overview.minimum_notes_total),
     ...linesOf('drained instances', drains, overview.drained_instances_total),
-    ...linesOf('services with starting or failed instances', overview.service_notes, overview.service_notes_total),
+    ...linesOf('services with notes', overview.service_notes, overview.service_notes_total),
   ];
   return lines.length > 0 ? `\n${lines.join('')}` : '';
 }

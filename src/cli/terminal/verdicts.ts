@@ -5,13 +5,15 @@ import { belowMinimumText } from '../../model/drains/minimum-texts.ts';
 import { type CountedService, failedNodesText } from '../../model/nodes/failed-nodes.ts';
 import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
 import {
-  expectAdvice,
+  countText,
+  countWorking,
   failureText,
+  namesEnvironment,
   serves,
+  servingText,
   shortageTexts,
   type Verdict,
   verdictIn,
-  verdictsOf,
   verdictText,
 } from '../../model/verdict.ts';
 import type { Colour } from './output.ts';
@@ -31,7 +33,8 @@ export function colourOfState({ status, verdict, ...service }: Judged): Colour |
   if (failedNodesText(service)) return 'yellow';
   if (!verdict) return colourOfStatus(status);
   if (!verdict.needs_attention) return serves(verdict) ? 'green' : 'dim';
-  return serves(verdict) || verdict.state === 'unknown' ? 'yellow' : 'red';
+  const hasNoWorking = verdict.serving > 0 && countWorking(verdict) === 0;
+  return (serves(verdict) && !hasNoWorking) || verdict.state === 'unknown' ? 'yellow' : 'red';
 }
 
 /** Returns the verdict on a problem, and its cause. */
@@ -47,16 +50,15 @@ export function problemText({ kind, verdict, unserved, affected }: Problem): str
   return parts.filter(Boolean).join('; ');
 }
 
-/** Returns a line for each environment in trouble, with what became of its instances, and how to end its alarm. */
-export function shortageLines({ service, verdict }: Problem): readonly string[] {
-  return (verdict ? verdictsOf(verdict) : []).flatMap((each) => {
-    const { count } = shortageTexts(each);
-    const text = [count && `${count}.`, each.failing_calls?.text, expectAdvice(service, each)]
-      .filter(Boolean)
-      .join(' ');
-    const where = verdict?.others && each.environment ? ` in ${each.environment}` : '';
-    return text && each.needs_attention ? `${service}${where}: ${text}` : [];
-  });
+/** Returns a line with the count and the facts of a problem. The overview states silences in lines of their own. */
+export function factLine({ service, verdict, facts }: Problem): string | null {
+  if (!verdict) return null;
+  // A member of an earlier release sends no facts.
+  const texts = facts
+    ? [`${servingText(verdict)}.`, ...facts.flatMap(({ kind, text }) => (kind === 'silence' ? [] : text))]
+    : [countText(verdict)?.concat('.'), verdict.failing_calls?.text].filter(Boolean);
+  const where = namesEnvironment(verdict) && verdict.environment ? ` in ${verdict.environment}` : '';
+  return texts.length > 0 ? `${service}${where}: ${texts.join(' ')}` : null;
 }
 
 /** A note without an environment holds in every environment. */
@@ -74,7 +76,10 @@ export function problemsIn(overview: Overview, environment: string | undefined):
     const counts = problem.environments.find((each) => each.environment === environment);
     // The start of a problem is that of its first environment.
     const since = verdict.environment === problem.verdict.environment ? problem.since : null;
-    return { ...problem, ...counts, verdict, since, unserved: verdict.unserved };
+    const facts = problem.facts?.filter(
+      (each) => each.environment === verdict.environment && each.kind !== 'environment',
+    );
+    return { ...problem, ...counts, verdict, facts, since, unserved: verdict.unserved };
   });
   // The overview only counts the problems beyond its limit, so they may belong to any environment.
   return {

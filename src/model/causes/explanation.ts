@@ -1,4 +1,5 @@
 import type { Verdict } from '../verdict.ts';
+import type { ServiceFact } from './service-facts.ts';
 
 /** Asks why a service is down, or was down. */
 export interface WhyQuery {
@@ -72,6 +73,8 @@ export interface Explanation {
   readonly summary: string;
   /** The present verdict on the service. It is absent if the query asks about an earlier time. */
   readonly verdict?: Verdict | undefined;
+  /** The current facts about the service, which the summary states too. The field is absent without any, and if the query asks about an earlier time. */
+  readonly current_facts?: readonly ServiceFact[] | undefined;
   /** When the outage began; absent if there was none, or if it began before the history. */
   readonly began_at?: string | undefined;
   /** When the outage ended; absent while it lasts. */

@@ -1,16 +1,17 @@
 /** Puts the findings of `calls.ts` into words. Every report shows the text that `describingCalls` returns. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import { type CallFailure, callFailures, type Testimony } from '../../model/causes/call-reports.ts';
+import { type CallFailure, callFailures, isAlarming, type Testimony } from '../../model/causes/call-reports.ts';
 import { instanceLabel } from '../../model/nodes/instance-names.ts';
 import type { FailingCalls } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { counted, listOf } from '../why/sentences.ts';
-import { append, callerKeyOf, type Finding } from './calls.ts';
+import { append, type CallEvidence, callerKeyOf, type Finding, servingSubjectOf } from './calls.ts';
 
 const maxSentences = 3;
 const maxNames = 20;
+const maxPastCalls = 5;
 
 const outcomes: Readonly<Record<CallFailure, string>> = {
   connection: 'got no connection',
@@ -28,83 +29,104 @@ export function* describingCalls(
   catalog: ReadonlyCatalog,
   findings: readonly Finding[],
 ): Sliced<FailingCalls | undefined> {
-  const [byInstance, byCaller] = [new Map<string, Testimony[]>(), new Map<string, Testimony[]>()];
-  const [callers, unreached] = [new Set<string>(), new Set<string>()];
-  const answering = new Map<string, Testimony>();
-  let [sinceMs, calls, failures] = [Number.POSITIVE_INFINITY, 0, 0];
+  const byRole = new Map<string, Testimony[]>();
   for (const { role, testimony } of findings) {
     if (slice.isOver()) yield;
-    if (role === 'fails') {
-      append(byInstance, testimony.id, testimony);
-      callers.add(testimony.caller.name);
-    } else if (role === 'cut_off') {
-      append(byCaller, callerKeyOf(testimony), testimony);
-      unreached.add(testimony.name);
-    } else {
-      if (role === 'answers') answering.set(testimony.id, testimony);
-      continue;
-    }
-    sinceMs = Math.min(sinceMs, testimony.sinceMs);
-    calls += testimony.calls;
-    failures += testimony.failures;
+    append(byRole, role, testimony);
   }
-  if (failures === 0) return undefined;
-  const working = [...answering.values()].filter(({ id, caller }) => !byInstance.has(id) && callers.has(caller.name));
-  const others =
-    working.length > maxSentences
-      ? `${working.length} other instances`
-      : listOf(working.map((each) => labelIn(catalog, each)).sort());
+  const [fails = [], disputed = [], cutOff = [], answers = []] = ['fails', 'disputed', 'cut_off', 'answers'].map(
+    (role) => byRole.get(role),
+  );
+  const all = [...fails, ...disputed, ...cutOff];
+  if (all.length === 0) return undefined;
+  const [failing, callers] = [
+    new Set(fails.map(({ id }) => id)),
+    distinct([...fails, ...disputed].map(({ caller }) => caller.name)),
+  ];
+  const labelsOf = (some: readonly Testimony[]) => distinct(some.map((each) => labelIn(catalog, each)));
+  const working = labelsOf(answers.filter(({ id, caller }) => !failing.has(id) && callers.includes(caller.name)));
+  const byCaller = new Map<string, Testimony[]>();
+  for (const testimony of cutOff) append(byCaller, callerKeyOf(testimony), testimony);
   const sentences = [
-    ...leading(byInstance, 'to', 'instance', (first, all) => {
-      const { source, checks } = catalog.service(first.name)?.outlineOf(first.id)?.registration ?? {};
-      const sign = source !== undefined || checks?.length ? 'counts as up' : 'sends heartbeats';
-      return `Instance ${labelIn(catalog, first)} ${sign}, but ${callsClauseOf(all)}.`;
+    ...sentencesOnCalls(fails, (some) => listOf(labelsOf(some))),
+    ...(working.length > 0 && fails.length > 0
+      ? [`${listOf(working)} ${working.length === 1 ? 'answers' : 'answer'} them.`]
+      : []),
+    ...sentencesOnCalls(disputed, (some) => listOf(labelsOf(some)), ', while those of other callers work'),
+    ...[...byCaller.values()].slice(0, maxSentences).map((some) => {
+      const { caller, address } = some[0] as Testimony;
+      const services = listOf(distinct(some.map(({ name }) => name)));
+      return `The caller ${labelIn(catalog, caller)} at ${address} reaches no instance of ${services}: ${callsClauseOf(some)}. Look at the network of that host first.`;
     }),
-    ...(others ? [`${others} ${working.length === 1 ? 'answers' : 'answer'} them.`] : []),
-    ...leading(byCaller, 'from', 'caller', ({ caller, address }, all) => {
-      const services = listOf(distinct(all.map(({ name }) => name)));
-      return `The caller ${labelIn(catalog, caller)} at ${address} reaches no instance of ${services}: ${callsClauseOf(all)}. Look at the network of that host first.`;
-    }),
+    ...(byCaller.size > maxSentences
+      ? [`Calls from ${counted(byCaller.size - maxSentences, 'more caller')} fail too.`]
+      : []),
   ];
   return {
-    since: formatTimestamp(Math.round(sinceMs)),
+    since: formatTimestamp(
+      Math.round(all.reduce((first, { sinceMs }) => Math.min(first, sinceMs), Number.POSITIVE_INFINITY)),
+    ),
     text: sentences.join(' '),
-    calls,
-    failures,
-    instances: distinct(byInstance.keys()).slice(0, maxNames),
-    callers: distinct(callers).slice(0, maxNames),
-    unreached: distinct(unreached).slice(0, maxNames),
+    calls: sumOf(all, 'calls'),
+    failures: sumOf(all, 'failures'),
+    instances: distinct(failing).slice(0, maxNames),
+    instances_total: failing.size,
+    callers: callers.slice(0, maxNames),
+    unreached: distinct(cutOff.map(({ name }) => name)).slice(0, maxNames),
   };
 }
 
-/** Returns a clause such as "41 of 41 calls from portal and shop got 503". */
-export function callsClauseOf(all: readonly Testimony[]): string {
-  const sum = (field: 'calls' | 'failures') => all.reduce((total, each) => total + each[field], 0);
+/** Returns one sentence for each kind of failure, such as "41 of 41 calls from portal and shop to billing-1 got 503." */
+export function sentencesOnCalls(
+  all: readonly Testimony[],
+  nameCalled: (some: Testimony[]) => string,
+  ending = '',
+): string[] {
+  const byKind = new Map<string, Testimony[]>();
+  for (const testimony of all) append(byKind, testimony.failure ?? '', testimony);
+  return distinct(byKind.keys()).map((kind) => {
+    const some = byKind.get(kind) ?? [];
+    return `${callsClauseOf(some, ` to ${nameCalled(some)}`)}${ending}.`;
+  });
+}
+
+function callsClauseOf(all: readonly Testimony[], to = ''): string {
   const kinds = callFailures.filter((kind) => all.some(({ failure }) => failure === kind));
   const callers = listOf(distinct(all.map(({ caller }) => caller.name)));
-  return `${sum('failures')} of ${counted(sum('calls'), 'call')} from ${callers} ${kinds.map((kind) => outcomes[kind]).join(' or ') || 'failed'}`;
+  return `${sumOf(all, 'failures')} of ${counted(sumOf(all, 'calls'), 'call')} from ${callers}${to} ${kinds.map((kind) => outcomes[kind]).join(' or ') || 'failed'}`;
 }
 
-export function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<Testimony, 'name' | 'id'>): string {
+const sumOf = (all: readonly Testimony[], field: 'calls' | 'failures'): number =>
+  all.reduce((total, each) => total + each[field], 0);
+
+/** Returns the latest failures that callers have reported in the last hour, and that raise no alarm now. */
+export function* findingPastCalls(
+  { catalog, calls }: { readonly catalog: ReadonlyCatalog; readonly calls?: CallEvidence | undefined },
+  service: string,
+  asked: string | undefined,
+): Sliced<{ at: string; text: string }[]> {
+  const byRegistration = new Map<string, Testimony[]>();
+  for (const testimony of [...(calls?.witnesses.about(service) ?? [])]) {
+    if (slice.isOver()) yield;
+    const { id, lease_id, failures, caller } = testimony;
+    const { environment = asked } = catalog.service(service)?.outlineOf(id)?.registration.metadata ?? caller;
+    const isAlarm = isAlarming(testimony, calls?.nowMs ?? 0) && servingSubjectOf(catalog, testimony);
+    if (failures > 0 && !isAlarm && (!asked || environment === asked))
+      append(byRegistration, `${id}/${lease_id}`, testimony);
+  }
+  return [...byRegistration.values()]
+    .map((all) => ({ all, latest: all.reduce((one, other) => (other.atMs > one.atMs ? other : one)) }))
+    .sort((one, other) => one.latest.atMs - other.latest.atMs)
+    .slice(-maxPastCalls)
+    .map(({ all, latest }) => ({
+      at: formatTimestamp(Math.round(latest.atMs)),
+      text: `${callsClauseOf(all, ` to ${labelIn(catalog, latest)}`)}.`,
+    }));
+}
+
+function labelIn(catalog: ReadonlyCatalog, { name, id }: Pick<Testimony, 'name' | 'id'>): string {
   const instance = catalog.find(name, id);
   return instance ? instanceLabel(instance.registration) : id;
-}
-
-/** Returns a sentence for each of the first groups, and one that counts the others. */
-function leading(
-  groups: ReadonlyMap<string, readonly Testimony[]>,
-  direction: 'to' | 'from',
-  noun: string,
-  sentenceOf: (first: Testimony, all: readonly Testimony[]) => string,
-): readonly string[] {
-  const sentences = distinct(groups.keys())
-    .slice(0, maxSentences)
-    .flatMap((key) => {
-      const all = groups.get(key) ?? [];
-      return all[0] ? sentenceOf(all[0], all) : [];
-    });
-  const more = groups.size - sentences.length;
-  return more > 0 ? [...sentences, `Calls ${direction} ${counted(more, `more ${noun}`)} fail too.`] : sentences;
 }
 
 function distinct(names: Iterable<string>): readonly string[] {

@@ -23,11 +23,13 @@ export interface CallEvidence {
 export interface Finding {
   /**
    * - `fails`: an instance of the service fails the caller.
+   * - `disputed`: the same, but the instance answers all calls of as many other callers. Neither side is blamed.
+   * - `suffers`: the caller of one of these two belongs to the service.
    * - `answers`: an instance of the service answers all calls of the caller.
    * - `excused`: the caller does not reach the service, but is cut off from others too.
    * - `cut_off`: that caller belongs to the service.
    */
-  readonly role: 'fails' | 'answers' | 'excused' | 'cut_off';
+  readonly role: 'fails' | 'disputed' | 'suffers' | 'answers' | 'excused' | 'cut_off';
   readonly environment: Environment | undefined;
   readonly testimony: Testimony;
 }
@@ -80,8 +82,14 @@ function* assigningRoles(catalog: ReadonlyCatalog, callers: readonly Heard[][], 
   const keyOf = ({ testimony, environment }: Heard) => `${testimony.name}/${environment ?? ''}`;
   /** For each service in each environment, the addresses of the callers that do not reach it. */
   const unreachedFrom = new Map<string, Set<string>>();
+  /** For each instance, the callers with an alarm minus those whose calls all work. */
+  const votes = new Map<string, number>();
   for (const heard of callers) {
     if (slice.isOver(heard.length)) yield;
+    for (const { testimony } of heard) {
+      const vote = Number(isAlarming(testimony, nowMs)) - Number(testimony.failures === 0);
+      votes.set(instanceKeyOf(testimony), (votes.get(instanceKeyOf(testimony)) ?? 0) + vote);
+    }
     for (const each of aboutUnreached(heard))
       unreachedFrom.set(keyOf(each), (unreachedFrom.get(keyOf(each)) ?? new Set<string>()).add(each.testimony.address));
   }
@@ -96,7 +104,7 @@ function* assigningRoles(catalog: ReadonlyCatalog, callers: readonly Heard[][], 
       unreached.some(({ testimony }) => isAlarming(testimony, nowMs)) &&
       // The network of one host cannot explain what callers on other hosts see too.
       unreached.some((each) => unreachedFrom.get(keyOf(each))?.size === 1);
-    addFindings(findings, catalog, heard, isCutOff ? services : new Set(), nowMs);
+    addFindings(findings, catalog, heard, isCutOff ? services : new Set(), votes, nowMs);
   }
   return findings;
 }
@@ -113,21 +121,32 @@ function addFindings(
   catalog: ReadonlyCatalog,
   heard: readonly Heard[],
   cutOffFrom: ReadonlySet<string>,
+  votes: ReadonlyMap<string, number>,
   nowMs: number,
 ): void {
   for (const { testimony, environment } of heard) {
     const { name, caller, failures } = testimony;
+    const own = catalog.service(caller.name)?.outlineOf(caller.id)?.registration.metadata ?? caller;
     if (cutOffFrom.has(name)) {
-      const own = catalog.service(caller.name)?.outlineOf(caller.id)?.registration.metadata ?? caller;
       append(findings, caller.name, { role: 'cut_off', testimony, environment: own.environment });
       append(findings, name, { role: 'excused', testimony, environment });
-    } else if (isAlarming(testimony, nowMs)) append(findings, name, { role: 'fails', testimony, environment });
-    else if (failures === 0) append(findings, name, { role: 'answers', testimony, environment });
+    } else if (isAlarming(testimony, nowMs)) {
+      append(findings, name, {
+        role: (votes.get(instanceKeyOf(testimony)) ?? 0) > 0 ? 'fails' : 'disputed',
+        testimony,
+        environment,
+      });
+      if (catalog.has(caller.name))
+        append(findings, caller.name, { role: 'suffers', testimony, environment: own.environment });
+    } else if (failures === 0) append(findings, name, { role: 'answers', testimony, environment });
   }
 }
 
+const instanceKeyOf = ({ name, id }: Testimony): string => `${name}/${id}`;
+
+/** Any other failure has happened on an open connection, so the caller's network works. */
 function isUnanswered(testimony: Testimony): boolean {
-  return hasMostlyFailed(testimony) && (testimony.failure === 'connection' || testimony.failure === 'timeout');
+  return hasMostlyFailed(testimony) && testimony.failure === 'connection';
 }
 
 export function append<Item>(groups: Map<string, Item[]>, key: string, item: Item): void {

@@ -52,21 +52,24 @@ export function ownCauseOf({ loss }: Outage, { clusterEvents, refusals }: Regist
   return { cause: ofNode ? 'node' : causeOfKind[kind], clause: ofNode ?? clauseOf(loss), gap: suspect };
 }
 
-/** Describes what was recorded about one instance and its node, without a guess. */
-export function ownClauseOf(loss: Loss, { refusals }: Pick<RegistryFacts, 'refusals'>): string {
+/** Describes what was recorded about instances and their node, without a guess. */
+export function ownClauseOf(loss: Loss, refusals: Refusals, labels?: string[]): string {
   const refusal = refusalOf(loss, refusals);
-  return refusal ? refusalClauseOf(refusal, loss.instance) : (nodeClauseOf(loss) ?? clauseOf(loss));
+  if (refusal) return refusalClauseOf(refusal, loss.instance);
+  return loss.kind === 'restart' && loss.event
+    ? restartClauseOf(loss, labels)
+    : (nodeClauseOf(loss) ?? clauseOf(loss, labels));
 }
 
-function refusalOf({ kind, instance, event, removal }: Loss, refusals: Refusals): RefusedHeartbeats | undefined {
+export function refusalOf({ kind, instance, event, removal }: Loss, refusals: Refusals): RefusedHeartbeats | undefined {
   if (kind === 'heartbeats') return refusals.of(instance, event?.atMs);
   return kind === 'restart' && removal?.type === 'expired' ? refusals.of(instance, removal.atMs) : undefined;
 }
 
-function restartClauseOf(loss: Loss): string {
+function restartClauseOf(loss: Loss, labels?: string[]): string {
   const { event, removal, instance } = loss;
   const restart = registryClauseOf(event);
-  if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss)}`;
+  if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss, labels)}`;
   const { source } = instance.registration;
   if (source !== undefined) return `${restart}, and the source ${source} was not renewed after that`;
   return `${restart}, and instance ${labelOf(instance)} sent no heartbeat after that`;

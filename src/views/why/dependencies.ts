@@ -1,21 +1,15 @@
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import type { Instance } from '../../model/machine.ts';
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Outline } from '../../model/outline.ts';
 import { isReached } from '../../model/selector/reach.ts';
-import { serves, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
-import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { Copies } from '../../registry/sources/copies.ts';
-import type { Verdicts } from '../verdict/index.ts';
 import type { Budget } from './event-reader.ts';
 import { investigate, noticeMs, type Sources } from './investigation.ts';
-import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf } from './losses.ts';
+import { cameFirst, earliestMsOf, isFailureKind, isServing, type Loss, latestMsOf, probedMsOf } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
-import { listOf } from './sentences.ts';
 import { shortlyMs } from './timeline.ts';
 
 /** The most dependencies, direct or not, that one explanation examines. */
-const maxDependencies = 100;
-
-const maxSentences = 4;
+export const maxDependencies = 100;
 
 /** The events of a dependency are read this far back, which is enough for its own cause. */
 const lookBackMs = 3_600_000;
@@ -111,13 +105,15 @@ async function findFailedBefore(
   return undefined;
 }
 
-function dependenciesOf(instance: Instance | undefined): readonly string[] {
+export function dependenciesOf(instance: Outline | undefined): readonly string[] {
   return instance?.registration.metadata.dependencies ?? [];
 }
 
 /** A dependency is no cause if it failed later, or if the instance had long been running without it. */
 function explains(outage: Outage, loss: Loss): boolean {
-  if (outage.isPartial || isPassing(outage.loss) || !cameFirst(outage.loss, loss)) return false;
+  const mayBeFirst =
+    cameFirst(outage.loss, loss) || (outage.loss.kind === 'check' && probedMsOf(outage.loss) < latestMsOf(loss));
+  if (outage.isPartial || isPassing(outage.loss) || !mayBeFirst) return false;
   const latest = outage.loop?.latest ?? outage.loss;
   // A new instance may need a dependency that has long been down. For a new version, the release is the likelier cause.
   const startMs = loss.release ? 0 : loss.instance.registeredAtMs;
@@ -141,30 +137,4 @@ function* findingServingRegion(
     }
   }
   return undefined;
-}
-
-/** Gives the verdict on each direct or indirect dependency that no local instance serves now, nearest first. */
-export function* describingDependencies(
-  catalog: ReadonlyCatalog,
-  verdicts: Verdicts,
-  instance: Instance | undefined,
-): Sliced<readonly string[]> {
-  if (!instance) return [];
-  const { environment } = instance.registration.metadata;
-  const names = new Set(dependenciesOf(instance).slice(0, maxDependencies));
-  const namesByWords = new Map<string, string[]>();
-  for (const name of names) {
-    if (slice.isOver(longStep)) yield;
-    const [first] = catalog.service(name)?.instances() ?? [];
-    for (const each of dependenciesOf(first)) if (names.size < maxDependencies) names.add(each);
-    if (name === instance.registration.name) continue;
-    const whole = yield* verdicts.judging(name);
-    const verdict = environment ? verdictIn(whole, environment) : verdictFor(undefined, whole);
-    if (serves(verdict) && verdict.region === undefined) continue;
-    const words = verdictText({ ...verdict, others: verdictsOf(whole) });
-    namesByWords.set(words, [...(namesByWords.get(words) ?? []), name]);
-  }
-  return [...namesByWords]
-    .slice(0, maxSentences)
-    .map(([words, all]) => `It depends on ${listOf(all)}, which ${all.length > 1 ? 'are' : 'is'} ${words} now.`);
 }

@@ -1,9 +1,10 @@
 import { isCrashReason, readReason } from '../../model/causes/recorded-reasons.ts';
+import { isProbed } from '../../model/checks/checks.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { standingOf } from '../../model/traffic.ts';
+import { isServing, standingOf } from '../../model/traffic.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { patienceMs } from '../../roster/roster.ts';
-import { isTerminating } from '../../roster/sightings.ts';
+import { fateAfter, isRemoval } from '../../roster/sightings.ts';
 
 /**
  * Why an instance does not serve. Besides the kinds that are also causes:
@@ -78,28 +79,28 @@ export function isSourceExpiry({ type, instance, reason }: RegistryEvent): boole
 
 /** Returns why a listed instance does not serve, or `null` if it serves. */
 export function kindOfState(instance: Instance): LossKind | null {
-  const hasSource = instance.registration.source !== undefined;
-  const { serves, hasFailed } = standingOf(instance);
-  if (serves) return null;
-  if (hasFailed && hasSource) return isTerminating(instance) ? 'drain' : 'reported';
-  if (hasFailed) return failingCheckOf(instance) ? 'check' : 'heartbeats';
-  if (instance.maintenance?.draining) return 'drain';
-  if (hasSource) return 'unconfirmed';
-  return instance.checks ? 'unchecked' : 'restart';
+  return kindOfChange({ type: 'updated', revision: instance.revision, atMs: 0, instance, previous: instance });
 }
 
-/** Returns why the instance does not serve after a change, or `null` if it serves. */
+/** Refines the fate that the roster gives an instance after an event. The result is `null` if the instance serves. */
 export function kindOfChange(event: RegistryEvent): LossKind | null {
-  const { type, instance } = event;
-  if (type === 'deregistered') return isCrash(event) ? 'crash' : 'stop';
+  const { instance } = event;
+  if (!isRemoval(event) && isServing(instance)) return null;
+  const fate = fateAfter(event);
+  if (fate === 'crashed' || fate === 'stopped') return fate === 'crashed' ? 'crash' : 'stop';
   if (isSourceExpiry(event)) return 'unconfirmed';
-  if (type === 'expired') return failingCheckOf(instance) ? 'check' : 'heartbeats';
-  const kind = kindOfState(instance);
+  if (fate === 'drained') return 'drain';
+  if (fate === 'expired' || standingOf(instance).hasFailed)
+    return instance.registration.source ? 'reported' : failingCheckOf(instance) ? 'check' : 'heartbeats';
+  return instance.maintenance?.draining ? 'drain' : kindOfUnknown(event);
+}
+
+function kindOfUnknown({ type, instance: { registration, checks }, actor }: RegistryEvent): LossKind {
   // A status that the source has reported has the source as its actor.
-  if (kind === 'unconfirmed' && type === 'status' && !event.actor) return 'restart';
+  if (registration.source) return type === 'status' && !actor ? 'restart' : 'unconfirmed';
   // Only a restart erases the results of all checks. A member that cannot probe a check says why in the output.
-  const isErased = instance.checks?.every(({ status, output }) => status === 'unknown' && output === '');
-  return kind === 'unchecked' && type === 'status' && isErased ? 'restart' : kind;
+  const isErased = type === 'status' && checks?.every(({ status, output }) => status === 'unknown' && output === '');
+  return checks && !isErased ? 'unchecked' : 'restart';
 }
 
 /** Returns whether a new instance was only not ready yet, up to a time. Such an instance has not failed. */
@@ -129,12 +130,19 @@ export function cameFirst(one: Failure, other: Failure): boolean {
   return (earliestMsOf(one) - otherMs || (one.event?.revision ?? 0) - (other.event?.revision ?? 0)) < 0;
 }
 
+/** A probed check notices a failure only at a later probe. So the instance can have failed as early as this. */
+export function probedMsOf(loss: Failure): number {
+  const check = loss.kind === 'check' ? failingCheckOf(loss.instance) : undefined;
+  const seconds = check && isProbed(check) ? check.interval * (check.failures_before_critical ?? 1) + check.timeout : 0;
+  return earliestMsOf(loss) - seconds * 1_000;
+}
+
 export function changesVersion({ instance, previous }: RegistryEvent): boolean {
   return previous !== null && previous.registration.version !== instance.registration.version;
 }
 
 /** A check keeps its result through a change of the version. This close to the change, a result can be about either process. */
-const switchingMs = 30_000;
+export const switchingMs = 30_000;
 
 /** Returns whether a check failed only because the old process had stopped to make way for another version. */
 export function isSwitch({ kind, event, end }: Loss): boolean {

@@ -2,8 +2,7 @@ import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import { nearestName } from '../../base/text/nearest-name.ts';
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import { type Cause, causes, type Explanation } from '../../model/causes/explanation.ts';
-import { conditionOf } from '../../model/traffic.ts';
-import { type Verdict, verdictText } from '../../model/verdict.ts';
+import type { Verdict } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { isRemoval } from '../../roster/sightings.ts';
 import { gapClauseOf, isGap } from './causes.ts';
@@ -17,10 +16,9 @@ import { shortlyMs } from './timeline.ts';
 const maxComparedNames = 20_000;
 
 /**
- * Says what the history shows for a service that had no outage: that it was up, or that it is not known.
+ * Says what the history shows for a service that had no outage. For the present, the summary follows the verdict.
  * @param verdict is absent if the question is about an earlier time
  */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 export function* explainingNoOutage(
   catalog: ReadonlyCatalog,
   { service, atMs, nowMs, environment }: Inquiry,
@@ -44,21 +42,15 @@ export function* explainingNoOutage(
     const isAbroad = verdict?.region !== undefined;
     const isKnown = isAbroad || catalog.has(service) || past.events.length > 0;
     const similar = isKnown ? null : yield* findingSimilar(catalog, service);
-    const subject = verdict ? `${service} is ${verdictText(verdict)}. It` : service;
-    const unknown = `${subject} has no ${isAbroad ? 'local ' : ''}instance${where}, and the history shows none ${since}.`;
+    const unknown = `${verdict ? 'It' : service} has no ${isAbroad ? 'local ' : ''}instance${where}, and the history shows none ${since}.`;
     return answer(similar ? `${unknown} Did you mean ${similar}?` : unknown);
   }
   if (atMs === undefined) {
-    const words = verdict ? verdictText(verdict) : '';
-    const state = `${service} is ${words}${words.endsWith(where) ? '' : where}`;
-    const isNew = verdict?.state === 'unknown' && conditionOf(timeline.latest).health === 'unchecked';
-    const waits = isNew ? ' It waits for the first result of its checks.' : '';
-    const calm = verdict?.needs_attention ? `.${waits}` : `, and the history shows no outage ${since}.`;
-    const rest = hasEarlier ? ' Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
+    const rest = hasEarlier ? 'Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
     const recentGap = near.findLast(isGap);
-    const but = recentGap ? ` But ${gapClauseOf(recentGap)}.` : '';
+    const but = recentGap ? sentence(gapClauseOf(recentGap)) : '';
     const cause = verdict && recordedCauseOf(verdict);
-    return { ...answer(`${state}${calm}${but}${rest}`), ...(cause && { cause }) };
+    return { ...answer(`${but} ${rest}`.trim()), ...(cause && { cause }) };
   }
   const gap = near.findLast((event) => isGap(event) && atMs <= Date.parse(event.at));
   if (gap) {

@@ -3,13 +3,9 @@ import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { Environment } from '../../model/records.ts';
 import { isReached } from '../../model/selector/reach.ts';
 import type { Roster } from '../../roster/roster.ts';
-import { earliestMsOf, isCrash, isFailureKind, isUnknownKind, type Loss, type Moment } from './losses.ts';
+import { earliestMsOf, isCrash, isFailureKind, isUnknownKind, type Loss, type Moment, probedMsOf } from './losses.ts';
 import { type Covers, counting, type ServicePast } from './past-rosters.ts';
 import { type Downtime, hasLeft, shortlyMs, Timeline } from './timeline.ts';
-
-/** Failures belong to one crash loop if the service was up for at most this long between them. */
-const loopGapMs = 60_000;
-const leastLoopFailures = 3;
 
 /** People give times in whole seconds, so an outage that began within the given second counts. */
 const roundingMs = 999;
@@ -102,22 +98,25 @@ function* findingIn(
   const { atMs, nowMs, rosters } = question;
   const timeline = yield* new Timeline(past, covers).replaying((atMs ?? nowMs) + roundingMs);
   if (rosters) timeline.census = yield* counting(rosters, covers, timeline.serving);
-  const found = yield* atMs === undefined ? findingLatest(timeline) : findingAt(timeline, atMs);
+  const found = yield* atMs === undefined
+    ? findingLatest(timeline)
+    : findingAt(timeline, atMs, question.isForDependent);
   return { timeline, outage: found && { ...found, environment, timeline } };
 }
 
 type Found = Omit<Outage, 'environment' | 'timeline'>;
 
-function* findingAt(timeline: Timeline, atMs: number): Sliced<Found | undefined> {
+function* findingAt(timeline: Timeline, atMs: number, isForDependent = false): Sliced<Found | undefined> {
   const { downtimes, alarms } = timeline;
   const lasts = ({ end }: Downtime | Loss) => !end || end.atMs > atMs;
   const begun = yield* findingLast(downtimes, (each) => beginMsOf(each) <= atMs && lasts(each));
   if (begun >= 0) return yield* describingDowntime(timeline, begun, true);
-  const signsMs = (each: Downtime) => Math.min(beginMsOf(each) - roundingMs, earliestMsOf(each.loss));
+  const signsMs = (each: Downtime) =>
+    Math.min(beginMsOf(each) - roundingMs, (isForDependent ? probedMsOf : earliestMsOf)(each.loss));
   const near = yield* findingLast(downtimes, (each) => signsMs(each) <= atMs && lasts(each));
   if (near >= 0) return yield* describingDowntime(timeline, near, true);
   const open = alarms.filter((each) => beginMsOf(each) <= atMs + roundingMs && lasts(each));
-  return yield* describingPartial(alarms, open, true);
+  return describePartial(timeline, open, true);
 }
 
 function* findingLatest(timeline: Timeline): Sliced<Found | undefined> {
@@ -125,13 +124,13 @@ function* findingLatest(timeline: Timeline): Sliced<Found | undefined> {
   if (downtimes.length > 0 && !downtimes.at(-1)?.end)
     return yield* describingDowntime(timeline, downtimes.length - 1, true);
   const open = census.alarming.flatMap(({ of }) => timeline.alarmOf(of.id) ?? []);
-  if (open.length > 0) return yield* describingPartial(alarms, open, true);
+  if (open.length > 0) return describePartial(timeline, open, true);
   const real = yield* findingLast(downtimes, ({ loss }) => !isPassing(loss));
   const ended = alarms.filter(
     ({ begin, end }) => end && (begin?.revision ?? 0) > (downtimes[real]?.end?.revision ?? -1),
   );
   const latest = ended.filter(({ end }) => end && end.revision >= (ended.at(-1)?.begin?.revision ?? 0));
-  if (latest.length > 0) return yield* describingPartial(alarms, latest, false);
+  if (latest.length > 0) return describePartial(timeline, latest, false);
   return downtimes.length > 0
     ? yield* describingDowntime(timeline, real >= 0 ? real : downtimes.length - 1, false)
     : undefined;
@@ -146,18 +145,18 @@ function beginMsOf({ begin }: Downtime): number {
   return begin?.atMs ?? Number.NEGATIVE_INFINITY;
 }
 
-/** Widens one period to the crash loop that it belongs to. */
-function* findingLoop(periods: readonly Downtime[], own: Downtime) {
-  let from = periods.lastIndexOf(own);
-  let to = from;
-  for (; failsAgain(periods[from - 1], periods[from]); from--) if (slice.isOver()) yield;
-  for (; failsAgain(periods[to], periods[to + 1]); to++) if (slice.isOver()) yield;
-  const [first = own, last = own] = to - from + 1 < leastLoopFailures ? [] : [periods[from], periods[to]];
-  return { first, last, loop: first === last ? undefined : { failures: to - from + 1, latest: last.loss } };
+/** Widens one period to the crash loop of the roster that it belongs to. */
+function widenToLoop({ loops }: Timeline, periods: readonly Downtime[], own: Downtime) {
+  const isInLoop = (each: Downtime, [sinceMs, untilMs]: [number, number]) =>
+    sinceMs <= beginMsOf(each) && beginMsOf(each) <= untilMs;
+  const loop = [...loops].findLast((each) => isInLoop(own, each));
+  const all = loop ? periods.filter((each) => isInLoop(each, loop)) : [];
+  const [first = own, last = own] = [all[0], all.at(-1)];
+  return { first, last, loop: first === last ? undefined : { failures: all.length, latest: last.loss } };
 }
 
 function* describingDowntime(timeline: Timeline, position: number, isCurrent: boolean): Sliced<Found> {
-  const { first, last, loop } = yield* findingLoop(timeline.downtimes, timeline.downtimes[position] as Downtime);
+  const { first, last, loop } = widenToLoop(timeline, timeline.downtimes, timeline.downtimes[position] as Downtime);
   const { begin } = first;
   const revision = begin?.revision ?? 0;
   const losses: Loss[] = [];
@@ -180,16 +179,12 @@ function* describingDowntime(timeline: Timeline, position: number, isCurrent: bo
 }
 
 /** Describes alarms that overlap. The first failure dates and explains them, and an instance that starts comes last. */
-function* describingPartial(
-  all: readonly Downtime[],
-  alarms: Downtime[],
-  isCurrent: boolean,
-): Sliced<Found | undefined> {
+function describePartial(timeline: Timeline, alarms: Downtime[], isCurrent: boolean): Found | undefined {
   alarms.sort((one, other) => (one.begin?.revision ?? 0) - (other.begin?.revision ?? 0));
   const failures = alarms.filter(({ loss }) => isFailureKind(loss.kind));
   const own = failures.find(({ loss }) => !loss.isStart) ?? failures[0] ?? alarms[0];
   if (!own) return undefined;
-  const { first, last, loop } = yield* findingLoop(own.end ? all : [], own);
+  const { first, last, loop } = widenToLoop(timeline, own.end ? timeline.alarms : [], own);
   let { end } = last;
   for (const each of alarms) end = end && each.end && (each.end.atMs >= end.atMs ? each.end : end);
   const { loss, begin } = first;
@@ -204,14 +199,6 @@ function* describingPartial(
     loop,
     laterFailure: end ? undefined : own.laterFailure,
   };
-}
-
-/** Returns whether the same version has failed in the same way soon after its recovery. */
-function failsAgain(earlier: Downtime | undefined, later: Downtime | undefined): boolean {
-  if (!earlier?.end || !later?.begin || earlier.end.revision > later.begin.revision) return false;
-  const [one, next] = [earlier.loss, later.loss];
-  const isSame = one.kind === next.kind && one.instance.registration.version === next.instance.registration.version;
-  return isSame && isFailureKind(next.kind) && earliestMsOf(next) - earlier.end.atMs <= loopGapMs;
 }
 
 /** Works like `findLastIndex`, in slices. */

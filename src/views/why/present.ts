@@ -1,174 +1,170 @@
-/** This file puts the verdict into words where no current outage of the local instances explains it. */
+/** Composes the answer about the present: the verdict with its count, the current facts, and then the guesses. */
 
-import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import { shortLine } from '../../base/text/printable.ts';
-import { latestSilenceIn } from '../../model/causes/cluster-events.ts';
-import { maxReasonCharacters } from '../../model/causes/reasons.ts';
-import type { Refusals } from '../../model/causes/refused-heartbeats.ts';
-import type { RegistryEvent } from '../../model/machine.ts';
-import { containerStarting } from '../../model/nodes/engine-check.ts';
-import { statedVersion } from '../../model/nodes/instance-names.ts';
-import type { Unserved } from '../../model/overview.ts';
+import type { Sliced } from '../../base/slices.ts';
+import type { Cause, Explanation, Fact } from '../../model/causes/explanation.ts';
 import { assumedEnvironment } from '../../model/records.ts';
-import { reachedAmong } from '../../model/selector/reach.ts';
-import { interfaceNames, isServing, isTakenAsUp, standingOf, type TrafficInterface } from '../../model/traffic.ts';
-import { failureText, type Verdict, verdictsOf, verdictText } from '../../model/verdict.ts';
+import { namesEnvironment, servingText, type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
-import { failingCheckOf } from '../../roster/failures.ts';
-import { flappingMs } from '../../roster/relapses.ts';
-import { isRemoval } from '../../roster/sightings.ts';
-import { describingMinimum } from '../minimums.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
+import { isFlapping } from '../../roster/relapses.ts';
+import type { Found } from '../facts/scene.ts';
+import { findingPastCalls } from '../verdict/call-texts.ts';
+import type { Records, Verdicts } from '../verdict/index.ts';
+import { productionFirst } from '../verdict/needs.ts';
+import { scopesOf } from '../verdict/scopes.ts';
 import { tallying } from '../verdict/tally.ts';
-import { describingAbsent, findingAbsent } from './absent.ts';
-import { isGap, ownClauseOf } from './causes.ts';
-import { describingDrains, findingDrained, sentencesOnFailures } from './drains.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
-import { changesVersion, isCrash, type Loss } from './losses.ts';
-import { describingNoAddress } from './no-address.ts';
-import type { Outage } from './outages.ts';
-import { counted, labelOf, listOf, subjectOf, timeOf } from './sentences.ts';
-import type { Timeline } from './timeline.ts';
+import { counted, quoted, timeOf } from './sentences.ts';
+import { shortlyMs } from './timeline.ts';
 
-/** Returns whether a lasting outage is the state that the verdict names, so that "has been … since" is true of it. */
-export function isStateOf(verdict: Verdict, { isPartial, environment }: Outage): boolean {
-  if (environment !== undefined && !verdict.environment_assumed && environment !== (verdict.environment ?? environment))
-    return false;
-  if (isPartial) return verdict.state === 'degraded';
-  return verdict.region === undefined && ['down', 'missing', 'unknown', 'draining'].includes(verdict.state);
+/** What the history says. Its `summary` has the recorded facts, and `period` follows the name of the service. */
+export interface Account extends Explanation {
+  readonly period?: string;
+  readonly suspects?: readonly string[];
 }
 
-/**
- * Returns the evidence of the verdict as sentences.
- * @param named the ids of the instances that the sentences on a lasting outage account for
- */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function* describingPresent(
-  registry: Pick<RegistryState, 'catalog' | 'copies' | 'drainedTombstones' | 'clusterEvents'>,
-  refusals: Refusals,
-  { service, nowMs }: Inquiry,
-  { past, timeline }: Investigation,
-  verdict: Verdict,
-  named: ReadonlySet<string>,
-): Sliced<readonly string[]> {
-  const { catalog, copies } = registry;
-  const { state, region, failure, unserved } = verdict;
-  const sentences: string[] = [];
-  const isOmitted = ({ instance }: Loss) => !named.has(instance.registration.id);
-  const absent = yield* findingAbsent(catalog.service(service), timeline);
-  const drained = yield* findingDrained(catalog.service(service), timeline, past.events);
-  const out = absent.length + drained.length;
-  const changed = [...absent, ...(verdict.serving > 0 ? drained : [])].find(
-    (loss) => !isOmitted(loss) && hasNewOutput(loss, timeline),
+interface Present {
+  readonly records: Records;
+  readonly verdicts: Verdicts;
+  readonly verdict: Verdict;
+  readonly facts: readonly Found[];
+  readonly claims: ReadonlyClaimTable;
+  readonly inquiry: Inquiry;
+  readonly investigation: Investigation;
+  /** Whether the investigation has found an outage that has not ended. */
+  readonly lasts: boolean;
+}
+
+/** Narrows an inquiry to the instances of the verdict. Among several environments, it chooses one that needs attention. */
+export function* focusing(catalog: ReadonlyCatalog, verdict: Verdict, inquiry: Inquiry): Sliced<Inquiry> {
+  const { needs_attention, others, environment, environment_assumed } = verdict;
+  const listed = catalog.service(inquiry.service);
+  const isChosen = needs_attention && others !== undefined;
+  const isOfOne = isChosen || (inquiry.environment !== undefined && verdict.serving + verdict.failed > 0);
+  const [scope] = scopesOf(
+    new Set([environment_assumed ? undefined : environment]),
+    listed ? yield* tallying(listed) : new Map(),
   );
-  if (changed) sentences.push(`The latest result is that ${ownClauseOf(changed, { refusals })}.`);
-  sentences.push(...(yield* describingAbsent(absent.filter(isOmitted), 'present', { refusals })));
-  if (state === 'flapping') sentences.push(yield* describingFlapping(past.events, timeline, nowMs));
-  else if (failure && (['restart', 'reboot'].includes(failure.kind) || out + named.size === 0))
-    sentences.push(`Instance ${shortLine(failureText(failure), 3 * maxReasonCharacters)}.`);
-  if (unserved && (state === 'unserved' || state === 'draining')) sentences.push(unservedSentenceOf(unserved));
-  if (region !== undefined) sentences.push(yield* describingRegions(copies, service, verdict));
-  const dependents = state === 'missing' ? (catalog.dependents.of(service) ?? []) : [];
-  if (dependents.length > 0) sentences.push(`It is needed by ${listOf([...dependents].sort())}.`);
-  // Below the minimum, the sentences on the minimum name the drains, but only while an instance serves.
-  if (verdict.serving === 0 || (verdict.counting ?? verdict.serving) >= (verdict.min_up ?? 0)) {
-    // While other instances serve, a lasting outage is about the failure of an instance, and not about its drain.
-    sentences.push(...(yield* describingDrains(catalog, verdict.serving > 0 ? drained : drained.filter(isOmitted))));
-  }
-  sentences.push(...sentencesOnFailures(verdict.serving > 0 ? drained.filter(isOmitted) : drained));
-  sentences.push(...sentencesOnNewVersion([...absent, ...drained], timeline));
-  const overdue = verdict.drained?.filter((each) => each.overdue).map(({ label }) => label) ?? [];
-  if (overdue.length > 0)
-    sentences.push(
-      `The restart of ${listOf(overdue)} should have ended by now. Repeat its command, or undo the drain.`,
-    );
-  const tombstones = registry.drainedTombstones(service);
-  sentences.push(...(yield* describingMinimum(catalog, service, verdict, past.events.toReversed(), tombstones)));
-  for (const other of verdictsOf(verdict).slice(1)) {
-    if (other.needs_attention)
-      sentences.push(
-        `${other.environment ? `In ${other.environment}` : 'Without an environment'}, it is ${verdictText(other)}.`,
-      );
-  }
-  sentences.push(...(yield* describingNoAddress(catalog, service, timeline)));
-  const events = registry.clusterEvents();
-  const silence = latestSilenceIn(events);
-  if (silence && !silence.end) sentences.push(silence.begin.text);
-  const isAfterSilence = silence && silence.begin.number > (events.findLast(isGap)?.number ?? 0);
-  if (verdict.serving > 0 && (yield* findingPresumed(catalog, service)))
-    sentences.push(
-      `The instances that have not been observed since ${isAfterSilence ? 'the mass silence began' : 'the registry restarted'} are presumed to be up, and keep their traffic.`,
-    );
-  return sentences;
+  return { ...inquiry, ...(isChosen && { environment }), covers: isOfOne ? scope?.covers : undefined };
 }
 
-/** Returns whether a check fails with another output than when its instance stopped serving. */
-function hasNewOutput({ instance }: Loss, timeline: Timeline): boolean {
-  const first = timeline.lastLossOf(instance.registration.id);
-  const output = failingCheckOf(instance)?.output;
-  if (!output || output === containerStarting.output) return false;
-  return first?.kind === 'check' && output !== failingCheckOf(first.instance)?.output;
+export function* answeringPresent(
+  present: Present,
+  { period, suspects = [], ...account }: Account,
+): Sliced<Explanation> {
+  const { verdict, facts, inquiry, records, lasts } = present;
+  const sinceMs = sinceMsOf(present);
+  const ofCalls = verdict.failing_calls && !lasts ? yield* guessingFromCalls(present) : [];
+  const likely = [...new Set([...(account.likely_causes ?? []), ...ofCalls.map(({ cause }) => cause)])];
+  const firstOther = facts.findIndex(
+    ({ kind }) => kind === 'dependency' || kind === 'environment' || kind === 'advice',
+  );
+  const firstElsewhere = facts.findIndex(({ kind }) => kind === 'environment' || kind === 'advice');
+  const texts = facts.map(({ text }) => text);
+  const [ownEnd, othersEnd] = [firstOther, firstElsewhere].map((at) => (at < 0 ? facts.length : at));
+  const sentences = [
+    headlineOf(present, sinceMs),
+    period && `It ${period}`,
+    ...texts.slice(0, ownEnd),
+    account.summary,
+    ...texts.slice(ownEnd, othersEnd),
+    ...suspects,
+    ...ofCalls.map(({ text }) => text),
+    ...texts.slice(othersEnd),
+    ...sentencesOnLocks(present),
+  ];
+  const { service } = inquiry;
+  const calls = (yield* findingPastCalls(records, service, inquiry.environment)).map(
+    (each): Fact => ({ kind: 'effect', service, ...each }),
+  );
+  const { ended_at, ...rest } = account;
+  const isOfPresent = verdict.state === 'flapping' || verdict.state === 'failing_calls';
+  return {
+    ...rest,
+    summary: sentences.filter(Boolean).join(' '),
+    ...(isOfPresent && sinceMs ? { began_at: formatTimestamp(Math.round(sinceMs)) } : ended_at && { ended_at }),
+    ...(likely[0] && { cause: likely[0], likely_causes: likely }),
+    facts: [...account.facts, ...calls],
+  };
 }
 
-/** Names the latest version that instances got in place, if it has not worked for them. */
-function sentencesOnNewVersion(losses: readonly Loss[], timeline: Timeline): readonly string[] {
-  const instances = losses.flatMap(({ kind, instance }) => {
-    const { release } = timeline.lastLossOf(instance.registration.id) ?? {};
-    return kind === 'check' && release && changesVersion(release.event) ? instance : [];
+/** Returns since when the service has had the state of its verdict, if that is known. */
+function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts }: Present): number | undefined {
+  const { state, failing_calls, region, environment = assumedEnvironment } = verdict;
+  if (state === 'failing_calls') return failing_calls && Date.parse(failing_calls.since);
+  const roster = records.rosters.of(inquiry.service).find((each) => each.environment === environment);
+  const loops = roster?.relapses.filter(isFlapping).map(({ sinceMs }) => sinceMs) ?? [];
+  if (state === 'flapping') return loops.length > 0 ? Math.min(...loops) : undefined;
+  if (
+    !lasts ||
+    !outage ||
+    (outage.environment &&
+      !verdict.environment_assumed &&
+      outage.environment !== (verdict.environment ?? outage.environment))
+  )
+    return undefined;
+  const isState = outage.isPartial
+    ? state === 'degraded'
+    : !region && ['down', 'missing', 'unknown', 'draining'].includes(state);
+  return isState ? outage.begin?.atMs : undefined;
+}
+
+function headlineOf({ verdict, inquiry, investigation, facts }: Present, sinceMs: number | undefined): string {
+  const { service, environment } = inquiry;
+  const { serving, served_before, failing_calls } = verdict;
+  const count = serving > 0 || served_before ? servingText(verdict) : '';
+  const named = namesEnvironment(verdict) ? verdict.environment : investigation.outage?.environment && environment;
+  const where = named ? ` in ${named}` : '';
+  if (verdict.state === 'failing_calls' && sinceMs) {
+    const direction = failing_calls?.callers.length ? 'to' : 'from';
+    return `Calls ${direction} ${service}${where} have been failing since ${timeOf(sinceMs)}${count && `, although ${count}`}.`;
+  }
+  const words = verdictText(verdict).includes(where) ? verdictText(verdict) : verdictText(verdict) + where;
+  const isCalm =
+    !verdict.needs_attention && !investigation.outage && investigation.timeline.latest && facts.length === 0;
+  const calm = isCalm ? `, with no outage since ${timeOf(investigation.searchedMs)}` : '';
+  return `${service} ${sinceMs ? `has been ${words} since ${timeOf(sinceMs)}` : `is ${words}${calm}`}${count && `: ${count}`}.`;
+}
+
+/** An instance with an alarm from callers has the same suspects as one that has failed a check. */
+function* guessingFromCalls({
+  verdict,
+  verdicts,
+  facts,
+  records,
+  inquiry,
+}: Present): Sliced<{ cause: Cause; text: string }[]> {
+  const { instances = [], since = '' } = verdict.failing_calls ?? {};
+  const own = facts.filter(({ environment }) => environment === verdict.environment);
+  if (instances.length === 0 || own.some(({ kind }) => kind === 'node')) return [];
+  const guesses: { cause: Cause; text: string }[] = [];
+  const path = own.findLast((fact) => fact.path)?.path;
+  if (path) {
+    const through = path.length > 2 ? ` (${path.join(' → ')})` : '';
+    guesses.push({
+      cause: 'dependency',
+      text: `The likely cause is ${path.at(-1)}, where the failing calls end${through}.`,
+    });
+  }
+  const { event } = own.find(({ release }) => release)?.release ?? {};
+  const hasVersion = (id: string): boolean =>
+    records.catalog.service(inquiry.service)?.outlineOf(id)?.registration.version ===
+    event?.instance.registration.version;
+  const findings = (yield* verdicts.findingCalls()).get(inquiry.service) ?? [];
+  const hasSurvivor = findings.some(
+    ({ role, testimony: { id } }) => role === 'answers' && hasVersion(id) && !instances.includes(id),
+  );
+  if (event && Math.abs(Date.parse(since) - event.atMs) <= shortlyMs && instances.every(hasVersion) && !hasSurvivor)
+    guesses.push({ cause: 'release', text: `That release ${path ? 'can also be the' : 'is the likely'} cause.` });
+  return guesses;
+}
+
+function sentencesOnLocks({ claims, inquiry: { service: name } }: Present): readonly string[] {
+  return [undefined, ...productionFirst].flatMap((environment) => {
+    const lock = claims.lock({ name, environment });
+    if (!lock) return [];
+    const holder = lock.holder ? `is held by ${quoted(lock.holder.owner)}` : 'has no holder';
+    return `The lock ${name}${environment ? ` in ${environment}` : ''} ${holder}, with ${counted(lock.waiting, 'waiting claim')}.`;
   });
-  const version = instances[0] && statedVersion(instances[0].registration.version);
-  if (!version) return [];
-  const labels = instances.filter(({ registration }) => registration.version === version).map(labelOf);
-  const verb = labels.length > 1 ? 'are' : 'is';
-  return [`${subjectOf(labels.sort())} changed to version ${version}, and ${verb} not ready.`];
-}
-
-function* findingPresumed(catalog: ReadonlyCatalog, service: string): Sliced<boolean> {
-  const listed = catalog.service(service);
-  for (const instance of listed?.counts.unknown ? listed.outlines() : []) {
-    if (instance.presumed && isTakenAsUp(instance)) return true;
-    if (slice.isOver()) yield;
-  }
-  return false;
-}
-
-function* describingRegions(
-  copies: RegistryState['copies'],
-  service: string,
-  { state, region = '', environment }: Verdict,
-): Sliced<string> {
-  if (state === 'down') return `The copy from the region ${region} has only failed instances, so ask that region why.`;
-  if (state === 'unknown')
-    return `Nothing confirms the copy from the region ${region}. "chora-manifest sources" shows the state of its source.`;
-  const regions = new Set([region]);
-  for (const [name, catalog] of copies.all()) {
-    const copied = catalog.service(service);
-    const reached = reachedAmong(
-      copied ? [...(yield* tallying(copied))] : [],
-      environment ?? assumedEnvironment,
-      ([key]) => key,
-    );
-    if (reached.some(([, { serving }]) => serving > 0)) regions.add(name);
-  }
-  const where = `the ${regions.size > 1 ? 'regions' : 'region'} ${listOf([...regions].sort())}`;
-  return `${service} is up in ${where}, where clients find it if they ask for the nearest region.`;
-}
-
-function unservedSentenceOf({ interfaces, states }: Unserved): string {
-  const names = interfaces.map((each) => interfaceNames[each as TrafficInterface] ?? each);
-  return `No instance is returned by ${listOf(names)}, because the instances are in the ${states.length > 1 ? 'states' : 'state'} ${listOf(states)}.`;
-}
-
-function* describingFlapping(events: readonly RegistryEvent[], timeline: Timeline, nowMs: number): Sliced<string> {
-  let [starts, failures] = [0, 0];
-  const sinceMs = nowMs - flappingMs;
-  for (const event of events) {
-    if (slice.isOver(longStep / 4)) yield;
-    const { instance, previous, atMs } = event;
-    if (atMs < sinceMs || !timeline.includes(instance)) continue;
-    if (previous?.maintenance?.draining) continue;
-    if (isCrash(event) || (isServing(previous) && (isRemoval(event) || standingOf(instance).hasFailed))) failures++;
-    if (instance.leaseId !== previous?.leaseId) starts++;
-  }
-  return `Since ${timeOf(sinceMs)}, its instances registered ${counted(starts, 'time')}, and stopped or became unhealthy ${counted(failures, 'time')}.`;
 }

@@ -2,7 +2,7 @@ import { shortLine } from '../../base/text/printable.ts';
 import { readReason } from '../../model/causes/recorded-reasons.ts';
 import type { RefusedHeartbeats } from '../../model/causes/refused-heartbeats.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import { defaultWeight } from '../../model/maintenance.ts';
+import { defaultWeight, holdersOf } from '../../model/maintenance.ts';
 import { containerStarting, engineCheckIdOf } from '../../model/nodes/engine-check.ts';
 import { instanceLabel, statedVersion } from '../../model/nodes/instance-names.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
@@ -59,14 +59,23 @@ export function forcedIn(event: RegistryEvent | undefined): string {
   return reason?.kind === 'forced-drain' ? `, and that drain was forced below the minimum of ${reason.minimum}` : '';
 }
 
-export function drainDetailsOf({ instance, event }: Pick<Loss, 'instance' | 'event'>): string {
-  return `${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
+function drainDetailsOf({ instance, event }: Pick<Loss, 'instance' | 'event'>): string {
+  const ofNode = holdersOf(instance.maintenance).some((holder) => holder.startsWith('node')) ? ' with the node' : '';
+  return `${ofNode}${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}${forcedIn(event)}`;
 }
 
-/** Describes why an instance stopped serving, as a clause that begins in lower case. */
+/** Returns the subject of a clause about instances, and the form of "was" that fits it. */
+function wordsFor(labels: readonly string[]): readonly [subject: string, was: string] {
+  return labels.length > 1 ? [`instances ${listOf(labels)}`, 'were'] : [`instance ${labels[0]}`, 'was'];
+}
+
+/**
+ * Describes why an instance stopped serving, as a clause that begins in lower case.
+ * @param labels all instances that have this reason
+ */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function clauseOf({ kind, instance, event }: Loss): string {
-  const subject = `instance ${labelOf(instance)}`;
+export function clauseOf({ kind, instance, event }: Loss, labels = [labelOf(instance)]): string {
+  const [subject, was] = wordsFor(labels);
   const { source } = instance.registration;
   switch (kind) {
     case 'crash':
@@ -84,21 +93,21 @@ export function clauseOf({ kind, instance, event }: Loss): string {
       }
       // A check of Consul's API is critical until its first report.
       if (type === 'ttl' && !output && event?.type === 'registered') return `${subject} had not reported its ttl check`;
-      const where = target ? ` (${shortLine(target, maxQuotedCharacters)})` : '';
+      const where = target && labels.length === 1 ? ` (${shortLine(target, maxQuotedCharacters)})` : '';
       return `the ${type} check of ${subject}${where} failed${output ? ` with ${quoted(output)}` : ''}`;
     }
     case 'heartbeats':
       return `${subject} sent no heartbeat after ${timeOf(instance.lastHeartbeatMs)}`;
     case 'drain':
-      return `${subject} was drained${drainDetailsOf({ instance, event })}`;
+      return `${subject} ${was} drained${drainDetailsOf({ instance, event })}`;
     case 'stop':
-      return event ? removalClauseOf(event) : `${subject} was removed`;
+      return event ? removalClauseOf(event, labels) : `${subject} ${was} removed`;
     case 'restart':
       return `the status of ${subject} became unknown`;
     case 'reported':
       return `the source ${source} reported ${subject} as unhealthy`;
     case 'unconfirmed':
-      if (event?.type === 'expired') return removalClauseOf(event);
+      if (event?.type === 'expired') return removalClauseOf(event, labels);
       return event && isSourceExpiry(event)
         ? `the source ${source} was not renewed, so the status of ${subject} became unknown`
         : `the source ${source} had not confirmed the status of ${subject}`;
@@ -109,27 +118,27 @@ export function clauseOf({ kind, instance, event }: Loss): string {
   }
 }
 
-export function removalClauseOf(event: RegistryEvent): string {
+export function removalClauseOf(event: RegistryEvent, labels = [labelOf(event.instance)]): string {
   const { type, instance, reason } = event;
-  const subject = `instance ${labelOf(instance)}`;
+  const [subject, was] = wordsFor(labels);
   const { source } = instance.registration;
-  if (isSourceExpiry(event)) return `${subject} was removed, because the source ${source} was not renewed`;
+  if (isSourceExpiry(event)) return `${subject} ${was} removed, because the source ${source} was not renewed`;
   if (source !== undefined && type === 'deregistered') {
     return event.actor === `source ${source}`
       ? `the source ${source} removed ${subject}`
-      : `${subject} was removed when the source ${source} was deleted${byWhom(event)}`;
+      : `${subject} ${was} removed when the source ${source} was deleted${byWhom(event)}`;
   }
   if (type === 'expired') {
-    return `${subject} was removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
+    return `${subject} ${was} removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
   }
-  if (type !== 'deregistered') return `${subject} was moved to another environment${byWhom(event)}`;
+  if (type !== 'deregistered') return `${subject} ${was} moved to another environment${byWhom(event)}`;
   if (isCrash(event)) return `${subject} ${crashText(reason)}`;
   const ofAgent = isHosted(instance.registration) && agentEndingText(reason);
-  if (ofAgent) return `${subject} ${ofAgent}`;
+  if (ofAgent) return `${subject} ${ofAgent.replace(/^was\b/, was)}`;
   const kind = readReason(reason)?.kind;
-  if (kind === 'exit') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
-  if (kind === 'stopped') return `${subject} was ${reason}, and deregistered${byWhom(event)}`;
-  return `${subject} was deregistered${byWhom(event)}${withReason(reason)}`;
+  if (kind === 'exit') return `${subject} ended with exit code 0, and ${was} deregistered${byWhom(event)}`;
+  if (kind === 'stopped') return `${subject} ${was} ${reason}, and deregistered${byWhom(event)}`;
+  return `${subject} ${was} deregistered${byWhom(event)}${withReason(reason)}`;
 }
 
 /** A host agent only reports these ends, so its address or its token would name the wrong actor. */

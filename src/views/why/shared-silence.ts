@@ -6,7 +6,6 @@ import { showsSilence } from '../../model/own-cut.ts';
 import { failingCheckOf } from '../../roster/failures.ts';
 import { groupingSilent, isSilentSince } from '../silent-groups.ts';
 import type { Loss } from './losses.ts';
-import { listOf } from './sentences.ts';
 
 export interface SharedSilence {
   /** The names of the other services, sorted. It is empty if the silent nodes run only one service. */
@@ -24,14 +23,6 @@ export function* findingSharedSilence(loss: Loss, failures: readonly Loss[]): Sl
   const { services = [], hosts = [] } = groups.find(({ instances }) => instances.includes(own)) ?? {};
   const others = [...services].filter((name) => name !== own.registration.name).sort();
   return hosts.length > 0 ? { others, host: hosts.length === 1 ? hosts[0] : undefined } : undefined;
-}
-
-export function silenceSentenceOf({ others, host }: SharedSilence): string {
-  const suspect = host
-    ? `their host ${host}, or its network`
-    : 'the network to the registry, or a sender that they share, such as a gateway';
-  const subject = others.length > 0 ? `Instances of ${listOf(others)}` : 'Other nodes';
-  return `${subject} fell silent at the same time, so the likely cause is ${suspect}.`;
 }
 
 /** Returns the beginning of the mass silence that lasted at some time between the last heartbeat of an instance and its loss. */

@@ -1,179 +1,140 @@
-import type { Cause } from '../../model/causes/explanation.ts';
-import { nodeNameOf } from '../../model/nodes/nodes.ts';
+/** Puts into words what the history adds to the current facts: when an outage was, and which suspects it has. */
+
+import type { Sliced } from '../../base/slices.ts';
 import { verdictStates } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { describingLosses, reasonKeyOf } from '../facts/reasons.ts';
+import type { Found } from '../facts/scene.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { Suspect } from './contrast.ts';
 import type { FailedDependency } from './dependencies.ts';
-import { earliestMsOf, isCrash, isFailureKind, type Loss, nameOf } from './losses.ts';
-import type { NodeCause } from './node-cause.ts';
+import { earliestMsOf, isCrash, type Loss, nameOf } from './losses.ts';
 import { isPassing, type Outage } from './outages.ts';
-import {
-  clauseOf,
-  counted,
-  labelOf,
-  listOf,
-  quoted,
-  refusalClauseOf,
-  releaseClauseOf,
-  removalClauseOf,
-  sentence,
-  timeOf,
-} from './sentences.ts';
-import { fellInMassSilence, silenceSentenceOf } from './shared-silence.ts';
+import { listOf, quoted, refusalClauseOf, releaseClauseOf, removalClauseOf, sentence, timeOf } from './sentences.ts';
+import { fellInMassSilence } from './shared-silence.ts';
 import type { OutageSurroundings } from './surroundings.ts';
 
-export interface Story extends RegistryFacts {
-  readonly service: string;
+export interface Story extends RegistryFacts, Pick<OutageSurroundings, 'region' | 'silence' | 'together'> {
   readonly outage: Outage;
-  /** True if the outage has not ended, as far as the events up to the present show. */
-  readonly lasts: boolean;
-  /** The words of the verdict, if this outage is the state that they describe. */
-  readonly words: string | undefined;
-  /** The time of the oldest event that was searched. */
-  readonly searchedMs: number;
+  readonly own: OwnCause;
   readonly chain: readonly FailedDependency[];
-  readonly region: OutageSurroundings['region'];
   readonly suspects: readonly Suspect[];
-  readonly together: readonly Loss[];
-  readonly node: NodeCause | undefined;
-  readonly silence: OutageSurroundings['silence'];
+  /** The current facts, which are not repeated. A question about an earlier time has none. */
+  readonly facts: readonly Found[];
 }
 
-/**
- * States when an outage was and what was recorded. A cause that follows only from the order in time comes second.
- * The result has the ids of the instances that its sentences account for.
- */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
-export function summaryOf(
-  story: Story,
-  own: OwnCause,
-): { readonly cause: Cause | undefined; readonly sentences: readonly string[]; readonly named: ReadonlySet<string> } {
-  const { outage, chain, region, node, silence, clusterEvents } = story;
-  const { loss, losses, loop, begin } = outage;
-  const { refusal } = own;
-  const root = chain.at(-1);
-  const sentences: string[] = [];
-  const likely = story.suspects.filter(({ against }) => !against);
-  let cause = likely[0]?.cause ?? own.cause;
-  if (refusal) {
-    sentences.push(
-      `${periodOf(story)}, and ${refusalClauseOf(refusal, loss.instance)}.`,
-      `It accepted the last heartbeat of the instance at ${timeOf(loss.instance.lastHeartbeatMs)}.`,
-      `If the instance sends from that address, check its ${refusal.error ? 'log for that error' : 'token'}.`,
-    );
-  } else if (root) {
-    sentences.push(`${periodOf(story)}, because ${own.clause}.`, ...sentencesOnDependency(story, root));
-  } else if (!begin || cause === undefined) {
-    if (!loss.event) cause = undefined;
-    const state = loss.event ? own.clause : clauseOf(loss);
-    const reach = begin ? 'has no cause' : 'that was searched does not reach back to the start of this outage';
-    sentences.push(`${periodOf(story)}.`, `The history ${reach}, and shows only that ${state}.`);
-  } else {
-    sentences.push(`${periodOf(story)}, because ${own.clause}.`);
-  }
-  const [guess, ...further] = likely;
-  if (guess && !root) sentences.push(sentence(`${guess.clause}, which is the likely cause`));
-  for (const each of further) {
-    const subject = each.cause === 'release' ? `A release of ${story.service}` : 'The registry';
-    sentences.push(`${subject} can also be the cause: ${each.clause}.`);
-  }
-  if (cause === 'deregistration' && !loss.event?.reason) sentences.push('The history has no reason for that.');
-  const crash = isCrash(loss.removal) ? loss.removal : undefined;
-  const sequel = loss.kind === 'unconfirmed' && loss.removal?.type === 'deregistered' ? loss.removal : crash;
-  if (sequel) sentences.push(`At ${timeOf(sequel.atMs)}, ${removalClauseOf(sequel)}.`);
-  const earlier = isFailureKind(loss.kind)
-    ? undefined
-    : losses.find(({ kind, event, isStart }) => event && isFailureKind(kind) && !isStart);
-  if (earlier) sentences.push(`The first sign came earlier: ${clauseOf(earlier)}.`);
-  const { laterFailure } = outage;
-  if (laterFailure?.event && !loop) {
-    sentences.push(`Most recently, at ${timeOf(laterFailure.event.atMs)}, ${clauseOf(laterFailure)}.`);
-  }
+/** Returns a phrase such as "was partly down in staging from … to …". */
+export function periodOf(outage: Outage, searchedMs: number): string {
+  const { isPartial, environment, begin, end, loss, laterFailure } = outage;
+  // A drained instance that stayed registered, and did not fail, was not down.
+  const hasStayed = !loss.removal || (end !== undefined && loss.removal.revision > end.revision);
+  const state = isPassing(loss) ? 'unknown' : loss.kind === 'drain' && hasStayed && !laterFailure ? 'draining' : 'down';
+  const from = begin ? timeOf(begin.atMs) : `before ${timeOf(searchedMs)}`;
+  const where = environment ? ` in ${environment}` : '';
+  return `was ${isPartial ? 'partly ' : ''}${verdictStates[state].word}${where} from ${from}${end ? ` to ${timeOf(end.atMs)}` : ' on'}`;
+}
+
+/** Returns whether a current fact states this loss, or another one with its reason. */
+export function isStated(loss: Loss, story: Story): boolean {
+  const key = reasonKeyOf(loss, story);
+  const isSame = (other: Loss) =>
+    (other.kind === loss.kind && other.instance.leaseId === loss.instance.leaseId && other.kind !== 'check') ||
+    reasonKeyOf(other, story) === key;
+  return story.facts.some(({ losses = [] }) => losses.slice(0, 100).some(isSame));
+}
+
+/** Returns what was recorded about the outage beside its first reason. @param isPast whether it covers all lost instances */
+export function* describingOutage(story: Story, isPast: boolean): Sliced<string[]> {
+  const { outage, own, clusterEvents, facts } = story;
+  const { loss, loop, begin } = outage;
+  const { removal } = loss;
+  const hasSequel = isCrash(removal) || (loss.kind === 'unconfirmed' && removal?.type === 'deregistered');
+  const isSequelStated = facts.some(({ losses = [] }) =>
+    losses.some(({ event }) => event?.revision === removal?.revision),
+  );
+  const others = isPast ? [...outage.losses, outage.laterFailure ?? loss].filter((each) => each !== loss) : [];
   const away =
     loss.kind === 'restart' &&
     clusterEvents.findLast((each) => each.revision < (loss.event?.revision ?? 0) && isGap(each));
-  if (away && away.at === formatTimestamp(loss.event?.atMs ?? 0)) sentences.push(sentence(gapClauseOf(away)));
-  const isOfMass = fellInMassSilence(loss, clusterEvents);
-  if (isOfMass) sentences.push('The registry had recorded a mass silence of most hosts.');
-  else if (cause === 'heartbeats' && loss.event?.previous?.presumed)
-    sentences.push(
-      'The registry restarted after that heartbeat, and presumed the instance to be up until the next one was overdue.',
-    );
-  if (silence && !isOfMass && !region && !(node && silence.host)) sentences.push(silenceSentenceOf(silence));
-  if (cause === 'heartbeats' && !silence && !isOfMass && !region && !crash && !refusal)
-    sentences.push('The history does not show why the heartbeats stopped.');
-  if (cause === 'source' && story.lasts && loss.kind === 'unconfirmed' && !sequel)
-    sentences.push('The instance itself may still run. "chora-manifest sources" shows the state of its source.');
-  if (loop)
-    sentences.push(
-      `It failed ${loop.failures} times in a row, most recently at ${timeOf(loop.latest.event?.atMs ?? 0)}.`,
-    );
-  if (node && node.others > 0)
-    sentences.push(`${counted(node.others, 'other service')} lost an instance on ${node.node} too.`);
-  const isWithNode = ({ kind, instance }: Loss) => kind === 'drain' && nodeNameOf(instance.registration) === node?.node;
-  const drained = node && loss.kind === 'drain' ? losses.filter(isWithNode) : [];
-  const labels = drained.map(({ instance }) => labelOf(instance)).sort();
-  if (labels.length > 1) sentences.push(`The drain took out the instances ${listOf(labels)}.`);
-  const named = new Set(
-    [loss, ...drained, earlier ?? loss, (!loop && laterFailure) || loss].map(
-      ({ instance }) => instance.registration.id,
-    ),
-  );
-  if (region)
-    sentences.push(
-      `In the region ${quoted(region.name)}, instances of ${listOf(region.others)} failed at the same time.`,
-    );
-  return { cause, sentences: [...sentences, ...sentencesOnWitnesses(story)], named };
-}
-
-function sentencesOnWitnesses({ together, suspects, chain, region, silence, node }: Story): readonly string[] {
-  const known = new Set([
-    ...chain.map(({ service }) => service),
-    ...((region ?? (node ? undefined : silence))?.others ?? []),
-  ]);
-  const others = together.map(nameOf).filter((name) => !known.has(name));
-  return [
-    ...(others.length > 0 ? [`Instances of ${listOf(others.sort())} failed at about the same time.`] : []),
-    ...suspects.flatMap(({ clause, against }) =>
-      against ? sentence(`${clause}, but that may not be the cause, because ${against}`) : [],
-    ),
+  const sentences = [
+    !begin && 'The history that was searched does not reach back to the start of this outage.',
+    removal && hasSequel && !isSequelStated && `At ${timeOf(removal.atMs)}, ${removalClauseOf(removal)}.`,
+    ...(yield* describingLosses(
+      story,
+      others.filter((each) => !isStated(each, story)),
+      [],
+    )).map(({ text }) => text),
+    isPast && loop && `It failed ${loop.failures} times in a row.`,
+    own.refusal && !isStated(loss, story) && sentence(refusalClauseOf(own.refusal, loss.instance)),
+    away && away.at === formatTimestamp(loss.event?.atMs ?? 0) && sentence(gapClauseOf(away)),
+    !isPast &&
+      loss.kind === 'unconfirmed' &&
+      !hasSequel &&
+      'The instance itself may still run. "chora-manifest sources" shows the state of its source.',
+    sentenceOnPresumption(story),
   ];
+  return sentences.flatMap((each) => each || []);
 }
 
-function sentencesOnDependency(story: Story, root: FailedDependency): readonly string[] {
-  const { service, chain, outage } = story;
-  const path = [service, ...chain.flatMap((each) => [...each.through, each.service])];
-  const shownPath = path.length > 2 ? ` (${path.join(' → ')})` : '';
-  // The heartbeats stopped at some time in the interval after the last one, which can be before the dependency failed.
-  const isUnordered = outage.loss.kind === 'heartbeats' && earliestMsOf(root.outage.loss) > earliestMsOf(outage.loss);
+function sentenceOnPresumption({ outage: { loss }, own, clusterEvents, facts }: Story): string | undefined {
+  if (fellInMassSilence(loss, clusterEvents))
+    return facts.some(({ kind }) => kind === 'silence')
+      ? undefined
+      : 'The registry had recorded a mass silence of most hosts.';
+  const wasPresumed = own.cause === 'heartbeats' && loss.event?.previous?.presumed;
+  return wasPresumed
+    ? 'The registry restarted after that heartbeat, and presumed the instance to be up for a while.'
+    : undefined;
+}
+
+/** Returns the sentences on what failed at the same time, and on the suspects. A cause is only ever called likely. */
+export function sentencesOnSuspects(story: Story): string[] {
+  const { suspects, chain, facts } = story;
+  const root = chain.at(-1);
+  const likely = suspects.find(({ against }) => !against);
+  const isReleaseStated = facts.some(
+    ({ release }) => release?.event.revision === story.outage.loss.release?.event.revision && release,
+  );
+  const guesses = suspects.flatMap((suspect) => {
+    const { cause, clause, against } = suspect;
+    if (cause === 'dependency' && root) return sentencesOnDependency(story, root);
+    const subject =
+      cause === 'release' && isReleaseStated ? 'that release' : `${clause}, ${against ? 'but that' : 'which'}`;
+    if (against) return sentence(`${subject} may not be the cause, because ${against}`);
+    return sentence(`${subject} ${suspect === likely ? 'is the likely cause' : 'can also be the cause'}`);
+  });
+  return [...sentencesOnOthers(story), ...guesses];
+}
+
+function sentencesOnOthers({ together, suspects, chain, region, silence, facts }: Story): string[] {
+  // These facts already say that other services have lost instances too.
+  if (!region && facts.some(({ kind, text }) => kind === 'silence' || (kind === 'node' && text.includes('service'))))
+    return [];
+  const isNamed = (name: string) =>
+    chain.some(({ service }) => service === name) || suspects.some(({ against }) => against?.includes(` of ${name} `));
+  const others = [...new Set([...together.map(nameOf), ...((region ?? silence)?.others ?? [])])].filter(
+    (name) => !isNamed(name),
+  );
+  const where = region ? ` in the region ${quoted(region.name)}` : silence?.host ? ` on ${silence.host}` : '';
+  return others.length > 0 ? [`Instances of ${listOf(others.sort())} failed at about the same time${where}.`] : [];
+}
+
+function sentencesOnDependency(story: Story, root: FailedDependency): string[] {
+  const { chain, outage } = story;
+  const path = [nameOf(outage.loss), ...chain.flatMap((each) => [...each.through, each.service])];
+  const subject = `its dependency ${root.service}${path.length > 2 ? ` (${path.join(' → ')})` : ''}`;
   const { clause, gap, refusal } = ownCauseOf(root.outage, story);
-  const { release } = root.outage.loss;
+  const { release, instance } = root.outage.loss;
   const before = gap ? gapClauseOf(gap) : release && `its ${releaseClauseOf(release)}`;
+  // A failure is noticed only at the next heartbeat or probe, so the recorded times need not show the order.
+  const isUnordered = earliestMsOf(root.outage.loss) > earliestMsOf(outage.loss);
   return [
-    isUnordered
-      ? `Its dependency ${root.service} went down at about the same time${shownPath}, and the history cannot show which failed first.`
-      : `The likely cause is that its dependency ${root.service} had gone down${shownPath}.`,
-    `${root.service} went down because ${clause}.`,
-    ...(refusal ? [sentence(refusalClauseOf(refusal, root.outage.loss.instance))] : []),
+    sentence(
+      isUnordered
+        ? `${subject} went down at about the same time, and the history cannot show which failed first: ${clause}`
+        : `the likely cause is ${subject}: ${clause}`,
+    ),
+    ...(refusal ? [sentence(refusalClauseOf(refusal, instance))] : []),
     ...(before ? [`Shortly before that, ${before}.`] : []),
   ];
-}
-
-function periodOf(story: Story): string {
-  const { service, outage, lasts, words, searchedMs } = story;
-  const { isPartial, environment, begin, end, loss } = outage;
-  const where = environment ? ` in ${environment}` : '';
-  const from = begin ? timeOf(begin.atMs) : `before ${timeOf(searchedMs)}`;
-  if (words !== undefined) return `${service} has been ${words} since ${from}`;
-  // The verdict has the word for the present, so this sentence only states the fact.
-  if (lasts) return `${isPartial ? 'Not every' : 'No'} local instance has served${where} since ${from}`;
-  const down = verdictStates[isPassing(loss) ? 'unknown' : isOnlyDrain(outage) ? 'draining' : 'down'].word;
-  return `${service} was ${isPartial ? `partly ${down}` : down}${where} from ${from}${end ? ` to ${timeOf(end.atMs)}` : ' on'}`;
-}
-
-/** Returns whether a drained instance stayed registered, and did not fail, until the outage ended. */
-function isOnlyDrain({ loss: { kind, removal }, end, laterFailure }: Outage): boolean {
-  const hasStayed = !removal || (end !== undefined && removal.revision > end.revision);
-  return kind === 'drain' && hasStayed && !laterFailure;
 }

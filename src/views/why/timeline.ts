@@ -3,6 +3,7 @@ import { type Sliced, slice } from '../../base/slices.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import { statedVersion } from '../../model/nodes/instance-names.ts';
 import { isTakenAsUp } from '../../model/traffic.ts';
+import { isFlapping } from '../../roster/relapses.ts';
 import { Replay } from '../../roster/replay.ts';
 import type { Roster } from '../../roster/roster.ts';
 import { isRemoval } from '../../roster/sightings.ts';
@@ -59,6 +60,8 @@ export class Timeline {
   /** What the rosters said at the time of the question. */
   census: Census = { serving: 0, usual: 0, vacancies: [], alarming: [] };
   readonly releases: Release[] = [];
+  /** The crash loops that the rosters have found. The key is the time of the first failure, and the value that of the latest. */
+  readonly loops = new Map<number, number>();
   /** The latest known instance, whose registration names the dependencies even if the service is gone. */
   latest: Instance | undefined;
   readonly covers: Covers;
@@ -128,6 +131,9 @@ export class Timeline {
 
   *#readingRosters(now: Moment): Sliced<Census> {
     const census = yield* counting(this.#rosters, this.covers, this.serving, this.#past.unseen);
+    for (const series of this.#rosters.flatMap(({ relapses }) => relapses))
+      if (isFlapping(series) && this.covers(series.environment))
+        this.loops.set(series.sinceMs, series.failures.at(-1)?.atMs ?? 0);
     const alarming = new Set(census.alarming.map(({ of }) => of.id));
     for (const [id, alarm] of this.#openAlarms) if (!alarming.has(id) && this.#openAlarms.delete(id)) alarm.end = now;
     for (const [id, loss] of this.#open) {
@@ -162,10 +168,6 @@ export class Timeline {
   alarmOf(id: string): Downtime | undefined {
     const loss = this.#last.get(id);
     return this.#openAlarms.get(id) ?? (loss && { loss, first: loss, begin: loss.event });
-  }
-
-  lastLossOf(id: string): Loss | undefined {
-    return this.#last.get(id);
   }
 
   isStarting(id: string): boolean {

@@ -65,6 +65,24 @@ class Judged(TypedDict, total=False):
     verdict: Verdict
 
 
+class _ServiceFactBase(TypedDict):
+    #: Such as ``loss``, ``node`` or ``calls``. ``docs/why.md`` has all kinds, and a later release can add more.
+    kind: str
+    #: The instance, the node or the service that the fact is about.
+    subject: str
+    #: The fact in sentences. It can contain text from clients, such as the output of a check.
+    text: str
+
+
+class ServiceFact(_ServiceFactBase, total=False):
+    """One thing that the registry knows about the present of a service."""
+
+    #: When the fact began or last happened. The key is absent if that was not recorded.
+    at: str
+    #: The environment of the verdict to which the fact belongs.
+    environment: str
+
+
 class Expectation(TypedDict):
     """How many instances of a service should serve in an environment, and how many do."""
 
@@ -145,7 +163,7 @@ class Leadership(_LeadershipBase, total=False):
 
 class _ExplanationBase(TypedDict):
     service: str
-    #: The answer in one or two sentences. It also says so if there was no outage, or if the history has no cause.
+    #: The answer in sentences. It also says so if there was no outage, or if the history has no cause.
     summary: str
     #: The oldest fact comes first.
     facts: List[Fact]
@@ -172,3 +190,5 @@ class Explanation(_ExplanationBase, total=False):
     leaders: List[Leadership]
     #: The present verdict. The key is absent for a question about an earlier time.
     verdict: Verdict
+    #: The current facts, which the summary states too. The key is absent without any, and for an earlier time.
+    current_facts: List[ServiceFact]

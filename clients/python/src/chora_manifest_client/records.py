@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Dict, List, Optional
 
-from .causes import ClusterEvent, Judged
+from .causes import ClusterEvent, Judged, ServiceFact
 from .typed_dict import TypedDict
 
 
@@ -180,6 +180,8 @@ class Unserved(TypedDict):
 class _OptionalOfProblem(Judged, total=False):
     #: Present if the service has instances that are not unhealthy, and some interface still has none to return.
     unserved: Unserved
+    #: The current facts about the service. Only the 100 worst problems have them.
+    facts: List[ServiceFact]
 
 
 class Problem(_OptionalOfProblem):

@@ -4,7 +4,7 @@ import { causes, type Explanation, type Fact } from '../../../model/causes/expla
 import { environments, serviceName } from '../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 import { leaders } from './leadership-schema.ts';
-import { verdict } from './verdict-schema.ts';
+import { serviceFacts, verdict } from './verdict-schema.ts';
 
 const fact = fieldsOf<Fact>()({
   kind: z
@@ -33,7 +33,7 @@ export const causeSchemas = {
   }).describe('An event of the registry itself, such as a change of the leader.'),
   Explanation: fieldsOf<Explanation>()({
     service: serviceName.describe('Name of the service.'),
-    summary: z.string().describe('The answer in one or two sentences. It also says so if no cause was recorded.'),
+    summary: z.string().describe('The answer in sentences. It also says so if no cause was recorded.'),
     began_at: timestamp.optional().describe('When the outage began. Absent without an outage, or if that is unknown.'),
     ended_at: timestamp.optional().describe('When the outage ended. Absent while it lasts.'),
     cause: z
@@ -48,5 +48,8 @@ export const causeSchemas = {
     affected: z.array(serviceName).describe('Services that depend on this service and failed during its outage.'),
     leaders,
     verdict,
+    current_facts: serviceFacts.describe(
+      'The current facts, which the summary states too. Absent without any, and for an earlier time.',
+    ),
   }).describe('Why a service is down, or was down.'),
 } as const;

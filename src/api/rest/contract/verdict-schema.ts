@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { type ServiceFact, serviceFactKinds } from '../../../model/causes/service-facts.ts';
 import { environments, instanceId } from '../../../model/validation/registration-schemas.ts';
 import {
   type DrainedInstance,
@@ -63,6 +64,7 @@ const failingCalls = fieldsOf<FailingCalls>()({
   calls: count.describe('Number of attempts in the latest reports.'),
   failures: count.describe('Number of those attempts that have failed.'),
   instances: z.array(z.string()).describe('The ids of at most 20 serving instances that fail their callers.'),
+  instances_total: count.optional().describe('Number of the serving instances that fail their callers.'),
   callers: z.array(z.string()).describe('At most 20 services to which those callers belong.'),
   unreached: z
     .array(z.string())
@@ -115,3 +117,18 @@ export const verdict = fieldsOf<Verdict>()({
 })
   .optional()
   .describe('Whether the service is up, in the environment that matters most.');
+
+/** The schema of the current facts about a service, wherever a response has them. */
+export const serviceFacts = z
+  .array(
+    fieldsOf<ServiceFact>()({
+      kind: z.enum(serviceFactKinds).describe('docs/why.md explains the kinds. A later release can add kinds.'),
+      subject: z.string().describe('The instance, the node or the service that the fact is about.'),
+      at: timestamp.optional().describe('When the fact began or last happened. Absent if that was not recorded.'),
+      environment: z.enum(environments).optional().describe('The environment of the verdict to which it belongs.'),
+      text: z
+        .string()
+        .describe('The fact in sentences. It can contain text from clients, such as the output of a check.'),
+    }),
+  )
+  .optional();

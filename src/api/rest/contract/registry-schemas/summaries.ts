@@ -14,7 +14,7 @@ import type {
 import type { ServiceSummary } from '../../../../model/service.ts';
 import { environments, instanceId, serviceName } from '../../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from '../fields.ts';
-import { drainedInstance, unserved, verdict } from '../verdict-schema.ts';
+import { drainedInstance, serviceFacts, unserved, verdict } from '../verdict-schema.ts';
 import { dependencies, id, name, status, version } from './common-fields.ts';
 
 export const catalog = z.array(
@@ -62,10 +62,11 @@ const serviceNote = fieldsOf<MinimumNote>()({
 const problem = fieldsOf<Problem>()({
   service: name,
   verdict,
+  facts: serviceFacts.describe('The current facts about the service. Only the 100 worst problems have them.'),
   kind: z
     .enum(['missing', 'down', 'unhealthy', 'expired', 'flapping', 'unserved', 'below_minimum', 'failing_calls'])
     .describe(
-      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and were not replaced. flapping: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times, or 3 instances, one after another, stopped within a minute of their registration. Flapping ends after a quiet period of twice the time between the latest three such events, and of at least a minute. unserved: the service has no other problem, but DNS, the Consul API or MCP returns none of its instances, or none of its candidates can lead. failing_calls: callers report that calls fail. below_minimum: the service has no other problem, but fewer instances serve than its min_up.',
+      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances crashed or were removed for missing heartbeats or a failing check, and were not replaced. flapping: its instances are in a crash loop, with 3 successive failures in 15 minutes. unserved: the service has no other problem, but DNS, the Consul API or MCP returns none of its instances, or none of its candidates can lead. failing_calls: callers report that calls fail. below_minimum: the service has no other problem, but fewer instances serve than its min_up.',
     ),
   instances: count,
   instances_up: count,

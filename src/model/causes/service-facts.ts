@@ -1,0 +1,42 @@
+import type { Environment } from '../records.ts';
+
+/** The kinds of facts about a service, in the order in which reports state them. */
+export const serviceFactKinds = [
+  /** A node of the service has a problem. */
+  'node',
+  /** Its instances fell silent together with others. */
+  'silence',
+  /** Instances do not serve for one reason, such as a crash, a failed check, a stop or a drain. */
+  'loss',
+  /** Calls to the service fail. */
+  'calls',
+  /** Instances serve with a warning of a check. */
+  'warning',
+  /** Instances have failed or restarted recently, and serve again or were replaced. */
+  'restart',
+  'release',
+  /** Its minimum is not kept, or blocks drains. */
+  'minimum',
+  /** Something changes which instances the clients get, such as a missing address or a peer region. */
+  'traffic',
+  /** A service that it needs or calls fails, or has just failed. */
+  'dependency',
+  /** Its state in another environment. */
+  'environment',
+  /** What a person can do to settle its alarm. */
+  'advice',
+] as const;
+
+/** One thing that the registry knows about the present of a service. Every report renders the same list of these. */
+export interface ServiceFact {
+  /** A later release can add kinds. */
+  readonly kind: (typeof serviceFactKinds)[number];
+  /** The name of the instance, the node or the service that the fact is about. Of several, it is the first. */
+  readonly subject: string;
+  /** When the fact began or last happened. The field is absent if the registry has not recorded that. */
+  readonly at?: string | undefined;
+  /** The environment of the verdict to which the fact belongs. */
+  readonly environment?: Environment | undefined;
+  /** The fact in sentences. It can contain text from clients, such as the output of a check. */
+  readonly text: string;
+}

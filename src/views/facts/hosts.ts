@@ -1,0 +1,103 @@
+/** Finds the facts about the machines of a service: the problems of its nodes, and the silences that it is part of. */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import { lastingSilenceIn } from '../../model/causes/cluster-events.ts';
+import { endpointsOf } from '../../model/endpoints.ts';
+import { type NodeProblem, nodeProblemText } from '../../model/nodes/node-problems.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
+import { wholeOf } from '../../model/outline.ts';
+import type { Silence } from '../../model/overview.ts';
+import { describingRefusals, listingNodeProblems } from '../nodes.ts';
+import { findingSilences } from '../silences.ts';
+import type { Records } from '../verdict/index.ts';
+import { noticeMs } from '../why/investigation.ts';
+import { isFailureKind, type Loss } from '../why/losses.ts';
+import { counted } from '../why/sentences.ts';
+import { maxReasons } from './reasons.ts';
+import type { Found, Scene } from './scene.ts';
+
+/** Reads all nodes and all silent instances at most once. */
+export class Hosts {
+  readonly #records: Records;
+  #problems: readonly NodeProblem[] | undefined;
+  #silences: readonly Silence[] | undefined;
+
+  constructor(records: Records) {
+    this.#records = records;
+  }
+
+  *listingNodeProblems(): Sliced<readonly NodeProblem[]> {
+    const { catalog, refusals, nowMs } = this.#records;
+    this.#problems ??= yield* listingNodeProblems(catalog, refusals, nowMs);
+    return this.#problems;
+  }
+
+  *listingSilences(): Sliced<readonly Silence[]> {
+    this.#silences ??= yield* findingSilences(this.#records);
+    return this.#silences;
+  }
+
+  /** Returns the facts about the instances together with those about their machines. */
+  *finding(scene: Scene, ofInstances: readonly Found[]): Sliced<Found[]> {
+    const { catalog, service, clusterEvents = [] } = scene;
+    const lost = ofInstances.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));
+    const mass = lastingSilenceIn(clusterEvents);
+    const all = mass || lost.some(({ kind }) => kind === 'heartbeats') ? yield* this.listingSilences() : [];
+    const silences = all.filter(({ services, text }) => services.includes(service) || text === mass?.text);
+    const problems = yield* this.#findingProblems(scene, lost);
+    const refusals = yield* describingRefusals(catalog, service);
+    const isStated = (losses: readonly Loss[], { kind }: NodeProblem): boolean =>
+      (kind === 'refused' && refusals.length > 0) ||
+      ((kind === 'heartbeats' || kind === 'check') &&
+        ofInstances.some((fact) => fact.kind === 'node' && losses.some((loss) => fact.losses?.includes(loss))));
+    return [
+      ...ofInstances.map((fact) => (fact.kind === 'node' && silences.length === 0 ? withEffect(fact, problems) : fact)),
+      ...[...problems]
+        .flatMap(([problem, losses]) => (isStated(losses, problem) ? [] : factOf(problem, losses)))
+        .slice(0, maxReasons),
+      ...refusals.map((text): Found => ({ kind: 'node', subject: service, text })),
+      ...silences.map(
+        ({ text, since }): Found => ({ kind: 'silence', subject: service, atMs: Date.parse(since), text }),
+      ),
+    ];
+  }
+
+  /** Returns the problems of the service's nodes, each with the failures of the service on that node. */
+  *#findingProblems({ listed, covers }: Scene, lost: readonly Loss[]): Sliced<Map<NodeProblem, readonly Loss[]>> {
+    const [problems, found] = [yield* this.listingNodeProblems(), new Map<NodeProblem, readonly Loss[]>()];
+    const byPlace = new Map<string | undefined, Loss[]>();
+    for (const { registration } of problems.length > 0 ? (listed?.outlines() ?? []) : []) {
+      if (slice.isOver()) yield;
+      if (covers(registration.metadata.environment)) byPlace.set(nodeNameOf(wholeOf(registration)), []);
+    }
+    for (const loss of problems.length > 0 ? lost.filter(({ kind }) => isFailureKind(kind)) : []) {
+      if (slice.isOver()) yield;
+      const { registration } = loss.instance;
+      const place = nodeNameOf(registration) ?? `at ${endpointsOf(registration.interfaces)[0]?.host}`;
+      if (!byPlace.get(place)?.push(loss)) byPlace.set(place, [loss]);
+    }
+    for (const problem of problems) {
+      if (slice.isOver()) yield;
+      // An instance that registers itself belongs to a node only through its address, and only if both failed together.
+      const beside = byPlace
+        .get(`at ${problem.address}`)
+        ?.filter(({ event }) => Math.abs((event?.atMs ?? 0) - Date.parse(problem.since)) <= noticeMs);
+      const own = byPlace.get(problem.node);
+      if (own || beside?.length) found.set(problem, [...(own ?? []), ...(beside ?? [])]);
+    }
+    return found;
+  }
+}
+
+function factOf(problem: NodeProblem, losses: readonly Loss[]): Found {
+  const { node, address, kind, since } = problem;
+  const text = `On the node ${node} at ${address}, ${nodeProblemText(problem)}.`;
+  const hasFailed = kind === 'heartbeats' || kind === 'check';
+  return { kind: 'node', subject: node, atMs: Date.parse(since), text, losses: hasFailed ? losses : [] };
+}
+
+function withEffect(fact: Found, problems: ReadonlyMap<NodeProblem, unknown>): Found {
+  const { services = 0, node } = [...problems.keys()].find((each) => each.node === fact.subject) ?? {};
+  const effect = ` ${counted(services - 1, 'other service')} lost an instance on ${node} too.`;
+  return services > 1 ? { ...fact, text: fact.text + effect } : fact;
+}

@@ -1,0 +1,124 @@
+/*
+ * Lists the current facts about a service. `why`, the overview, `status`, the web UI and the tools for AI agents all render
+ * this list, so none of them knows a fact that another lacks. It draws no conclusion: only `why` names likely causes.
+ */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import { type ServiceFact, serviceFactKinds } from '../../model/causes/service-facts.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
+import { assumedEnvironment } from '../../model/records.ts';
+import {
+  type EnvironmentVerdict,
+  expectAdvice,
+  namedEnvironmentOf,
+  stateText,
+  type Verdict,
+  verdictsOf,
+} from '../../model/verdict.ts';
+import { outlineOf } from '../../registry/catalog/packed-events.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { isFlapping } from '../../roster/relapses.ts';
+import { patienceMs } from '../../roster/roster.ts';
+import { concernsRosters } from '../../roster/rosters.ts';
+import { describingMinimum } from '../minimums.ts';
+import type { Records, Verdicts } from '../verdict/index.ts';
+import { scopesOf } from '../verdict/scopes.ts';
+import { tallying } from '../verdict/tally.ts';
+import { Hosts } from './hosts.ts';
+import { findingInstanceFacts } from './instances.ts';
+import { findingCallFacts, findingDependencyFacts } from './other-services.ts';
+import { findingRelease } from './release.ts';
+import type { Found, Scene } from './scene.ts';
+import { findingTrafficFacts } from './traffic.ts';
+
+/** The overview lists the facts of a hundred services, and reads at most this many events of each. */
+const maxEvents = 300;
+
+/** Lists the facts about many services of one state, and shares the work that they have in common. */
+export class Facts {
+  readonly hosts: Hosts;
+  readonly #records: Records;
+  readonly #verdicts: Verdicts;
+
+  constructor(records: Records, verdicts: Verdicts) {
+    this.hosts = new Hosts(records);
+    this.#records = records;
+    this.#verdicts = verdicts;
+  }
+
+  /**
+   * Returns the facts of the verdict's first environment in the order of their kinds, and then those of its others.
+   * @param events the events of the service with the oldest first, if the caller has more of them than the memory holds
+   */
+  *listing(service: string, verdict: Verdict, events?: readonly RegistryEvent[]): Sliced<Found[]> {
+    const known = events ?? (yield* this.#readingEvents(service));
+    const all: Found[] = [];
+    for (const [at, each] of verdictsOf(verdict).entries()) {
+      const own = yield* this.#listingIn(yield* this.#preparing(service, each, known));
+      const where = each.environment ? `In ${each.environment}` : 'Without an environment';
+      const isStated = at > 0 && (own.length > 0 || each.needs_attention || verdict.needs_attention);
+      if (isStated) own.unshift({ kind: 'environment', subject: service, text: `${where}, it is ${stateText(each)}.` });
+      for (const fact of own)
+        if (!all.some(({ text }) => text === fact.text)) all.push({ ...fact, environment: each.environment });
+    }
+    return all;
+  }
+
+  *#listingIn(scene: Scene): Sliced<Found[]> {
+    const { catalog, service, verdict, events, removed } = scene;
+    const instances = yield* findingInstanceFacts(scene);
+    const own = [...(yield* this.hosts.finding(scene, instances)), ...(yield* findingCallFacts(scene, this.#verdicts))];
+    const tombstones = removed?.drainedTombstones(service) ?? [];
+    const minimum = yield* describingMinimum(catalog, service, verdict, events.toReversed(), tombstones);
+    const facts: Found[] = [
+      ...own,
+      ...(yield* findingRelease(scene, own)),
+      ...(minimum ? [{ kind: 'minimum', subject: service, text: minimum } as const] : []),
+      ...(yield* findingTrafficFacts(scene)),
+      ...(yield* findingDependencyFacts(scene, this.#verdicts)),
+      ...adviceOn(scene),
+    ];
+    return facts.sort((one, other) => serviceFactKinds.indexOf(one.kind) - serviceFactKinds.indexOf(other.kind));
+  }
+
+  *#readingEvents(service: string): Sliced<RegistryEvent[]> {
+    const events: RegistryEvent[] = [];
+    for (const event of this.#records.history.ofService(service)) {
+      if (slice.isOver()) yield;
+      if (concernsRosters(outlineOf(event)) && events.push(event) === maxEvents) break;
+    }
+    return events.reverse();
+  }
+
+  *#preparing(service: string, verdict: EnvironmentVerdict, all: readonly RegistryEvent[]): Sliced<Scene> {
+    const { catalog, rosters } = this.#records;
+    const listed = catalog.service(service);
+    const [scope] = scopesOf(new Set([namedEnvironmentOf(verdict)]), listed ? yield* tallying(listed) : new Map());
+    const covers = scope?.covers ?? (() => true);
+    const roster = rosters.of(service).find((each) => each.environment === (verdict.environment ?? assumedEnvironment));
+    const events: RegistryEvent[] = [];
+    for (const event of all) {
+      if (slice.isOver()) yield;
+      if (covers(outlineOf(event).instance.registration.metadata.environment)) events.push(event);
+    }
+    return { ...this.#records, service, verdict, covers, listed, roster, events };
+  }
+}
+
+/** `expect` ends an alarm, so it is not advised while a repair can still be on its way, and never in a crash loop. */
+function adviceOn({ service, verdict, roster, nowMs }: Scene): Found[] {
+  const isSettled = (verdict.vacancies ?? []).every(({ since }) => Date.parse(since) + patienceMs <= nowMs);
+  const text = isSettled && !roster?.relapses.some(isFlapping) && expectAdvice(service, verdict);
+  return text ? [{ kind: 'advice', subject: service, text }] : [];
+}
+
+/** Returns a fact in the form of the API. */
+export function toServiceFact({ kind, subject, atMs, environment, text }: Found): ServiceFact {
+  return {
+    kind,
+    subject,
+    ...(atMs && { at: formatTimestamp(Math.round(atMs)) }),
+    ...(environment && { environment }),
+    text,
+  };
+}

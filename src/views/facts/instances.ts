@@ -1,0 +1,157 @@
+/** Finds the facts about single instances: why they do not serve, which of them have failed recently, and their warnings. */
+
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import { conditionOf, isServing } from '../../model/traffic.ts';
+import { failureText, vacancyText } from '../../model/verdict.ts';
+import { instanceOf } from '../../registry/catalog/packed-registration.ts';
+import { isFlapping } from '../../roster/relapses.ts';
+import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
+import { grouping } from '../verdict/shortage.ts';
+import { changesVersion, isFailureKind, kindOfChange, kindOfState, type Loss, switchingMs } from '../why/losses.ts';
+import { counted, labelOf, listOf, quoted, sentence, subjectOf, timeOf } from '../why/sentences.ts';
+import { describingLosses, maxReasons } from './reasons.ts';
+import type { Found, Scene } from './scene.ts';
+
+export function* findingInstanceFacts(scene: Scene): Sliced<Found[]> {
+  const { listed, covers, verdict, roster } = scene;
+  const beginnings = yield* findingBeginnings(scene.events);
+  const losses: Loss[] = [];
+  const warned = new Map<string, Instance[]>();
+  for (const outline of listed?.sortedOutlines(true) ?? []) {
+    if (slice.isOver()) yield;
+    const hasWarning = conditionOf(outline).health === 'warning';
+    if ((isServing(outline) && !hasWarning) || !covers(outline.registration.metadata.environment)) continue;
+    const instance = instanceOf(outline);
+    losses.push(...lossesOfListed(instance, scene, beginnings));
+    const output = instance.checks?.find(({ status }) => status === 'warning')?.output ?? '';
+    if (hasWarning && !warned.get(output)?.push(instance)) warned.set(output, [instance]);
+  }
+  const forgotten: Vacancy[] = [];
+  for (const vacancy of verdict.vacancies ? (roster?.vacancies.all() ?? []) : []) {
+    if (slice.isOver()) yield;
+    if (!isGone(vacancy.of) || !covers(vacancy.of.environment)) continue;
+    const loss = lossOfDeparted(vacancy, scene, beginnings);
+    if (loss) losses.push(loss);
+    else forgotten.push(vacancy);
+  }
+  const earlier = yield* findingEarlierFailures(scene.events, scene.nowMs, losses);
+  return [
+    ...(yield* describingLosses(scene, losses, earlier)),
+    ...(yield* describingForgotten(forgotten)),
+    ...[...warned].slice(0, maxReasons).map(([output, instances]) => factOfWarning(output, instances)),
+    ...factsOfRestarts(scene, [...losses, ...earlier]),
+  ];
+}
+
+/** Maps an id and a kind of loss to the latest event with which that instance began such a loss. */
+type Beginnings = ReadonlyMap<string, RegistryEvent>;
+
+function* findingBeginnings(events: readonly RegistryEvent[]): Sliced<Beginnings> {
+  const beginnings = new Map<string, RegistryEvent>();
+  for (const event of events) {
+    if (slice.isOver()) yield;
+    const { instance, previous } = event;
+    const { id } = instance.registration;
+    const kind = kindOfChange(event);
+    if (!instance.maintenance?.draining) beginnings.delete(`${id} drain`);
+    else if (previous && !previous.maintenance?.draining) beginnings.set(`${id} drain`, event);
+    if (kind && kind !== 'drain' && kind !== (previous && kindOfState(previous)))
+      beginnings.set(`${id} ${kind}`, event);
+    beginnings.set(id, event);
+  }
+  return beginnings;
+}
+
+/** A drained instance that has failed has two losses. */
+function lossesOfListed(instance: Instance, { roster }: Scene, beginnings: Beginnings): Loss[] {
+  const { id } = instance.registration;
+  const kinds = new Set([kindOfState(instance), instance.maintenance?.draining ? ('drain' as const) : null]);
+  const isStart = (roster?.vacancies.get(id) ?? roster?.starters.get(id))?.of.fate === 'starting';
+  return [...kinds].flatMap((kind) =>
+    kind ? { kind, instance, event: beginnings.get(`${id} ${kind}`), release: undefined, isStart } : [],
+  );
+}
+
+function lossOfDeparted({ of }: Vacancy, { history }: Scene, beginnings: Beginnings): Loss | undefined {
+  const isInMemory = of.revision > history.startRevision && of.revision <= history.lastRevision;
+  const event = beginnings.get(of.id) ?? (isInMemory ? history.localAt(of.revision) : null);
+  if (event?.revision !== of.revision || event.instance.registration.id !== of.id) return undefined;
+  // An instance that has moved to another environment has left this one.
+  const hasMoved = event.type !== 'deregistered' && event.type !== 'expired';
+  return {
+    kind: hasMoved ? 'stop' : (kindOfChange(event) ?? 'stop'),
+    instance: event.instance,
+    event,
+    release: undefined,
+  };
+}
+
+/** Returns the failures of the last hour that are not among the current losses, oldest first. */
+export function* findingEarlierFailures(
+  events: readonly RegistryEvent[],
+  nowMs: number,
+  current: readonly Loss[],
+): Sliced<Loss[]> {
+  const failures: Loss[] = [];
+  const unexplained = new Map(
+    current.flatMap((loss) => (isFailureKind(loss.kind) ? [[loss.instance.leaseId, loss]] : [])),
+  );
+  const switchedMs = new Map<string, number>();
+  for (const event of events.toReversed()) {
+    if (slice.isOver()) yield;
+    const { instance, previous, atMs } = event;
+    if (atMs <= nowMs - lapseMs) break;
+    if (atMs > nowMs) continue;
+    if (changesVersion(event)) switchedMs.set(instance.registration.id, atMs);
+    const kind = kindOfChange(event);
+    if (!kind || !isFailureKind(kind) || (kind !== 'crash' && !isServing(previous))) continue;
+    // The old process fails its check when it stops to make way for another version.
+    if (
+      kind === 'check' &&
+      (switchedMs.get(instance.registration.id) ?? Number.POSITIVE_INFINITY) - atMs <= switchingMs
+    )
+      continue;
+    if (unexplained.get(instance.leaseId)?.kind === kind) unexplained.delete(instance.leaseId);
+    else failures.push({ kind, instance, event, release: undefined });
+  }
+  return failures.reverse();
+}
+
+/** The roster knows the departures whose events this member lacks, and the places that `expect` has added. */
+function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<Found[]> {
+  return (yield* grouping(vacancies)).map((group) => {
+    const { failure } = vacancies.findLast(({ of }) => of.id === group.instance) ?? {};
+    const clause = group.count === 1 && failure ? `instance ${failureText(failure)}` : vacancyText(group, 'instance');
+    const subject = group.label ?? group.instance ?? '';
+    return { kind: 'loss', subject, atMs: Date.parse(group.since), text: sentence(clause) };
+  });
+}
+
+function factOfWarning(output: string, instances: readonly Instance[]): Found {
+  const labels = instances.map(labelOf);
+  const atMs = instances[0]?.checks?.find(({ status }) => status === 'warning')?.sinceMs;
+  const text = `${subjectOf(labels)} ${labels.length > 1 ? 'have' : 'has'} a warning${output && `: ${quoted(output)}`}.`;
+  return { kind: 'warning', subject: labels[0] ?? '', atMs, text };
+}
+
+/** The roster also counts the processes that ended without an event of their own, because the next one took their id. */
+function factsOfRestarts({ roster, covers, listed, verdict, service }: Scene, stated: readonly Loss[]): Found[] {
+  const all = roster?.relapses.filter(({ environment }) => covers(environment)) ?? [];
+  const statedMs = new Set(all.length > 0 ? stated.map(({ event }) => event?.atMs) : []);
+  const ends = all.flatMap((series) =>
+    series.failures.filter(({ id, atMs }) => {
+      const instance = listed?.outlineOf(id);
+      return !statedMs.has(atMs) && (isFlapping(series) || (instance !== undefined && instance.registeredAtMs >= atMs));
+    }),
+  );
+  const ids = [...new Set(ends.map(({ id }) => id))].sort();
+  const [atMs, facts] = [Math.max(...ends.map((each) => each.atMs)), [] as Found[]];
+  const text = `The last 15 minutes had ${counted(ends.length, 'restart')} of ${listOf(ids)}.`;
+  if (ids[0]) facts.push({ kind: 'restart', subject: ids[0], atMs, text });
+  const loopMs = Math.min(...all.filter(isFlapping).map(({ sinceMs }) => sinceMs));
+  // The verdict `flapping` says the same.
+  if (Number.isFinite(loopMs) && verdict.state !== 'flapping')
+    facts.push({ kind: 'restart', subject: service, atMs: loopMs, text: `A crash loop began at ${timeOf(loopMs)}.` });
+  return facts;
+}

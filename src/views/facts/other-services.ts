@@ -1,0 +1,89 @@
+/** Finds the facts that involve other services: failing calls in both directions, and dependencies in trouble. */
+
+import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import type { Testimony } from '../../model/causes/call-reports.ts';
+import type { MetadataOutline } from '../../model/outline.ts';
+import { assumedEnvironment } from '../../model/records.ts';
+import { serves, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
+import { describingCalls, sentencesOnCalls } from '../verdict/call-texts.ts';
+import { append, callerKeyOf } from '../verdict/calls.ts';
+import type { Verdicts } from '../verdict/index.ts';
+import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
+import { listOf, timeOf } from '../why/sentences.ts';
+import { shortlyMs } from '../why/timeline.ts';
+import { maxReasons } from './reasons.ts';
+import type { Found, Scene } from './scene.ts';
+
+export function* findingCallFacts({ service, verdict, covers, catalog }: Scene, verdicts: Verdicts): Sliced<Found[]> {
+  const findings = yield* verdicts.findingCalls();
+  const excused = (findings.get(service) ?? []).filter((each) => each.role === 'excused' && covers(each.environment));
+  const keys = new Set(excused.map(({ testimony }) => callerKeyOf(testimony)));
+  const cutOff = [...new Set(excused.map(({ testimony }) => testimony.caller.name))]
+    .flatMap((name) => findings.get(name) ?? [])
+    .filter(({ role, testimony }) => role === 'cut_off' && keys.has(callerKeyOf(testimony)));
+  const facts = [verdict.failing_calls, yield* describingCalls(catalog, cutOff)].flatMap((calls): Found[] =>
+    calls
+      ? [{ kind: 'calls', subject: calls.instances[0] ?? service, atMs: Date.parse(calls.since), text: calls.text }]
+      : [],
+  );
+  // The failing calls of each called service lead on to the next one.
+  const paths = new Map<string, readonly string[]>([[service, [service]]]);
+  for (const [caller, path] of paths) {
+    const byCalled = new Map<string, Testimony[]>();
+    for (const { role, testimony, environment } of findings.get(caller) ?? []) {
+      if (slice.isOver()) yield;
+      if (role === 'suffers' && covers(environment) && !paths.has(testimony.name))
+        append(byCalled, testimony.name, testimony);
+    }
+    for (const [called, all] of [...byCalled].slice(0, Math.max(0, maxReasons + 1 - paths.size))) {
+      paths.set(called, [...path, called]);
+      const isAtFault = findings.get(called)?.some(({ role }) => role === 'fails');
+      const [atMs, text] = [
+        Math.min(...all.map(({ sinceMs }) => sinceMs)),
+        sentencesOnCalls(all, () => called).join(' '),
+      ];
+      facts.push({ kind: 'dependency', subject: called, atMs, text, ...(isAtFault && { path: [...path, called] }) });
+    }
+  }
+  return facts;
+}
+
+/** States each direct dependency that is in trouble or has just failed, and each indirect one that no local instance serves. */
+export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts): Sliced<Found[]> {
+  const own = metadataOf(scene);
+  const direct = new Set(own?.dependencies?.slice(0, maxDependencies));
+  const names = new Set(direct);
+  const namesByWords = new Map<string, string[]>();
+  for (const name of names) {
+    if (slice.isOver(longStep)) yield;
+    const [first] = scene.catalog.service(name)?.outlines() ?? [];
+    for (const each of dependenciesOf(first)) if (names.size < maxDependencies) names.add(each);
+    if (name === scene.service) continue;
+    const whole = yield* verdicts.judging(name);
+    const verdict = own?.environment ? verdictIn(whole, own.environment) : verdictFor(undefined, whole);
+    const isOut = !serves(verdict) || verdict.region !== undefined;
+    const words =
+      isOut || (direct.has(name) && verdict.needs_attention)
+        ? verdictText({ ...verdict, others: verdictsOf(whole) })
+        : direct.has(name) && recentFailureText(scene, name, verdict.environment);
+    if (words) append(namesByWords, words, name);
+  }
+  return [...namesByWords].slice(0, maxReasons).map(([words, all]) => ({
+    kind: 'dependency',
+    subject: all[0] ?? '',
+    text: all.length > 1 ? `Its dependencies ${listOf(all)} are ${words}.` : `Its dependency ${all[0]} is ${words}.`,
+  }));
+}
+
+function metadataOf({ events, listed, covers }: Scene): MetadataOutline | undefined {
+  const latest = events.at(-1)?.instance.registration.metadata;
+  for (const { registration } of latest ? [] : (listed?.outlines() ?? []))
+    if (covers(registration.metadata.environment)) return registration.metadata;
+  return latest;
+}
+
+function recentFailureText({ rosters, nowMs }: Scene, name: string, environment = assumedEnvironment): string | null {
+  const relapses = rosters.of(name).find((each) => each.environment === environment)?.relapses ?? [];
+  const failedMs = Math.max(0, ...relapses.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
+  return failedMs > nowMs - shortlyMs ? `up, after a failure at ${timeOf(failedMs)}` : null;
+}

@@ -1,0 +1,107 @@
+/** Puts losses into words, with one sentence for each distinct reason. */
+
+import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import { noRefusals } from '../../model/causes/refused-heartbeats.ts';
+import { nodeNameOf } from '../../model/nodes/nodes.ts';
+import { ownClauseOf, refusalOf } from '../why/causes.ts';
+import { isFailureKind, type Loss } from '../why/losses.ts';
+import { maintenanceClauseOf, nodeClauseOf } from '../why/node-cause.ts';
+import { counted, labelOf, listOf, sentence, subjectOf, timeOf } from '../why/sentences.ts';
+import type { Found, Scene } from './scene.ts';
+
+/** The instances with further reasons are only named. */
+export const maxReasons = 5;
+
+type Sources = Pick<Scene, 'refusals'> & Partial<Pick<Scene, 'catalog'>>;
+
+/** Losses with the same key have the same reason. Instances fall silent at different times, and on different nodes. */
+export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sources): string {
+  if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
+  if (loss.kind === 'drain' && catalog && maintenanceClauseOf(catalog, loss.instance))
+    return nodeDrainOf(loss, catalog);
+  return ownClauseOf(loss, refusals, ['', '']);
+}
+
+/** @param earlier the failures that are over, oldest first */
+export function* describingLosses(
+  sources: Sources,
+  current: readonly Loss[],
+  earlier: readonly Loss[],
+): Sliced<Found[]> {
+  const groups = new Map<string, { now: Loss[]; before: Loss[] }>();
+  const rest: Loss[] = [];
+  // Failures come before planned work, because they may not all get a sentence.
+  const ordered = current.toSorted((one, other) => Number(isFailureKind(other.kind)) - Number(isFailureKind(one.kind)));
+  for (const [at, loss] of [...ordered, ...earlier.toReversed()].entries()) {
+    if (slice.isOver(longStep / 4)) yield;
+    const key = reasonKeyOf(loss, sources);
+    if (!groups.has(key) && groups.size < maxReasons) groups.set(key, { now: [], before: [] });
+    if (at < current.length) (groups.get(key)?.now ?? rest).push(loss);
+    else groups.get(key)?.before.push(loss);
+  }
+  const facts = [...groups.values()].map(({ now, before }) => factOfReason(sources, now, before));
+  const labels = labelsOf(rest);
+  const text = `${subjectOf(labels)} ${labels.length > 1 ? 'are' : 'is'} not serving either.`;
+  return labels[0] ? [...facts, { kind: 'loss', subject: labels[0], text, losses: rest }] : facts;
+}
+
+function factOfReason(sources: Sources, now: readonly Loss[], before: readonly Loss[]): Found {
+  const losses = now.length > 0 ? now : before;
+  const latest = losses.reduce((one, other) => (timeOfLoss(other) > timeOfLoss(one) ? other : one));
+  const [labels, atMs] = [labelsOf(losses), timeOfLoss(latest)];
+  const clause = clauseOfAll(sources, latest, losses);
+  const isOfNode = now.length > 0 && nodeClauseOf(latest) !== undefined;
+  const fact = {
+    subject: (isOfNode ? nodeNameOf(latest.instance.registration) : labels[0]) ?? '',
+    atMs,
+    losses: [...now, ...before],
+  };
+  if (now.length === 0) {
+    const times = before.length > labels.length ? `, with ${before.length} such failures in the last hour` : '';
+    return {
+      ...fact,
+      kind: 'restart',
+      text: `${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}, ${clause}${times}.`,
+    };
+  }
+  const others = labelsOf(before).filter((label) => !labels.includes(label));
+  const parts = [
+    (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 ? `at ${timeOf(atMs)}, ${clause}` : clause,
+    now.every(({ isStart }) => isStart) &&
+      latest.kind === 'check' &&
+      `so ${labels.length > 1 ? 'they are' : 'it is'} not ready yet`,
+    before.length > 0 && `after ${counted(before.length, 'such failure')} in the last hour`,
+    others.length > 0 && `also of ${listOf(others)}`,
+  ];
+  const text = sentence(parts.filter(Boolean).join(', ')) + adviceOnRefusal(latest, sources);
+  return { ...fact, kind: isOfNode ? 'node' : 'loss', text };
+}
+
+function clauseOfAll({ refusals = noRefusals, catalog }: Sources, latest: Loss, losses: readonly Loss[]): string {
+  const nodes = [...new Set(losses.map(({ instance }) => nodeNameOf(instance.registration) ?? ''))].sort();
+  const labels = labelsOf(losses);
+  if (latest.kind === 'drain' && catalog && maintenanceClauseOf(catalog, latest.instance))
+    return `${nodeDrainOf(latest, catalog)}, with ${subjectOf(labels).replace('I', 'i')}`;
+  if (latest.kind === 'heartbeats' && nodes.length > 1 && nodeClauseOf(latest) && !refusalOf(latest, refusals))
+    return `the agents of ${listOf(nodes)} stopped sending heartbeats`;
+  return ownClauseOf(latest, refusals, labels);
+}
+
+function nodeDrainOf(loss: Loss, catalog: Scene['catalog']): string {
+  return maintenanceClauseOf(catalog, loss.instance, loss.event) ?? '';
+}
+
+function adviceOnRefusal(loss: Loss, { refusals = noRefusals }: Sources): string {
+  const refusal = refusalOf(loss, refusals);
+  if (!refusal) return '';
+  const last = `The last accepted one came at ${timeOf(loss.instance.lastHeartbeatMs)}.`;
+  return ` ${last} If the instance sends from that address, check its ${refusal.error ? 'log for that error' : 'token'}.`;
+}
+
+function labelsOf(losses: readonly Loss[]): string[] {
+  return [...new Set(losses.map(({ instance }) => labelOf(instance)))].sort();
+}
+
+function timeOfLoss({ kind, event, instance }: Loss): number {
+  return event?.atMs ?? (kind === 'drain' ? instance.maintenance?.drainedAtMs : undefined) ?? 0;
+}
