@@ -294,7 +294,12 @@ export function servingText({
 
 /** Returns the words that follow "billing is" with the count, such as "partly down: 1 of 3 instances is serving". */
 export function stateText(verdict: Verdict): string {
-  return `${verdictText(verdict)}${verdict.serving > 0 || verdict.served_before ? `: ${servingText(verdict)}` : ''}`;
+  return `${verdictText(verdict)}${hasCount(verdict) ? `: ${servingText(verdict)}` : ''}`;
+}
+
+/** Returns whether the count adds anything to the words of a verdict. */
+export function hasCount({ state, serving, served_before = 0 }: EnvironmentVerdict): boolean {
+  return serving > 0 || served_before > (state === 'stopped' ? 1 : 0);
 }
 
 /** Returns a clause such as "web-2 crashed" or "4 were stopped". @param noun is put before the name, or after the number */

@@ -13,6 +13,7 @@ import type { Records } from '../verdict/index.ts';
 import { noticeMs } from '../why/investigation.ts';
 import { isFailureKind, type Loss } from '../why/losses.ts';
 import { counted } from '../why/sentences.ts';
+import { fellInMassSilence } from '../why/shared-silence.ts';
 import { maxReasons } from './reasons.ts';
 import type { Found, Scene } from './scene.ts';
 
@@ -41,7 +42,9 @@ export class Hosts {
   *finding(scene: Scene, ofInstances: readonly Found[]): Sliced<Found[]> {
     const { catalog, service, clusterEvents = [] } = scene;
     const lost = ofInstances.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));
-    const mass = lastingSilenceIn(clusterEvents);
+    const mass = lost.some((loss) => fellInMassSilence(loss, clusterEvents))
+      ? lastingSilenceIn(clusterEvents)
+      : undefined;
     const all = mass || lost.some(({ kind }) => kind === 'heartbeats') ? yield* this.listingSilences() : [];
     const silences = all.filter(({ services, text }) => services.includes(service) || text === mass?.text);
     const problems = yield* this.#findingProblems(scene, lost);

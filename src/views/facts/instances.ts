@@ -7,9 +7,10 @@ import { failureText, vacancyText } from '../../model/verdict.ts';
 import { instanceOf } from '../../registry/catalog/packed-registration.ts';
 import { isFlapping } from '../../roster/relapses.ts';
 import { isGone, lapseMs, type Vacancy } from '../../roster/roster.ts';
+import { absenceOf } from '../verdict/failure.ts';
 import { grouping } from '../verdict/shortage.ts';
 import { changesVersion, isFailureKind, kindOfChange, kindOfState, type Loss, switchingMs } from '../why/losses.ts';
-import { counted, labelOf, listOf, quoted, sentence, subjectOf, timeOf } from '../why/sentences.ts';
+import { labelOf, quoted, sentence, subjectOf, timeOf } from '../why/sentences.ts';
 import { describingLosses, maxReasons } from './reasons.ts';
 import type { Found, Scene } from './scene.ts';
 
@@ -73,7 +74,8 @@ function lossesOfListed(instance: Instance, { roster }: Scene, beginnings: Begin
   );
 }
 
-function lossOfDeparted({ of }: Vacancy, { history }: Scene, beginnings: Beginnings): Loss | undefined {
+function lossOfDeparted(vacancy: Vacancy, { history }: Scene, beginnings: Beginnings): Loss | undefined {
+  const { of } = vacancy;
   const isInMemory = of.revision > history.startRevision && of.revision <= history.lastRevision;
   const event = beginnings.get(of.id) ?? (isInMemory ? history.localAt(of.revision) : null);
   if (event?.revision !== of.revision || event.instance.registration.id !== of.id) return undefined;
@@ -84,6 +86,7 @@ function lossOfDeparted({ of }: Vacancy, { history }: Scene, beginnings: Beginni
     instance: event.instance,
     event,
     release: undefined,
+    awaited: absenceOf(vacancy)?.kind,
   };
 }
 
@@ -121,7 +124,8 @@ export function* findingEarlierFailures(
 /** The roster knows the departures whose events this member lacks, and the places that `expect` has added. */
 function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<Found[]> {
   return (yield* grouping(vacancies)).map((group) => {
-    const { failure } = vacancies.findLast(({ of }) => of.id === group.instance) ?? {};
+    const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
+    const failure = vacancy && (vacancy.failure ?? absenceOf(vacancy));
     const clause = group.count === 1 && failure ? `instance ${failureText(failure)}` : vacancyText(group, 'instance');
     const subject = group.label ?? group.instance ?? '';
     return { kind: 'loss', subject, atMs: Date.parse(group.since), text: sentence(clause) };
@@ -147,7 +151,7 @@ function factsOfRestarts({ roster, covers, listed, verdict, service }: Scene, st
   );
   const ids = [...new Set(ends.map(({ id }) => id))].sort();
   const [atMs, facts] = [Math.max(...ends.map((each) => each.atMs)), [] as Found[]];
-  const text = `The last 15 minutes had ${counted(ends.length, 'restart')} of ${listOf(ids)}.`;
+  const text = `${subjectOf(ids)} restarted ${ends.length === 1 ? 'once' : `${ends.length} times`} in the last 15 minutes.`;
   if (ids[0]) facts.push({ kind: 'restart', subject: ids[0], atMs, text });
   const loopMs = Math.min(...all.filter(isFlapping).map(({ sinceMs }) => sinceMs));
   // The verdict `flapping` says the same.

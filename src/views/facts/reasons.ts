@@ -19,7 +19,7 @@ export function reasonKeyOf(loss: Loss, { refusals = noRefusals, catalog }: Sour
   if (loss.kind === 'heartbeats' && !refusalOf(loss, refusals)) return `silent ${nodeClauseOf(loss) !== undefined}`;
   if (loss.kind === 'drain' && catalog && maintenanceClauseOf(catalog, loss.instance))
     return nodeDrainOf(loss, catalog);
-  return ownClauseOf(loss, refusals, ['', '']);
+  return ownClauseOf(loss, refusals, ['', '']) + sequelOf(loss, true);
 }
 
 /** @param earlier the failures that are over, oldest first */
@@ -58,26 +58,34 @@ function factOfReason(sources: Sources, now: readonly Loss[], before: readonly L
   };
   if (now.length === 0) {
     const times = before.length > labels.length ? `, with ${before.length} such failures in the last hour` : '';
-    return {
-      ...fact,
-      kind: 'restart',
-      text: `${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}, ${clause}${times}.`,
-    };
+    // The clause on missing heartbeats has a time of its own.
+    const when =
+      latest.kind === 'heartbeats' ? 'Earlier' : `${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
+    return { ...fact, kind: 'restart', text: `${when}, ${clause}${times}.` };
   }
-  const others = labelsOf(before).filter((label) => !labels.includes(label));
-  const parts = [
-    (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 ? `at ${timeOf(atMs)}, ${clause}` : clause,
-    now.every(({ isStart }) => isStart) &&
-      latest.kind === 'check' &&
-      `so ${labels.length > 1 ? 'they are' : 'it is'} not ready yet`,
-    before.length > 0 && `after ${counted(before.length, 'such failure')} in the last hour`,
-    others.length > 0 && `also of ${listOf(others)}`,
-  ];
-  const text = sentence(parts.filter(Boolean).join(', ')) + adviceOnRefusal(latest, sources);
+  const earlier = labelsOf(before);
+  const whose = earlier.every((label) => labels.includes(label)) ? '' : ` of ${listOf(earlier)}`;
+  const when = (latest.kind === 'drain' || latest.kind === 'stop') && atMs > 0 ? `at ${timeOf(atMs)}, ` : '';
+  const times = before.length > 0 ? `, after ${counted(before.length, 'such failure')}${whose} in the last hour` : '';
+  const text = sentence(when + clause + sequelOf(latest, labels.length > 1) + times) + adviceOnRefusal(latest, sources);
   return { ...fact, kind: isOfNode ? 'node' : 'loss', text };
 }
 
-function clauseOfAll({ refusals = noRefusals, catalog }: Sources, latest: Loss, losses: readonly Loss[]): string {
+/** Says what the roster adds to the reason of a loss. */
+function sequelOf({ kind, instance, isStart, awaited }: Loss, isPlural: boolean): string {
+  if (awaited)
+    return `, and ${isPlural ? 'have' : 'has'} not returned from ${awaited === 'reboot' ? 'the reboot of the host' : 'the restart'}`;
+  if (kind === 'stop' && instance.maintenance?.draining) return ' during a drain';
+  const isUnready = isStart && (kind === 'check' || kind === 'reported' || kind === 'unchecked');
+  return isUnready ? `, so ${isPlural ? 'they are' : 'it is'} not ready yet` : '';
+}
+
+/** Returns one clause for losses that have the same reason. */
+export function clauseOfAll(
+  { refusals = noRefusals, catalog }: Sources,
+  latest: Loss,
+  losses: readonly Loss[],
+): string {
   const nodes = [...new Set(losses.map(({ instance }) => nodeNameOf(instance.registration) ?? ''))].sort();
   const labels = labelsOf(losses);
   if (latest.kind === 'drain' && catalog && maintenanceClauseOf(catalog, latest.instance))

@@ -32,8 +32,8 @@ export function failureOf(
 }
 
 /** Describes a vacancy in which nothing has crashed, and to which nothing has returned either. */
-function absenceOf({ kind, of }: Vacancy): Failure | undefined {
-  if (of.fate === 'stopped') return { kind: of.drain ? 'restart' : 'reboot', ...namesOf(of) };
+export function absenceOf({ kind, of }: Vacancy): Failure | undefined {
+  if (of.fate === 'stopped' && kind !== 'planned') return { kind: of.drain ? 'restart' : 'reboot', ...namesOf(of) };
   return of.fate === 'starting' && kind === 'failure' ? { kind: 'start', ...namesOf(of) } : undefined;
 }
 

@@ -37,7 +37,7 @@ import type { Outage } from './outages.ts';
 import { type Account, answeringPresent, focusing } from './present.ts';
 import { timeOf } from './sentences.ts';
 import { sharesMassSilence } from './shared-silence.ts';
-import { describingOutage, isStated, periodOf, sentencesOnSuspects } from './summary.ts';
+import { describingOutage, isStated, periodOf, reasonOf, sentencesOnSuspects } from './summary.ts';
 import { findingDependents, findSurroundings } from './surroundings.ts';
 
 /** How much each step may read from the archive. `Budget` explains the unit. */
@@ -213,7 +213,7 @@ async function explainOutage(
   const { own, chain, suspects } = found;
   const likely = suspects.flatMap(({ cause, against }) => (against ? [] : cause));
   const cause = likely[0] ?? (loss.event || own.refusal ? own.cause : undefined);
-  const reason = isStated(loss, story) ? undefined : own.clause;
+  const reason = isStated(loss, story) ? undefined : reasonOf(story);
   const sentences = [
     isPresent && reason && loss.event && `It began when ${reason}.`,
     ...(await reader.run(describingOutage(story, !isPresent))),

@@ -42,6 +42,8 @@ export interface Loss {
   readonly release: Release | undefined;
   /** True if the roster still waited for the instance, which was new, or in a restart. */
   readonly isStart?: boolean;
+  /** `restart` or `reboot` if the departed instance should have returned from one. */
+  readonly awaited?: string | undefined;
   /** The removal of the instance, if it came later than `event`. */
   removal?: RegistryEvent;
   /** When the instance served again, the roster forgot it, or another loss took over. */

@@ -3,7 +3,7 @@
 import type { Sliced } from '../../base/slices.ts';
 import type { Cause, Explanation, Fact } from '../../model/causes/explanation.ts';
 import { assumedEnvironment } from '../../model/records.ts';
-import { namesEnvironment, servingText, type Verdict, verdictText } from '../../model/verdict.ts';
+import { hasCount, namesEnvironment, servingText, type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { ReadonlyClaimTable } from '../../registry/locks/claim-table.ts';
@@ -78,12 +78,11 @@ export function* answeringPresent(
   const calls = (yield* findingPastCalls(records, service, inquiry.environment)).map(
     (each): Fact => ({ kind: 'effect', service, ...each }),
   );
-  const { ended_at, ...rest } = account;
   const isOfPresent = verdict.state === 'flapping' || verdict.state === 'failing_calls';
   return {
-    ...rest,
+    ...account,
     summary: sentences.filter(Boolean).join(' '),
-    ...(isOfPresent && sinceMs ? { began_at: formatTimestamp(Math.round(sinceMs)) } : ended_at && { ended_at }),
+    ...(isOfPresent && sinceMs ? { began_at: formatTimestamp(Math.round(sinceMs)) } : {}),
     ...(likely[0] && { cause: likely[0], likely_causes: likely }),
     facts: [...account.facts, ...calls],
   };
@@ -112,8 +111,8 @@ function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts
 
 function headlineOf({ verdict, inquiry, investigation, facts }: Present, sinceMs: number | undefined): string {
   const { service, environment } = inquiry;
-  const { serving, served_before, failing_calls } = verdict;
-  const count = serving > 0 || served_before ? servingText(verdict) : '';
+  const { failing_calls } = verdict;
+  const count = hasCount(verdict) ? servingText(verdict) : '';
   const named = namesEnvironment(verdict) ? verdict.environment : investigation.outage?.environment && environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {

@@ -3,7 +3,8 @@
 import type { Sliced } from '../../base/slices.ts';
 import { verdictStates } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { describingLosses, reasonKeyOf } from '../facts/reasons.ts';
+import { failingCheckOf } from '../../roster/failures.ts';
+import { clauseOfAll, describingLosses, reasonKeyOf } from '../facts/reasons.ts';
 import type { Found } from '../facts/scene.ts';
 import { gapClauseOf, isGap, type OwnCause, ownCauseOf, type RegistryFacts } from './causes.ts';
 import type { Suspect } from './contrast.ts';
@@ -37,10 +38,19 @@ export function periodOf(outage: Outage, searchedMs: number): string {
 /** Returns whether a current fact states this loss, or another one with its reason. */
 export function isStated(loss: Loss, story: Story): boolean {
   const key = reasonKeyOf(loss, story);
+  const hasOwnOutput = loss.kind === 'check' && Boolean(failingCheckOf(loss.instance)?.output);
   const isSame = (other: Loss) =>
-    (other.kind === loss.kind && other.instance.leaseId === loss.instance.leaseId && other.kind !== 'check') ||
+    (other.kind === loss.kind && other.instance.leaseId === loss.instance.leaseId && !hasOwnOutput) ||
     reasonKeyOf(other, story) === key;
   return story.facts.some(({ losses = [] }) => losses.slice(0, 100).some(isSame));
+}
+
+/** Returns the first reason of the outage, with all instances that share it. */
+export function reasonOf(story: Story): string {
+  const { outage, own } = story;
+  const key = reasonKeyOf(outage.loss, story);
+  const same = outage.losses.filter((each) => reasonKeyOf(each, story) === key);
+  return same.length > 1 && !own.refusal ? clauseOfAll(story, outage.loss, same) : own.clause;
 }
 
 /** Returns what was recorded about the outage beside its first reason. @param isPast whether it covers all lost instances */
@@ -52,7 +62,10 @@ export function* describingOutage(story: Story, isPast: boolean): Sliced<string[
   const isSequelStated = facts.some(({ losses = [] }) =>
     losses.some(({ event }) => event?.revision === removal?.revision),
   );
-  const others = isPast ? [...outage.losses, outage.laterFailure ?? loss].filter((each) => each !== loss) : [];
+  const key = reasonKeyOf(loss, story);
+  const others = isPast
+    ? [...outage.losses, outage.laterFailure ?? loss].filter((each) => reasonKeyOf(each, story) !== key)
+    : [];
   const away =
     loss.kind === 'restart' &&
     clusterEvents.findLast((each) => each.revision < (loss.event?.revision ?? 0) && isGap(each));

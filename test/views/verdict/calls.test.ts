@@ -52,11 +52,10 @@ const problems = () => readsOf(world).overview.problems.map(({ service, kind }) 
 
 test('every report says who saw which instance fail', async () => {
   for (const caller of ['shop', 'portal']) report(caller, { 'billing-1': '503', 'billing-2': undefined });
-  const text =
-    'Instance billing-1 sends heartbeats, but 20 of 20 calls from portal and shop got 503. billing-2 answers them.';
+  const text = '20 of 20 calls from portal and shop to billing-1 got 503. billing-2 answers them.';
   const [verdict, { overview, graph }] = [verdictOf('billing'), readsOf(world)];
   expect((await whyOf(world, 'billing')).summary.replace(/\S+Z/, 'TIME')).toBe(
-    `billing has failed its callers since TIME. ${text} Now 2 instances serve.`,
+    `Calls to billing have been failing since TIME, although 2 instances are serving. ${text}`,
   );
   expect(renderOverview(overview, false)).toContain(text);
   expect(remarksOf(verdict)).toEqual([text]);
@@ -68,12 +67,51 @@ test('every report says who saw which instance fail', async () => {
   expect(await registry.metrics()).toMatch(/manifest_service_failed_calls\{service="billing".*\} 20/);
 });
 
-test('why names the version of an instance that fails its callers', async () => {
-  report('shop', { 'billing-1': '503' });
-  const { facts } = await whyOf(world, 'billing');
-  expect(facts.map(({ text }) => text)).toEqual([
-    'At instance billing-1 with version 1.0.0, 10 of 10 calls from shop got 503.',
-  ]);
+test('why names a release whose instances fail their callers, unless one of them works', async () => {
+  world.wait(3_600);
+  world.calls.nowMs = world.wallMs;
+  for (const id of ['billing-1', 'billing-2']) world.start(`billing/${id}`, { version: '2.0.0' });
+  report('shop', { 'billing-1': '500', 'billing-2': undefined });
+  expect(await whyOf(world, 'billing')).not.toHaveProperty('cause');
+  report('shop', { 'billing-1': '500', 'billing-2': '500' });
+  expect(await whyOf(world, 'billing')).toMatchObject({
+    cause: 'release',
+    summary: expect.stringMatching(/got 500\. Version 2\.0\.0 .* That release is the likely cause\.$/),
+  });
+});
+
+test('why follows the failing calls to the deepest failing service, which ranks first', async () => {
+  const start = world.calls.nowMs;
+  report('edge', { 'shop-1': 'timeout' });
+  world.calls.nowMs = start;
+  report('shop', { 'billing-1': 'timeout', 'billing-2': 'timeout' });
+  world.calls.nowMs = start;
+  report('billing', { 'stock-1': 'timeout' });
+  const { cause, summary } = await whyOf(world, 'shop');
+  expect(cause, summary).toBe('dependency');
+  expect(summary).toContain('The likely cause is stock, where the failing calls end (shop → billing → stock).');
+  expect(problems()[0]).toBe('stock failing_calls');
+});
+
+test('a service without a working instance ranks before one that has lost an instance', () => {
+  for (const id of [1, 2, 3]) world.start(`api/api-${id}`);
+  world.wait(3_600);
+  world.crash('api/api-1');
+  report('shop', { 'stock-1': '503' });
+  expect(problems()).toEqual(['stock failing_calls', 'api expired']);
+});
+
+test('both services state the pair if another caller reaches the same instances, and neither is blamed', async () => {
+  report('portal', { 'stock-1': undefined }, 1);
+  report('shop', { 'stock-1': 'timeout' }, 2);
+  world.calls.nowMs -= 10_000;
+  report('portal', { 'stock-1': undefined }, 1);
+  for (const service of ['shop', 'stock']) {
+    const { summary, cause } = await whyOf(world, service);
+    expect(summary).toMatch(/10 of 10 calls from shop to stock\S* timed out/);
+    expect([cause, /likely|network/.test(summary)]).toEqual([undefined, false]);
+  }
+  expect(verdictOf('stock').failing_calls?.instances).toEqual([]);
 });
 
 test('gRPC carries the problem', () => {
@@ -102,7 +140,7 @@ test.each<[string, () => unknown]>([
   expect(problems()).toEqual([]);
   const { summary, facts } = await whyOf(world, 'billing');
   expect(summary).not.toContain('timed out');
-  expect(facts.map(({ text }) => text)).toContain('At instance billing-1, 10 of 10 calls from shop timed out.');
+  expect(facts.map(({ text }) => text)).toContain('10 of 10 calls from shop to billing-1 timed out.');
 });
 
 test('a lost instance ranks first, and does not hide the calls', async () => {
@@ -115,7 +153,7 @@ test('a lost instance ranks first, and does not hide the calls', async () => {
 test.each(['shop', 'unregistered'])(
   'the caller %s needs attention if it reaches no instance of two services',
   async (caller) => {
-    report(caller, { 'billing-1': 'timeout', 'billing-2': 'timeout', 'stock-1': 'connection' });
+    report(caller, { 'billing-1': 'connection', 'billing-2': 'connection', 'stock-1': 'connection' });
     expect(problems()).toEqual([`${caller} failing_calls`]);
     expect(serves(verdictOf(caller))).toBe(caller === 'shop');
     for (const service of [caller, 'billing', 'stock'])
@@ -125,16 +163,19 @@ test.each(['shop', 'unregistered'])(
   },
 );
 
-test.each([undefined, '503'] as const)('a caller that gets a response is not cut off (failure: %s)', (failure) => {
-  report('shop', { 'billing-1': 'timeout', 'billing-2': failure, 'stock-1': 'connection' });
-  expect(problems()).toEqual(['billing failing_calls', 'stock failing_calls']);
-});
+test.each([undefined, '503', 'timeout', 'certificate'] as const)(
+  'a caller that gets a connection is not cut off (failure: %s)',
+  (failure) => {
+    report('shop', { 'billing-1': 'connection', 'billing-2': failure, 'stock-1': 'connection' });
+    expect(problems().sort()).toEqual(['billing failing_calls', 'stock failing_calls']);
+  },
+);
 
 test.each([
   ['10.0.0.8', ['billing', 'stock']],
   ['10.0.0.7', ['portal', 'shop']],
 ])('if a second caller at %s does not reach the same services, %s need attention', (address, blamed) => {
-  const outcomes = { 'billing-1': 'timeout', 'billing-2': 'timeout', 'stock-1': 'timeout' } as const;
+  const outcomes = { 'billing-1': 'connection', 'billing-2': 'connection', 'stock-1': 'connection' } as const;
   report('shop', outcomes);
   report('portal', outcomes, 2, address);
   expect(problems().sort()).toEqual(blamed.map((name) => `${name} failing_calls`));

@@ -105,7 +105,7 @@ test('the crash of an extra canary is no outage, even if the service is scaled i
   each('e', 'crash');
   each('d', 'stop');
   expect(verdictOf()).toMatchObject({ state: 'up', serving: 3, failed: 0, spare_failure: { instance: 'e' } });
-  expect((await world.why('shop')).summary).toMatch(/no outage.*e crashed/);
+  expect((await world.why('shop')).summary).toMatch(/^shop is up(?!.*down).*e crashed/);
 });
 
 test('a partial outage dates from its first failure', async () => {
@@ -145,7 +145,7 @@ test('a note on a minimum names the node of an instance that only a tombstone re
   world.apply({ type: 'set-maintenance', name, id, draining: true, restart: true });
   world.stop(`${name}/${id}`);
   world.history.reset(world.state.position);
-  expect((await world.why('api')).summary).toContain('api on H2 left');
+  expect((await world.why('api')).summary).toContain('until api on H2 returns');
 });
 
 test('the graph and the tools for agents show a failed node', async () => {

@@ -38,7 +38,7 @@ test('maintenance does not hide an outage, and status shows its cause and the dr
 test('added instances are only mentioned, even if they never become ready', () => {
   launch('ab', 'passing', { version: '0.0.0' });
   launch('cde', 'critical', { version: '0.0.0' });
-  expect(status()).toContain('shop: 2 serving; 3 instances are not ready yet.');
+  expect(status()).toMatch(/shop: 2 instances are serving.* instances c, d and e .* not ready yet\./);
   world.wait(600);
   expect(verdictOf()).toMatchObject({ state: 'up', serving: 2, failed: 3 });
 });
@@ -136,8 +136,8 @@ test('a mass silence does not include an instance that outlived its beginning, a
   world.wait(30, 'shop');
   world.lapse('shop');
   expect(readsOf(world).overview.silences).toMatchObject([{ services: cutOff }]);
-  expect((await world.why('mail')).summary).toContain('had recorded a mass silence');
-  expect((await world.why('shop')).summary).not.toContain('had recorded a mass silence');
+  expect((await world.why('mail')).summary).toContain('mass silence');
+  expect((await world.why('shop')).summary).not.toContain('mass silence');
 });
 
 test('candidates without a leader need attention after the normal time of a handover', () => {

@@ -13,7 +13,7 @@ describe('instances that do not serve', () => {
     stage.wait(900);
     for (const id of 'ef') startChecked(stage, `shop/${id}`, '2.0.0', 'HTTP 503');
     const { summary, cause } = await stage.why('shop');
-    expect(summary).toMatch(/^shop is up.* Instances e and f of version 2.0.0 do not serve yet.*HTTP 503/);
+    expect(summary).toMatch(/^shop is up.* instances e and f .*HTTP 503.*not ready yet. Version 2.0.0/);
     expect(cause).toBeUndefined();
   });
 
@@ -47,7 +47,7 @@ describe('instances that do not serve', () => {
     }
     stage.wait(10);
     const { cause, summary } = await stage.why('shop');
-    expect(summary).toMatch(/partly down.*HTTP 503.*Version 2.0.0.*1 of usually 4 instances/);
+    expect(summary).toMatch(/partly down.*1 of 4 instances.*HTTP 503.*Version 2.0.0.*likely cause/);
     expect(cause).toBe('release');
     const at = stage.now;
     stage.wait(60);
@@ -65,7 +65,7 @@ describe('instances that do not serve', () => {
       stage.wait(4);
       stage.start('shop');
     }
-    expect((await stage.why('shop')).summary).toMatch(/^shop is flapping.*unhealthy 3 times.*exit code 7/);
+    expect((await stage.why('shop')).summary).toMatch(/^shop has been flapping.*exit code 7.*3 such failures/);
   });
 
   it('have no version unless somebody stated one', async () => {
@@ -79,9 +79,9 @@ describe('instances that do not serve', () => {
 
 describe('instances that fall silent together', () => {
   it.each([
-    [['h1', 'h2', 'h3'], 'the network to the registry'],
-    [['h1', 'h1', 'h1'], 'their host h1'],
-  ])('on %j point to %s, and not to a dependency', async (hosts, suspect) => {
+    [['h1', 'h2', 'h3'], 'what they share'],
+    [['h1', 'h1', 'h1'], 'that host'],
+  ])('on %j lead to the advice to check %s, and to no guess', async (hosts, suspect) => {
     const stage = new Incidents();
     const names = ['db', 'mail', 'shop'];
     for (const [at, host] of hosts.entries()) stage.start(`${names[at]}`, { host, dependencies: at > 0 ? ['db'] : [] });
@@ -89,7 +89,8 @@ describe('instances that fall silent together', () => {
     stage.wait(40, ...names);
     for (const name of names) stage.lapse(name);
     const { summary, cause } = await stage.why('shop');
-    expect(summary).toContain(`db and mail fell silent at the same time, so the likely cause is ${suspect}`);
+    expect(summary).toMatch(new RegExp(`3 instances of 3 services .* fell silent together\\. Check ${suspect}`));
+    expect(summary).not.toContain('likely');
     expect(cause).toBe('heartbeats');
   });
 });
@@ -114,5 +115,5 @@ it('a lasting outage has the first and the latest output of its check', async ()
   stage.report('shop', 'critical', 'Connection refused');
   expect((await stage.why('shop')).summary).not.toContain('latest result');
   stage.report('shop', 'critical', 'HTTP 404');
-  expect((await stage.why('shop')).summary).toMatch(/Connection refused.*latest result.*HTTP 404/);
+  expect((await stage.why('shop')).summary).toMatch(/HTTP 404.*It began when.*Connection refused/);
 });

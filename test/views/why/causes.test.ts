@@ -22,7 +22,7 @@ describe('one service', () => {
     ['exit code 0', 'deregistration', 'ended with exit code 0'],
     ['stopped by SIGTERM', 'deregistration', 'was stopped by SIGTERM'],
     ['signal lost\nagain', 'deregistration', 'by ops (10.0.0.8) with the reason "signal lost again"'],
-    [undefined, 'deregistration', 'by ops (10.0.0.8). The history has no reason'],
+    [undefined, 'deregistration', 'was deregistered by ops (10.0.0.8).'],
   ] as const)('explains a deregistration with the reason %j', async (reason, cause, words) => {
     stage.start('api');
     stage.wait(60);
@@ -37,19 +37,22 @@ describe('one service', () => {
       stage.crash(`api/${crashes}`);
       stage.wait(5);
     }
-    expect((await expectWhy('api', 'crash', 'failed 40 times in a row')).began_at).toBe(began);
+    expect((await expectWhy('api', 'crash', 'after 39 such failures')).began_at).toBe(began);
   });
 
   test('quotes a failing check, and reports the recovery', async () => {
     stage.start('api', { hasCheck: true });
-    await expectWhy('api', undefined, 'waits for the first result');
+    await expectWhy('api', undefined, 'had no result');
     stage.report('api', 'passing');
     stage.wait(60);
     stage.report('api', 'critical', 'HTTP 503');
     stage.wait(60);
     stage.report('api', 'passing');
     const explanation = await expectWhy('api', 'check', 'failed with "HTTP 503"');
-    expect(explanation).toMatchObject({ summary: expect.stringMatching(/^api is up now/), ended_at: stage.now });
+    expect(explanation).toMatchObject({
+      summary: expect.stringMatching(/^api is up: .* It was down/),
+      ended_at: stage.now,
+    });
   });
 
   test('keeps a drain as the cause when the drained instance stops', async () => {
@@ -72,7 +75,7 @@ describe('one service', () => {
     await expectWhy('api', 'crash', 'has been partly down');
     stage.wait(5);
     stage.start('api/c');
-    await expectWhy('api', 'crash', 'api is up now. api was partly down');
+    await expectWhy('api', 'crash', 'api is up: 2 instances are serving. It was partly down');
   });
 
   test('sees no outage in a rolling deployment', async () => {
@@ -80,15 +83,15 @@ describe('one service', () => {
     stage.start('api/b', { version: '2.0.0' });
     stage.drain('api/a');
     stage.stop('api/a', 'stopped by SIGTERM');
-    await expectWhy('api', undefined, 'api is up, and the history shows no outage');
+    await expectWhy('api', undefined, 'api is up: ');
   });
 
   test('finds the environment that is down', async () => {
     stage.start('api/a', { environment: 'production' });
     stage.start('api/b', { environment: 'staging' });
     stage.stop('api/a');
-    await expectWhy('api', 'deregistration', 'api is up. No local instance has served in production since');
-    await expectWhy('api', undefined, 'is up in staging', { environment: 'staging' });
+    await expectWhy('api', 'deregistration', 'api is up: 1 instance is serving. In production, it is not running.');
+    await expectWhy('api', undefined, 'api is up, with no outage', { environment: 'staging' });
     await expectWhy('api', undefined, 'has no instance in development', { environment: 'development' });
   });
 
@@ -97,7 +100,7 @@ describe('one service', () => {
     for (const name of names) stage.start(name, { region: 'eu-1' });
     stage.wait(30, ...names);
     for (const name of names) stage.lapse(name);
-    await expectWhy('db', 'heartbeats', 'In the region "eu-1", instances of api and web failed');
+    await expectWhy('db', 'heartbeats', 'Instances of api and web failed at about the same time in the region "eu-1"');
   });
 });
 
@@ -128,9 +131,9 @@ describe('releases', () => {
   test('blames a version that failed before the old version was stopped', async () => {
     stage.start('api/new', { version: '2.0.0' });
     stage.crash('api/new');
-    await expectWhy('api', undefined, 'instance new crashed with exit code 7, after version 2.0.0 was registered');
+    await expectWhy('api', undefined, 'instance new crashed with exit code 7. Version 2.0.0 was registered');
     stage.stop('api/old');
-    await expectWhy('api', 'release', 'No local instance has served');
+    await expectWhy('api', 'release', 'api is not running.');
   });
 
   test('does not blame a release for a drain, or if the old version fails too', async () => {
@@ -138,7 +141,7 @@ describe('releases', () => {
     stage.wait(10);
     stage.crash('api/old');
     stage.crash('api/new');
-    await expectWhy('api', 'crash', 'Also, instance old crashed');
+    await expectWhy('api', 'crash', 'because instance old of version 1.0.0 failed');
     stage.start('api/new', { version: '3.0.0' });
     stage.drain('api/new');
     await expectWhy('api', 'drain', 'drained');
@@ -162,14 +165,14 @@ describe('dependencies', () => {
 
   test('follows the chain to its root, also in a cycle of services that are gone', async () => {
     crashInTurn('db', 'api', 'web');
-    await expectWhy('web', 'dependency', '(web → api → db). db went down because instance a crashed with exit code 7.');
+    await expectWhy('web', 'dependency', '(web → api → db): instance a crashed with exit code 7.');
     expect((await expectWhy('db', 'crash', 'exit code 7')).affected).toEqual(['api', 'web']);
   });
 
   test('looks through a dependency that stays up', async () => {
     crashInTurn('db', 'web');
     await expectWhy('web', 'dependency', 'web → api → db');
-    await expectWhy('api', undefined, 'It depends on db, which is down now.');
+    await expectWhy('api', undefined, 'Its dependency db is down.');
   });
 
   test('does not blame a dependency that failed later', async () => {
@@ -191,7 +194,7 @@ describe('dependencies', () => {
     stage.crash('api');
     stage.wait(27, 'db');
     stage.lapse('db');
-    await expectWhy('api', 'dependency', 'db went down because instance a sent no heartbeat');
+    await expectWhy('api', 'dependency', 'its dependency db: instance a sent no heartbeat');
     expect((await stage.why('db')).affected).toEqual(['api']);
   });
 });
@@ -204,10 +207,10 @@ describe('the registry', () => {
 
   test('sees no outage while an instance keeps its traffic after a restart, and then names the missing heartbeats', async () => {
     stage.newTerm(true);
-    await expectWhy('api', undefined, 'are presumed to be up, and keep their traffic');
+    await expectWhy('api', undefined, 'are presumed to be up');
     stage.wait(31);
     stage.lapse('api');
-    await expectWhy('api', 'heartbeats', 'because instance a sent no heartbeat after');
+    await expectWhy('api', 'heartbeats', 'Instance a sent no heartbeat after');
     stage.wait(60);
     stage.lapse('api', 'removed');
     await expectWhy('api', 'heartbeats', 'The registry restarted after that heartbeat');
@@ -216,7 +219,7 @@ describe('the registry', () => {
   test('keeps the cause and the start of an outage across a restart', async () => {
     stage.wait(30, 'api');
     stage.lapse('api');
-    const { began_at } = await expectWhy('api', 'heartbeats', 'does not show why');
+    const { began_at } = await expectWhy('api', 'heartbeats', 'Instance a sent no heartbeat');
     stage.wait(10);
     stage.newTerm(true);
     expect(await stage.why('api')).toMatchObject({ cause: 'heartbeats', began_at });
@@ -224,7 +227,7 @@ describe('the registry', () => {
     stage.wait(10);
     stage.newTerm(true);
     stage.beat('api');
-    expect(await expectWhy('api', 'heartbeats', 'api is up now')).toMatchObject({ began_at });
+    expect(await expectWhy('api', 'heartbeats', 'api is up: ')).toMatchObject({ began_at });
   });
 
   test('names a time without a leader', async () => {

@@ -32,7 +32,7 @@ describe('a release', () => {
     release('2.0.0');
     crash('abc');
     stage.crash('api');
-    await expectCleared('crash', /Instances of api failed.*Version 2.0.0 .* because instance a of api failed/);
+    await expectCleared('crash', /Version 2.0.0 .* because instance a of api failed/);
   });
 
   test('is not cleared by a crash 30 s later in a fleet where something fails in every minute', async () => {

@@ -60,7 +60,7 @@ test('admits that it cannot order a crash and heartbeats that stopped in the sam
 });
 
 test.each([
-  [60, 'dependency', 'A release of web can also be the cause'],
+  [60, 'dependency', 'That release can also be the cause'],
   [1_200, 'release', 'Version 2.0.0'],
 ])('names a release that crashes %i s after a dependency stopped', async (seconds, cause, text) => {
   stage.start('db');
@@ -77,7 +77,7 @@ test.each(['drain', 'lapse'] as const)('names a crash that follows a %s', async 
   stage[first]('web');
   stage.crash('web');
   const { summary } = await stage.why('web');
-  expect(summary).toContain('instance a crashed with exit code 7');
+  expect(summary).toContain('Instance a crashed with exit code 7');
   expect(summary).not.toContain('does not show why');
 });
 
@@ -85,7 +85,7 @@ test('names the crashes that came before the drain of the last instance', async 
   for (const name of ['web/a', 'web/b']) stage.start(name);
   stage.crash('web/a');
   stage.drain('web/b');
-  await expectAnswer('web', 'drain', 'The first sign came earlier: instance a crashed');
+  await expectAnswer('web', 'drain', 'Instance a crashed');
 });
 
 test('keeps the quotation marks of a reason inside the quotation', async () => {
@@ -99,14 +99,14 @@ test('sees no outage in a restart, but says how long the registry was away', asy
   stage.pass(5_000);
   stage.newTerm(true);
   stage.beat('web');
-  expect((await stage.why('web')).summary).toMatch(/^web is up, .* But the registry was down from/);
+  expect((await stage.why('web')).summary).toMatch(/^web is up, with no outage .* The registry was down from/);
 });
 
 test('mentions a recent time without a leader although the service stayed up', async () => {
   stage.start('web');
   stage.pass(25_000);
   stage.newTerm(false, 25_000);
-  expect((await stage.why('web')).summary).toContain('But the registry had no leader from');
+  expect((await stage.why('web')).summary).toContain('The registry had no leader from');
 });
 
 test('gives the whole length of a repaired crash loop beside an instance that serves', async () => {

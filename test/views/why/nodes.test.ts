@@ -93,14 +93,16 @@ describe('nodes that fall silent together', () => {
     hosts.wait(40, ...early, 'shop/shop-1');
     for (const instance of [...early, 'shop/shop-1']) hosts.lapse(instance);
     expect(hosts.overview.silences?.map((each) => each.silent_nodes?.includes('web-1'))).toEqual([isIncluded]);
-    expect((await hosts.why('shop')).summary.includes('the network to the registry')).toBe(isIncluded);
+    expect((await hosts.why('shop')).summary.includes('web-1, web-2, web-3, web-4 fell silent together')).toBe(
+      isIncluded,
+    );
   });
 
-  it('point to the network even if they run only one service', async () => {
+  it('are stated even if they run only one service', async () => {
     const hosts = new Hosts();
     hosts.wait(40, ...shops);
     for (const instance of shops) hosts.lapse(instance);
-    expect((await hosts.why('shop')).summary).toContain('the network to the registry');
+    expect((await hosts.why('shop')).summary).toContain('web-1, web-2, web-3 fell silent together');
   });
 });
 
@@ -111,8 +113,8 @@ describe('a node in the reports', () => {
     hosts.drain('shop/shop-3');
     hosts.killWeb4();
     const { summary } = await hosts.why('shop');
-    expect(summary).toContain('the agent of web-4 stopped');
-    expect(summary).toContain('1 of usually 4 instances serves');
+    expect(summary).toContain('The agent of web-4 stopped');
+    expect(summary).toContain('1 of 4 instances is serving');
     expect(summary).toContain('shop-2 on web-2 failed with "pool exhausted"');
     expect(summary).toContain('shop-3 on web-3 was drained');
   });
@@ -157,11 +159,11 @@ describe('a node in the reports', () => {
     hosts.killWeb4();
     const why = await hosts.why('shop');
     expect(why.summary).toContain(
-      `shop has been partly down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
+      `shop has been partly down since ${hosts.time}: 3 of 4 instances are serving. The agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
     );
     expect(why).toMatchObject({ cause: 'node', verdict: { state: 'degraded', failure: { node: 'web-4' } } });
     expect((await hosts.why('db')).summary).toBe(
-      `db has been down since ${hosts.time}, because the agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too. Instances of mail and shop failed at about the same time. Now 0 of usually 1 instance serves: db-4 on web-4 is unhealthy.`,
+      `db has been down since ${hosts.time}: its only instance is not serving. The agent of web-4 stopped sending heartbeats. 2 other services lost an instance on web-4 too.`,
     );
     const status = renderOverview(hosts.overview, false);
     expect(status).toContain(
@@ -195,13 +197,13 @@ describe('a node in the reports', () => {
     hosts.set('shop/shop-1', 'own', 'critical', 'HTTP 500');
     expect(await hosts.why('shop')).toMatchObject({
       cause: 'check',
-      summary: expect.stringContaining('the check own of instance shop-1 on web-1 failed with "HTTP 500"'),
+      summary: expect.stringContaining('The check own of instance shop-1 on web-1 failed with "HTTP 500"'),
     });
     expect(hosts.overview).not.toHaveProperty('node_problems');
     for (const instance of Hosts.onWeb4) hosts.set(instance, 'disk', 'critical', 'disk full');
     expect(await hosts.why('mail')).toMatchObject({
       cause: 'node',
-      summary: expect.stringContaining('the check disk of the node web-4 failed with "disk full". 2 other services'),
+      summary: expect.stringContaining('The check disk of the node web-4 failed with "disk full". 2 other services'),
     });
     expect(hosts.overview.node_problems).toMatchObject([{ node: 'web-4', kind: 'check', check: 'disk', services: 3 }]);
   });
@@ -216,11 +218,9 @@ describe('a node in the reports', () => {
     expect((await hosts.why('db')).summary).not.toContain('node');
     hosts.wait(60);
     for (const instance of Hosts.onWeb4.slice(1)) maintain(instance);
-    const clause = 'because the node web-4 went into maintenance with the reason "new kernel".';
-    expect((await hosts.why('mail')).summary).toContain(`${clause} 1 other service lost an instance on web-4 too.`);
-    expect((await hosts.why('shop')).summary).toContain(
-      `Instance shop-4 on web-4 was drained, ${clause.slice(0, -1)}, at`,
-    );
+    const clause = 'the node web-4 went into maintenance with the reason "new kernel"';
+    expect((await hosts.why('mail')).summary).toContain(clause);
+    expect((await hosts.why('shop')).summary).toContain(`${clause}, with instance shop-4 on web-4.`);
     expect(hosts.overview).not.toHaveProperty('node_problems');
   });
 
@@ -262,7 +262,7 @@ describe('a version that changes in place', () => {
     // For the roster, a version that registers with a passing check has served, and is no longer starting.
     const named = status === 'critical' ? 'version 3.0.0' : 'shop-1 on web-1 failed a check';
     expect.soft(renderOverview(hosts.overview, false)).toContain(named);
-    expect.soft(summary).toContain('shop-1 on web-1 changed to version 3.0.0, and is not ready');
+    expect.soft(summary).toMatch(/shop-1 on web-1 failed with "HTTP 404".*Version 3.0.0 .*likely cause/);
     expect.soft(cause).toBe('release');
   });
 

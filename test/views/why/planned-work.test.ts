@@ -43,11 +43,11 @@ describe('a release that does not start', () => {
   test('is named at once, and needs attention after 10 minutes', async () => {
     stage.drain('api/a');
     stage.report('api/a', 'critical', 'refused');
-    const named = /Instance a was drained by ops.* Instance a is drained and not up: the http check .* "refused"/;
+    const named = /The http check of instance a .* "refused".* instance a was drained by ops/;
     expect.soft(await summaryOf()).toMatch(named);
     expect.soft(metricsOf()).toEqual({ state: 'up', serving: 2, draining: 1 });
     stage.wait(601);
-    expect(await summaryOf()).toMatch(/^api has been partly down.*Instance a was drained by ops/);
+    expect(await summaryOf()).toMatch(/^api has been partly down.*instance a was drained by ops/);
     expect(metricsOf()).toEqual({ state: 'degraded', serving: 2, failed: 1 });
   });
 
@@ -74,7 +74,7 @@ describe('an instance that left while it was drained', () => {
     stage.drain('api/c');
     stage.stop('api/c', 'stopped by SIGTERM');
     for (const text of [await summaryOf(), status()]) {
-      expect(text).toMatch(/Instance c left at \S+ while it was drained, and has not returned/);
+      expect(text).toMatch(/further drains wait until c returns/);
       expect(text).not.toContain('lower min_up');
     }
     stage.start('api/d');
@@ -88,7 +88,7 @@ describe('an instance that left while it was drained', () => {
       stage.apply({ type: 'set-maintenance', name: 'api', id, draining: true, restart: true });
       stage.stop(`api/${id}`, 'stopped by SIGTERM');
     }
-    const named = /Instance c left at \S+ while it was drained, and has not returned\. Further/;
+    const named = /further drains wait until c returns/;
     const [before] = named.exec(status()) ?? [];
     stage.wait(60);
     stage.history.reset(stage.state.position);
@@ -116,7 +116,7 @@ describe('an instance that left while it was drained', () => {
     stage.wait(601);
     expect(metricsOf()).toEqual({ state: 'degraded', serving: 2, failed: 1 });
     for (const text of [await summaryOf(), status()])
-      expect(text).toMatch(/partly down.*c has not returned from its restart/);
+      expect(text).toMatch(/partly down.*c .*has not returned from (its|the) restart/);
     comeBack('c');
     stage.drain('api/a');
     stage.stop('api/a');
@@ -176,8 +176,8 @@ describe('a drained node', () => {
     drain();
     expect
       .soft(await summaryOf('shop'))
-      .toContain('Instances s1 on n1 and s2 on n1 were drained, because the node n1 was drained');
-    expect.soft(await summaryOf('front')).toContain('The drain took out the instances f1 on n1 and f2 on n1.');
+      .toContain('the node n1 was drained with the reason "kernel", with instances s1 on n1 and s2 on n1.');
+    expect.soft(await summaryOf('front')).toContain('with instances f1 on n1 and f2 on n1.');
     const { facts, summary } = await stage.why('front');
     expect(JSON.stringify(facts)).not.toContain('copy');
     expect(summary).not.toMatch(/first sign|Also|did not serve/);
@@ -192,7 +192,14 @@ describe('a drained node', () => {
   });
 
   test.each([
-    [20, { cause: 'drain', summary: expect.stringContaining('because the node n1 was drained') }, /no outage/],
+    [
+      20,
+      {
+        cause: 'drain',
+        summary: expect.stringContaining('because instances f1 on n1 and f2 on n1 were drained with the node'),
+      },
+      /no outage/,
+    ],
     [601, { cause: 'check' }, /was partly down/],
   ])(
     'is explained after its reboot, if the checks fail for a further %i s after the boot',
@@ -246,13 +253,13 @@ describe('a drained node', () => {
     expect(status()).not.toMatch(/failed with its node|nodes remove/);
     expect(status()).toContain('its agent is silent, as during a reboot');
     expect(metricsOf('shop')).toEqual({ state: 'up', serving: 1, draining: 2 });
-    expect(await summaryOf('shop')).toMatch(/^shop is up.*the agent of n1 stopped sending heartbeats/);
+    expect(await summaryOf('shop')).toMatch(/^shop is up.*The agent of n1 stopped sending heartbeats/);
     expect(await stage.why('front')).toMatchObject({ cause: 'drain', verdict: { state: 'down', failed: 0 } });
     stage.wait(601);
     expect(status()).toContain('partly down; s2 on n1 failed with its node');
     expect(status()).toContain('nodes remove');
-    expect(await summaryOf('shop')).toMatch(/1 of usually 3 instances/);
-    expect(await summaryOf('front')).toContain('the agent of n1 stopped sending heartbeats');
+    expect(await summaryOf('shop')).toMatch(/1 of 3 instances/);
+    expect(await summaryOf('front')).toContain('The agent of n1 stopped sending heartbeats');
   });
 });
 

@@ -18,17 +18,19 @@ const state = (count: number) =>
 test('states the count after clean stops, now and for an earlier time', async () => {
   for (const id of 'bc') stage.stop(`web/${id}`);
   const at = stage.now;
-  expect(await summaryOf()).toMatch(/^web is up.* 1 of usually 3 instances serves: 2 were stopped/);
+  expect(await summaryOf()).toMatch(/^web is up: 1 of 3 instances is serving.* instances b and c were deregistered/);
   stage.wait(9_000);
-  expect(await summaryOf()).toContain('Now 1 instance serves.');
-  expect(await summaryOf(at)).toContain('1 of usually 3 instances served');
+  expect(await summaryOf()).toContain(': 1 instance is serving.');
+  expect(await summaryOf(at)).toContain('1 of 3 instances was serving');
 });
 
-test('names expect, which then ends the outage and is one of its facts', async () => {
+test('names expect after 10 minutes, which then ends the outage and is one of its facts', async () => {
   stage.crash('web/a');
   const at = stage.now;
+  stage.wait(599);
+  expect(await summaryOf()).not.toContain('expect');
+  stage.wait(2);
   expect(await summaryOf()).toContain('"chora-manifest expect web 2"');
-  stage.wait(60);
   state(2);
   const ended_at = stage.now;
   stage.wait(60);
@@ -42,7 +44,7 @@ test('names expect, which then ends the outage and is one of its facts', async (
 test('knows that expected instances lacked at an earlier time', async () => {
   state(5);
   stage.wait(700);
-  expect(await summaryOf(stage.now)).toMatch(/^web lacked instances.* 3 of usually 5/);
+  expect(await summaryOf(stage.now)).toMatch(/^web lacked instances.* 3 of 5/);
 });
 
 test('ends an outage when its vacancy lapses', async () => {
@@ -84,7 +86,7 @@ test('mentions a crash whose replacement had started first', async () => {
   stage.start('web/d');
   stage.wait(20);
   stage.crash('web/a');
-  expect(await summaryOf()).toMatch(/^web is up, and the history shows no outage.*instance a crashed/);
+  expect(await summaryOf()).toMatch(/^web is up: 3 instances are serving. At \S+ instance a crashed/);
 });
 
 test('lists an earlier crash whose vacancy a short job has closed', async () => {
@@ -93,7 +95,7 @@ test('lists an earlier crash whose vacancy a short job has closed', async () => 
   stage.stop('web/job', 'exit code 0');
   stage.wait(300);
   stage.crash('web/b');
-  expect(await summaryOf()).toMatch(/because instance b crashed.*instance a crashed/);
+  expect(await summaryOf()).toMatch(/Instance b crashed.*1 such failure of a /);
 });
 
 test.each([{ environment: 'production' }, { region: 'eu' }] as const)(
@@ -103,7 +105,7 @@ test.each([{ environment: 'production' }, { region: 'eu' }] as const)(
     stage.crash('shop');
     stage.wait(10);
     stage.start('shop', metadata);
-    expect((await stage.why('shop')).summary).toMatch(/^shop is up now.*Now 1 instance serves\.$/);
+    expect((await stage.why('shop')).summary).toMatch(/^shop is up: 1 instance is serving\. It was down/);
   },
 );
 
@@ -112,7 +114,7 @@ test('has one sentence for several drains', async () => {
     stage.drain(`web/${id}`);
     stage.wait(5);
   }
-  expect(await summaryOf()).toContain('Instances a and b were drained by ops (10.0.0.8), most recently at');
+  expect(await summaryOf()).toContain('instances a and b were drained by ops (10.0.0.8).');
 });
 
 test('names a shared id and a lock of that name beside the cause', async () => {

@@ -52,11 +52,11 @@ beforeEach(() => {
 
 test('names the source that reported an instance as unhealthy, removed it or drained it', async () => {
   put({ status: 'unhealthy' });
-  await expectWhy('source', 'because the source prod reported instance prod-1 as unhealthy.');
+  await expectWhy('source', 'The source prod reported instance prod-1 as unhealthy.');
   put();
   stage.pass(3_600_000);
   change({ removals: [{ name: 'db', id: 'prod-1' }] });
-  await expectWhy('source', 'because the source prod removed instance prod-1.');
+  await expectWhy('source', 'the source prod removed instance prod-1.');
   put();
   stage.pass(3_600_000);
   put({ draining: true });
@@ -66,7 +66,7 @@ test('names the source that reported an instance as unhealthy, removed it or dra
 test('says that the source was not renewed, and not that the instance failed', async () => {
   stayAway(601);
   await expectWhy('source', 'db has been unknown since');
-  await expectWhy('source', 'the source prod was not renewed, so the status of instance prod-1 became unknown.');
+  await expectWhy('source', 'The source prod was not renewed, so the status of instance prod-1 became unknown.');
   stayAway(86_400);
   expect(stage.state.catalog.find('db', 'prod-1')).toBeUndefined();
   await expectWhy('source', 'the source prod was not renewed');
@@ -74,7 +74,7 @@ test('says that the source was not renewed, and not that the instance failed', a
 
 test('names the source that did not return after a restart of the registry', async () => {
   stage.newTerm(true);
-  expect((await stage.why('db')).summary).toMatch(/^db is up, .* presumed to be up/);
+  expect((await stage.why('db')).summary).toMatch(/^db is up: .* presumed to be up/);
   stayAway(86_401);
   await expectWhy('source', 'the source prod was not renewed');
 });
@@ -132,7 +132,7 @@ test.each([true, false])(
       step();
       stage.pass(5_000);
       const { summary, cause } = await stage.why('db');
-      expect(summary).toMatch(/^db is up, and the history shows no outage/);
+      expect(summary).toMatch(/^db is up\b(?!.*down)/);
       expect(cause).toBeUndefined();
     }
   },
@@ -142,12 +142,12 @@ test('names an added instance that never becomes ready, and sees no outage in it
   put({ status: 'unhealthy' }, 'prod-2');
   stage.pass(601_000);
   put();
-  expect((await stage.why('db')).summary).toMatch(/^db is up, .* no outage .* prod-2 .* does not serve yet/);
+  expect((await stage.why('db')).summary).toMatch(/^db is up: .* prod-2 .* not ready yet/);
 });
 
 test('names the staleness of a source before its later deletion', async () => {
   stayAway(601);
   stage.pass(60_000);
   stage.apply({ type: 'delete-source', name: 'prod', actor: 'ops' });
-  expect((await stage.why('db')).summary).toMatch(/because the source prod was not renewed.* was deleted by ops/);
+  expect((await stage.why('db')).summary).toMatch(/was deleted by ops. It began when the source prod was not renewed/);
 });

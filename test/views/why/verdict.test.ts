@@ -16,7 +16,7 @@ test('states the recorded failure first, and calls the release likely', async ()
   stage.start('api', { version: '1.1.0' });
   stage.stop('api', 'signal SIGKILL');
   expect(await summaryOf('api')).toMatch(
-    /^api has been down since \S+, because instance a crashed with signal SIGKILL\. Version 1\.1\.0 .* likely cause\. Now 0 of/,
+    /^api has been down since \S+: .* Instance a crashed with signal SIGKILL\. Version 1\.1\.0 .* likely cause\.$/,
   );
 });
 
@@ -26,7 +26,7 @@ test('says that two addresses use one id', async () => {
     stage.apply({ type: 'register', registration: record, validateDependencies: false });
     stage.wait(5);
   }
-  expect(await summaryOf('basket')).toMatch(/^basket is flapping\. .*10\.0\.0\.1.*10\.0\.0\.2.* with the id one\./);
+  expect(await summaryOf('basket')).toMatch(/^basket has been flapping .*10\.0\.0\.1.*10\.0\.0\.2.* with the id one\./);
 });
 
 test('lists a drain together with its end', async () => {
@@ -43,7 +43,7 @@ test('lists a drain together with its end', async () => {
 test('calls a service up while some of its instances drain, and draining when all do', async () => {
   for (const name of ['api/a', 'api/b']) stage.start(name);
   stage.drain('api/a');
-  expect(await summaryOf('api')).toMatch(/^api is up, .* Instance a was drained by ops/);
+  expect(await summaryOf('api')).toMatch(/^api is up: 1 of 2 .* instance a was drained by ops/);
   stage.drain('api/b');
   expect(await summaryOf('api')).toMatch(/^api has been draining since/);
 });
@@ -54,7 +54,7 @@ test('sees no outage in the start of the first instance', async () => {
   expect(await summaryOf('api')).toMatch(/^api has been down since/);
   stage.wait(20);
   stage.report('api', 'passing');
-  expect(await summaryOf('api')).toMatch(/^api is up, and the history shows no outage/);
+  expect(await summaryOf('api')).toMatch(/^api is up, with no outage/);
 });
 
 describe('refused heartbeats', () => {
@@ -75,7 +75,7 @@ describe('refused heartbeats', () => {
     stage.wait(30, 'sms');
     stage.lapse('sms');
     const { summary, cause, facts } = await stage.why('sms');
-    expect(summary.split('. ')[0]).toContain(words);
+    expect(summary.split('. ')[1]).toContain(words);
     expect(summary).not.toMatch(/likely|sent no heartbeat/);
     expect(cause).toBe('heartbeats');
     expect(facts).toContainEqual(expect.objectContaining({ kind: 'evidence', text: expect.stringContaining(words) }));
@@ -110,7 +110,7 @@ describe('a dependency in a peer region', () => {
   });
 
   test('is up there', async () => {
-    expect(await summaryOf('maps')).toContain('It depends on geo, which is up in the region us now.');
+    expect(await summaryOf('maps')).toContain('Its dependency geo is up in the region us.');
     expect(await summaryOf('geo')).toMatch(/^geo is up in the region us\./);
   });
 
