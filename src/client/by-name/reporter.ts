@@ -8,6 +8,7 @@ import {
   type CallFailure,
   type CallReport,
   type InstanceCalls,
+  leastFailures,
   maxReportedInstances,
   reportEveryMs,
 } from '../../model/causes/call-reports.ts';
@@ -21,6 +22,9 @@ const quietAfterRefusalMs = 300_000;
 
 /** An avoided instance that gets no more tests, such as one in another zone, may have recovered after this time. */
 const carryMs = 60_000;
+
+/** Failures that are further apart are not in a row. */
+const longestGapMs = 300_000;
 
 export interface ReporterSettings {
   readonly facilities: Pick<Facilities, 'monotonicMs' | 'after'>;
@@ -39,6 +43,10 @@ class Tally {
   #carried = 0;
   #failure: CallFailure | undefined;
   #failedAtMs = 0;
+  /** The time of the latest failure that an earlier report has had. */
+  #reportedMs = 0;
+  /** A caller that calls seldom repeats its report until this time, so that the alarm lasts until its next call. */
+  #repeatsUntilMs = 0;
 
   constructor(target: Target) {
     this.#target = target;
@@ -51,6 +59,7 @@ class Tally {
   }
 
   failed(failure: CallFailure, nowMs: number): void {
+    if (nowMs - this.#failedAtMs > longestGapMs) this.#failuresInARow = this.#carried = 0;
     this.#calls++;
     this.#failures++;
     this.#failuresInARow++;
@@ -62,14 +71,23 @@ class Tally {
     return this.#carried > 0;
   }
 
+  repeats(nowMs: number): boolean {
+    return this.#carried >= leastFailures && nowMs < this.#repeatsUntilMs;
+  }
+
   /** Returns the counts for a report, and begins those of the next report. */
   take(balancer: Balancer, nowMs: number): InstanceCalls {
     const { record, breaker } = this.#target;
-    const isTested = nowMs - this.#failedAtMs < carryMs || breaker.inFlight > 0;
-    const isAvoided = breaker.isTripped && isTested && balancer.lists(this.#target);
-    const carried = isAvoided ? this.#carried : 0;
+    if (this.#failures > 0) {
+      const idleMs = this.#carried > 0 ? this.#failedAtMs - this.#reportedMs - reportEveryMs : 0;
+      this.#repeatsUntilMs = this.#failedAtMs + Math.min(2 * idleMs, longestGapMs);
+      this.#reportedMs = this.#failedAtMs;
+    }
+    const isListed = balancer.lists(this.#target);
+    const isAvoided = breaker.isTripped && (nowMs - this.#failedAtMs < carryMs || breaker.inFlight > 0);
+    const carried = isListed && (isAvoided || this.#failures > 0 || this.repeats(nowMs)) ? this.#carried : 0;
     const [calls, failures] = [this.#calls + carried, this.#failures + carried];
-    this.#carried = isAvoided ? this.#failuresInARow : 0;
+    this.#carried = isListed && nowMs - this.#failedAtMs <= longestGapMs ? this.#failuresInARow : 0;
     this.#calls = 0;
     this.#failures = 0;
     const { name, id, lease_id } = record;
@@ -84,7 +102,7 @@ export class Reporter implements AttemptListener {
   readonly #settings: ReporterSettings;
   /** A service is counted only from a failure on. */
   readonly #counted = new WeakMap<Balancer, Tallies>();
-  /** The counted services that were called since the last report. A timer runs only while there is one. */
+  /** The counted services that were called since the last report, or whose report is repeated. A timer runs only while there is one. */
   readonly #due = new Map<Balancer, Tallies>();
   #quietUntilMs = Number.NEGATIVE_INFINITY;
   /** Until then, reports have only the kinds of failure that 0.5.0 knows. */
@@ -104,20 +122,24 @@ export class Reporter implements AttemptListener {
       tallies = new Map();
       this.#counted.set(balancer, tallies);
     }
-    const { facilities } = this.#settings;
-    if (this.#due.size === 0) facilities.after(reportEveryMs, () => void this.#report());
-    this.#due.set(balancer, tallies);
+    this.#schedule(balancer, tallies);
     if (isCopy) return;
     const tally = tallies.get(target.breaker) ?? new Tally(target);
     tallies.set(target.breaker, tally);
-    if (failure) tally.failed(failure, facilities.monotonicMs());
+    if (failure) tally.failed(failure, this.#settings.facilities.monotonicMs());
     else tally.worked();
+  }
+
+  #schedule(balancer: Balancer, tallies: Tallies): void {
+    if (this.#due.size === 0) this.#settings.facilities.after(reportEveryMs, () => void this.#report());
+    this.#due.set(balancer, tallies);
   }
 
   async #report(): Promise<void> {
     const nowMs = this.#settings.facilities.monotonicMs();
-    const counts = [...this.#due].flatMap(([balancer, tallies]) => this.#take(balancer, tallies, nowMs));
+    const due = [...this.#due];
     this.#due.clear();
+    const counts = due.flatMap(([balancer, tallies]) => this.#take(balancer, tallies, nowMs));
     const caller = this.#settings.caller();
     if (!caller || counts.length === 0 || nowMs < this.#quietUntilMs) return;
     try {
@@ -147,6 +169,7 @@ export class Reporter implements AttemptListener {
     const counts = [...tallies.values()].map((tally) => tally.take(balancer, nowMs));
     for (const [breaker, tally] of tallies) if (!tally.carriesOver) tallies.delete(breaker);
     if (tallies.size === 0) this.#counted.delete(balancer);
+    if ([...tallies.values()].some((tally) => tally.repeats(nowMs))) this.#schedule(balancer, tallies);
     return counts.some(({ failures }) => failures > 0) ? counts.filter(({ calls }) => calls > 0) : [];
   }
 }

@@ -29,7 +29,7 @@ export interface Caller {
 
 /**
  * The attempts of one caller at one instance since its previous report. A caller tests an instance that it avoids only
- * twice a minute. So the counts of such an instance carry over into the next report, until a call works again.
+ * twice a minute. So failures in a row carry over into the next report, until a call works again.
  */
 export interface InstanceCalls {
   readonly name: string;
@@ -61,7 +61,8 @@ export interface Testimony extends InstanceCalls {
 /** Reports are successive, and the latest one is current, within this time. So one lost report ends no alarm. */
 export const currentMs = 25_000;
 
-const leastFailures = 5;
+/** An alarm needs this many failures in one report. */
+export const leastFailures = 5;
 
 export function hasMostlyFailed({ calls, failures }: Pick<InstanceCalls, 'calls' | 'failures'>): boolean {
   return failures > 0 && 2 * failures >= calls;

@@ -22,11 +22,17 @@ _logger = logging.getLogger("chora_manifest_client")
 _EVERY_SECONDS = 10.0
 _MAX_INSTANCES = 50
 
+#: An alarm needs this many failures in one report.
+_LEAST_FAILURES = 5
+
 #: An older member, or a token without the right, would refuse the next report too.
 _QUIET_AFTER_REFUSAL_SECONDS = 300.0
 
 #: An avoided instance that gets no more tests, such as one in another zone, may have recovered after this time.
 _CARRY_SECONDS = 60.0
+
+#: Failures that are further apart are not in a row.
+_LONGEST_GAP_SECONDS = 300.0
 
 #: What 0.5.0 has reported in place of the kinds that it lacks. The status 500 was no failure.
 _OLDER_KINDS = {"certificate": "connection", "reset": "connection", "500": None}
@@ -43,26 +49,39 @@ class _Tally:
         #: The failures in a row that earlier reports have had. Carrying successes too would hide an outage.
         self.carried = 0
         self._failure, self._failed_at = "", 0.0
+        #: The time of the latest failure that an earlier report has had.
+        self._reported_at = 0.0
+        #: A caller that calls seldom repeats its report until this time, so that the alarm lasts until its next call.
+        self._repeats_until = 0.0
 
     def worked(self) -> None:
         self._calls += 1
         self._failures_in_a_row = self.carried = 0
 
     def failed(self, failure: str, now: float) -> None:
+        if now - self._failed_at > _LONGEST_GAP_SECONDS:
+            self._failures_in_a_row = self.carried = 0
         self._calls += 1
         self._failures += 1
         self._failures_in_a_row += 1
         self._failure, self._failed_at = failure, now
 
+    def repeats(self, now: float) -> bool:
+        return self.carried >= _LEAST_FAILURES and now < self._repeats_until
+
     def take(self, balancer: Balancer, now: float) -> Fields:
         """Returns the counts for a report, and begins those of the next report."""
         record, breaker = self._target.record, self._target.breaker
-        is_tested = now - self._failed_at < _CARRY_SECONDS or breaker.in_flight > 0
-        is_avoided = breaker.is_tripped and is_tested and balancer.lists(self._target)
-        carried = self.carried if is_avoided else 0
+        if self._failures:
+            idle = self._failed_at - self._reported_at - _EVERY_SECONDS if self.carried else 0
+            self._repeats_until = self._failed_at + min(2 * idle, _LONGEST_GAP_SECONDS)
+            self._reported_at = self._failed_at
+        is_listed = balancer.lists(self._target)
+        is_avoided = breaker.is_tripped and (now - self._failed_at < _CARRY_SECONDS or breaker.in_flight > 0)
+        carried = self.carried if is_listed and (is_avoided or self._failures or self.repeats(now)) else 0
         counts: Fields = {"name": record["name"], "id": record["id"], "lease_id": record.get("lease_id")}
         counts.update(calls=self._calls + carried, failures=self._failures + carried)
-        self.carried = self._failures_in_a_row if is_avoided else 0
+        self.carried = self._failures_in_a_row if is_listed and now - self._failed_at <= _LONGEST_GAP_SECONDS else 0
         self._calls = self._failures = 0
         return {**counts, "failure": self._failure} if counts["failures"] else counts
 
@@ -92,7 +111,7 @@ class Reporter:
         self._lock = threading.RLock()
         #: A service is counted only from a failure on.
         self._counted: weakref.WeakKeyDictionary[Balancer, _Tallies] = weakref.WeakKeyDictionary()
-        #: The counted services that were called since the last report. A timer runs only while there is one.
+        #: The counted services that were called since the last report, or whose report is repeated. Only they need a timer.
         self._due: Dict[Balancer, _Tallies] = {}
 
     def note(self, balancer: Balancer, target: Target, failure: Optional[str]) -> None:
@@ -102,19 +121,24 @@ class Reporter:
         if ((is_copy or not failure) and balancer not in self._counted) or not self._caller():
             return
         with self._lock:
-            if not self._due:
-                try:
-                    self._after(_EVERY_SECONDS, self._report)
-                except RuntimeError:
-                    return  # no thread can start, which must not fail the call
-            tallies = self._due[balancer] = self._counted.setdefault(balancer, {})
-            if is_copy:
+            if not self._schedule(balancer) or is_copy:
                 return
+            tallies = self._due[balancer]
             tally = tallies[target.breaker] = tallies.get(target.breaker) or _Tally(target)
             if failure:
                 tally.failed(failure, self._monotonic())
             else:
                 tally.worked()
+
+    def _schedule(self, balancer: Balancer) -> bool:
+        """Returns false if no thread can start, which must not fail the call."""
+        if not self._due:
+            try:
+                self._after(_EVERY_SECONDS, self._report)
+            except RuntimeError:
+                return False
+        self._due[balancer] = self._counted.setdefault(balancer, {})
+        return True
 
     def _report(self) -> None:
         now = self._monotonic()
@@ -150,6 +174,8 @@ class Reporter:
         self._counted[balancer] = {breaker: tally for breaker, tally in tallies.items() if tally.carried}
         if not self._counted[balancer]:
             del self._counted[balancer]
+        if any(tally.repeats(now) for tally in tallies.values()):
+            self._schedule(balancer)
         return [each for each in counts if each["calls"]] if any(each["failures"] for each in counts) else []
 
 
