@@ -81,8 +81,8 @@ export class TroubleReported {
     const isCounted =
       (stated >= usual.least || mayCountTwice) && vacancies.reduce((sum, { count }) => sum + count, 0) >= lacking;
     story.expect('4-loss-unstated', isCounted, `${states}, although it lacks ${lacking} of ${usual.least}`);
-    const isTold = [why.summary, ...why.facts.map(({ text }) => text)].some((text) =>
-      text.includes(`usually ${stated}`),
+    const isTold = new RegExp(stated === 1 ? 'only instance|is not running' : ` of ${stated} instances`).test(
+      why.summary,
     );
     if (stated > 0) story.expect('4-loss-untold', isTold, `${states}, and the sentences of why omit that`);
   }
