@@ -16,10 +16,14 @@ describeInBrowser('the causes in the web UI', () => {
     expect(page.errors).toEqual([]);
   });
 
-  it('let the user retire a crashed service', async () => {
+  it('let the user retire a crashed service, but not in its first ten minutes', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     await registry.deregister({ name: 'billing', id: 'billing-1', reason: 'exit code 7' });
     await using page = await openUi(registry.url, { path: '/services/billing' });
+    await page.locator('.why.lasting').waitFor();
+    expect(await page.locator('main').textContent()).not.toContain('expect');
+    await registry.advance(600_000);
+    await page.reload();
     await page.getByRole('button', { name: 'Set expected number' }).click();
     await page.getByRole('button', { name: 'Retire' }).click();
     await headline(page, 'billing is not running.').waitFor();

@@ -54,13 +54,12 @@ describeInBrowser('an instance with checks', () => {
 
     await page.getByRole('link', { name: 'Overview' }).click();
     const problems = page.locator('.problems');
-    await problems.getByText('web-1 failed a check (HTTP 503)').waitFor();
+    await problems.getByText(/web-1.*HTTP 503/).waitFor();
     expect(await problems.textContent()).not.toContain('removed');
 
     await client.register({ ...web, id: 'web-1', checks: [{ ...check, remove_after: 1 }] });
-    await problems.getByText(/of usually .* expired/).waitFor();
-    await problems.getByText('web-1 failed a check (HTTP 503)').waitFor();
     await page.getByText(`removed, check ${id} failed: HTTP 503`).waitFor();
+    await problems.getByText(/web-1.*HTTP 503/).waitFor();
     await problems.getByRole('link', { name: 'web-1' }).click();
     await page.getByText(`ago, because the check ${id} failed: HTTP 503`).waitFor();
     expect(page.errors).toEqual([]);

@@ -23,7 +23,10 @@ describeInBrowser('a service with no instance up', () => {
       await headline(page, text).waitFor();
     };
 
-    await open('Overview', /^ledger is down\. .* of 5 services\. 3 services need attention\.$/);
+    await open(
+      'Overview',
+      /^ledger is down, search is partly down, and stripe-proxy is missing\. .* of 5 services\. 3 services need attention\.$/,
+    );
     expect(await icons('.problems li').evaluateAll((all) => all.map((icon) => icon.ariaLabel))).toEqual([
       'silent',
       'down',
@@ -47,7 +50,7 @@ describeInBrowser('a service with no instance up', () => {
     await expectAccessible(page);
 
     await open('Services', /^ledger is down\. 5 services, /);
-    await open('ledger', /^ledger is down\. 0 of 3 instances serving\. Version 1\.0\.0/);
+    await open('ledger', /^ledger is down\. 0 of 3 instances are serving\. Version 1\.0\.0/);
     expect(await page.locator('.service-instances td:last-child time').first().textContent()).toMatch(/^1\d min ago$/);
   });
 });

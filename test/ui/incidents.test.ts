@@ -40,17 +40,18 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...billing, ...silent.map((each) => ({ ...each, ttl }))]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
-    await page.getByText(/^0 of usually \d instances serve: .*2 expired/).waitFor();
+    await page.getByText(/^down: 0 of \d instances are serving/).waitFor();
   });
 
-  it('says in the headline of a service that it is broken, as the overview does', async () => {
+  it('says on the page of a service that its dependency is down, as the overview does', async () => {
     await using registry = await startWith([...billing, ...silent]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
     await page.getByText('Breaks billing.').getByRole('link', { name: 'billing' }).click();
-    await headline(page, /^billing is up\. .* Broken without database\.$/).waitFor();
+    const fact = page.locator('.why', { hasText: /database.* down/ });
+    await fact.waitFor();
     await registry.heartbeat({ name: 'database', id: 'database-1' });
-    await headline(page, /^billing is up\. .* other services\.$/).waitFor();
+    await fact.waitFor({ state: 'detached' });
   });
 
   it('says that a failed service is needed by one that has expired, as the overview does', async () => {

@@ -24,7 +24,8 @@ describeInBrowser('locks and leaders in the web UI', () => {
       version: '1.0.0',
       interfaces: { REST: 'http://10.0.0.9:1' },
     });
-    await headline(page, 'billing is partly served. It has no leader').waitFor();
+    await headline(page, 'billing is partly served.').waitFor();
+    await page.locator('.why', { hasText: 'lead' }).waitFor();
     expect(page.errors).toEqual([]);
   });
 

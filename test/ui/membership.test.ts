@@ -22,7 +22,7 @@ describeInBrowser('a page that stays open while the members change', () => {
       for (const i of [1, 2]) cluster.startMember(i, { MANIFEST_PEERS: peersOf(cluster, 0, i), MANIFEST_JOIN: 'true' });
       const isTolerant = async () => (await cluster.status(0)).failures_tolerated === 1 || undefined;
       await waitFor(isTolerant, { timeoutMs: 60_000, what: 'three voters' });
-      await headline(page, '3 of 3 instances serving').waitFor();
+      await headline(page, '3 instances are serving').waitFor();
       // The page knows all members when it has asked each of them for its watchers.
       for (const url of cluster.urls.slice(1)) {
         const isAsked = async () => (await (await fetch(`${url}/v1/metrics`)).text()).includes('/watchers"');

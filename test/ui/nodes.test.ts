@@ -57,15 +57,17 @@ describeInBrowser('the pages on nodes', () => {
     expect(await drained()).toBe(1);
 
     await page.getByRole('table', { name: 'Services' }).getByRole('link', { name: 'web' }).click();
-    await headline(page, '1 of 3 instances serving, 1 draining.', 'Below its minimum').waitFor();
+    await headline(page, '1 of 3 instances is serving.').waitFor();
     await page.getByText('1 now, 3 at the peak').waitFor();
-    await page.getByText(/^web on H2: drained for \d+ s/).waitFor();
+    await page.locator('.why', { hasText: 'new disk' }).waitFor();
     await page.getByRole('link', { name: 'Overview' }).click();
-    await page.locator('.problems li', { hasText: /web partly down: 1 of 3 serving\s*Below its minimum/ }).waitFor();
+    await page
+      .locator('.problems li', { hasText: /web partly down: 1 of 3 instances is serving.*(minimum|min_up)/ })
+      .waitFor();
     await page.locator('.change').first().waitFor();
     expect(await page.locator('main').textContent()).not.toMatch(/-[0-9a-f]{12}| 0\.0\.0/);
 
-    await page.getByRole('list', { name: 'Out of traffic' }).getByRole('link', { name: 'Node H2' }).click();
+    await page.getByRole('list', { name: 'Notes' }).getByRole('link', { name: 'Node H2' }).click();
     await button('Undrain node').click();
     await button('Undrain').click();
     await headline(page, 'Node H2 is up.', '2 of 2 instances serving.').waitFor();

@@ -29,11 +29,11 @@ describeInBrowser('the action of a problem', () => {
     await using page = await openUi(registry.url);
     expect(await open(page, 'How to start', 'ledger')).toContain('wait ledger --environment production');
     expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
-      /^ledger missing in production\s+None registered in production, 2 of 2 serving in staging\.\s+Breaks billing in production\. The list covers all environments\./,
+      /^ledger missing in production\s+.*staging.*\s+Breaks billing in production\. The list covers all environments\./,
     );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);
-    await headline(page, 'Broken without ledger in production').waitFor();
+    await page.locator('.why', { hasText: /ledger.* missing in production/ }).waitFor();
     await page.goto(`${registry.url}/ui/#/services/ledger`);
     await page.getByRole('heading', { name: 'missing in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/graph`);
@@ -53,7 +53,8 @@ describeInBrowser('the action of a problem', () => {
       ...instancesOf('ledger', 1, { metadata: { environment: 'staging' } }),
     ]);
     await using page = await openUi(registry.url, { path: '/services/lab' });
-    expect(await headline(page, /^lab .* Version 1\.0\.0/).textContent()).not.toContain('Broken');
+    await page.locator('.related').getByRole('link', { name: 'ledger' }).waitFor();
+    expect(await page.locator('.why').count()).toBe(0);
   });
 
   it('has commands that show the history of unhealthy instances, or wait for a service', async () => {

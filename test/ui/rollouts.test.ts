@@ -29,12 +29,11 @@ describeInBrowser('the overview during rollouts', () => {
     await start('cart', 'cart-5');
 
     await using page = await openUi(registry.url);
-    await page.getByText(/^web-1: restarting for 1\d min, overdue$/).waitFor();
-    await page.getByText(/^cart: 4 serving; 1 instance of version 2.0.0 is not ready yet/).waitFor();
+    await page.getByText(/^cart: 4 instances are serving.* not ready/).waitFor();
     expect(await page.locator('.problems li').allInnerTexts()).toEqual([
       expect.stringMatching(/^Silence: 4 instances of 4 services .*\s+Down: a, b, c, d\s/),
-      expect.stringMatching(/^shop partly down: 1 of 4 serving\s+3 instances of version 2.0.0 are not ready yet/),
-      expect.stringMatching(/^web .*: 3 of 4 serving/),
+      expect.stringMatching(/^shop partly down: 1 of 4 instances is serving.* not ready.*2\.0\.0/s),
+      expect.stringMatching(/^web .*: 3 of 4 instances are serving.*web-1/s),
     ]);
     await page.getByRole('button', { name: 'How to finish' }).click();
     await page.getByText('drain web web-1 --undo').waitFor();

@@ -137,7 +137,7 @@ describeInBrowser('the page of a service', () => {
       await using page = await openUi(registry.url, { path: '/services/billing', theme, size });
       await headline(
         page,
-        'billing is partly down. 2 of 3 instances serving. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
+        'billing is partly down. 2 of 3 instances are serving. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
       ).waitFor();
       const [summary] = await registry.catalog({ services: ['billing'] });
       expect(summary).toMatchObject({ versions: ['1.1.0', '1.0.0'], instances: 3, instances_up: 2, dependents: 1 });
@@ -182,7 +182,7 @@ describeInBrowser('the page of a service', () => {
     for (const size of ['desktop', 'phone'] as const) {
       await using page = await openUi(registry.url, { path: '/services/billing?instance=billing-2', size });
       await page.locator('.service-instances .heading').getByText('1 draining').waitFor();
-      await headline(page, 'serving, 1 draining').waitFor();
+      await page.locator('.why', { hasText: /billing-2.*drain|drain.*billing-2/ }).waitFor();
       const icons = page.locator('.service-instances tbody td:first-child > svg');
       const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
       await expect.poll(names, patience).toEqual(['draining', ...Array(11).fill('up')]);
@@ -238,7 +238,7 @@ describeInBrowser('the page of a service', () => {
     await using registry = await startWith([...instancesOf('billing', 2), { ...late, version: '1.0.0' }]);
     await registry.advance(3_000);
     await using page = await openUi(registry.url, { path: '/services/billing', size: 'phone' });
-    const up = headline(page).getByText('2 of 3 instances serving', { exact: true });
+    const up = headline(page).getByText('2 of 3 instances are serving', { exact: true });
     const divided = await up.evaluate((text) => {
       const isDivided = (width: number) => {
         (text.parentElement as HTMLElement).style.width = `${width}px`;
@@ -418,7 +418,7 @@ describeInBrowser('the page of a service', () => {
   it('shows the other instances of a large service on request', async () => {
     await using registry = await startWith(fleet);
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await headline(page, 'mail is up. 14 of 14 instances serving. Version 1.0.0.').waitFor();
+    await headline(page, 'mail is up. 14 instances are serving. Version 1.0.0.').waitFor();
     expect(await page.locator('tbody tr').count()).toBe(12);
     await page.getByRole('button', { name: 'Show 2 more' }).focus();
     await page.keyboard.press('Enter');
@@ -431,7 +431,7 @@ describeInBrowser('the page of a service', () => {
     const old = instancesOf('mail', 30).slice(27, 29);
     await using registry = await startWith(instancesOf('mail', 30, { version: '1.1.0' }).toSpliced(27, 2, ...old));
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await headline(page, '30 of 30 instances serving. Versions 1.1.0 and 1.0.0.').waitFor();
+    await headline(page, '30 instances are serving. Versions 1.1.0 and 1.0.0.').waitFor();
     const ids = await page.locator('tbody button').allTextContents();
     expect(ids.slice(0, 3)).toEqual(['mail-28', 'mail-29', 'mail-1']);
   });

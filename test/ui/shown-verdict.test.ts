@@ -1,13 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Problem } from '../../src/model/overview.ts';
 import type { Verdict, VerdictState } from '../../src/model/verdict.ts';
-import {
-  breaksDependent,
-  shownVerdict,
-  verdictOfService,
-  verdictWith,
-  worstOutages,
-} from '../../src/ui/parts/shown-verdict.ts';
+import { shownVerdict, verdictOfService, verdictWith, worstOutages } from '../../src/ui/parts/shown-verdict.ts';
 
 const downInProduction: Verdict = {
   ...verdictWith('down'),
@@ -32,14 +26,6 @@ test.each([
 test('shows a state of a later release as a warning if it needs attention', () => {
   const verdict = { ...verdictWith('down'), state: 'overloaded' as VerdictState };
   expect(shownVerdict(verdict)).toEqual({ text: 'overloaded', icon: 'degraded', colour: 'warn' });
-});
-
-test.each([
-  ['production', true],
-  [undefined, false],
-  ['staging', false],
-] as const)('says whether an outage in production breaks a dependent in the environment %s', (environment, breaks) => {
-  expect(breaksDependent(downInProduction, { ...verdictWith('up'), environment })).toBe(breaks);
 });
 
 test('names only outages with the same verdict in a headline', () => {

@@ -80,7 +80,7 @@ describeInBrowser('a cluster whose members all respond', () => {
         .replace('"instances_up":3', '"instances_up":0')
         .replace('"instances_unknown":0', '"instances_unknown":3'),
     );
-    expect(await headline(page, /^billing is unknown/).textContent()).toContain('3 of 3 instances unknown');
+    expect(await headline(page, /^billing is unknown/).textContent()).toContain('3 of 3 instances are unknown');
     await page.getByRole('link', { name: 'Services', exact: true }).first().click();
     await page.getByRole('row', { name: /^unknown billing unknown / }).waitFor();
   });

@@ -21,7 +21,7 @@ function hosted(name: string, node: string, fields: object = {}, metadata: objec
 }
 
 it('does not count an instance that is up but drained', () => {
-  expect(summaryOf(problemWith({}))).toBe('partly down: 2 of 6 serving');
+  expect(summaryOf(problemWith({ served_before: 6 }))).toBe('partly down: 2 of 6 instances are serving');
   const overview = { instances: 7, instances_up: 7, instances_serving: 6 } as Overview;
   expect(servingSentence(overview, true)).toBe('6 of 7 instances are serving.');
 });

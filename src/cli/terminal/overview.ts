@@ -1,16 +1,9 @@
 /** Shows the overview in the terminal: what needs attention, and what is drained or starting. */
 
-import { membersService } from '../../model/members-service.ts';
 import { isPartOfSilence, nodeProblemAdvice, nodeProblemText } from '../../model/nodes/node-problems.ts';
 import type { Overview, Problem, ServiceNote } from '../../model/overview.ts';
-import {
-  type DrainedInstance,
-  namedEnvironmentOf,
-  namesEnvironment,
-  servingOf,
-  usualOf,
-  verdictText,
-} from '../../model/verdict.ts';
+import { troubleClauses } from '../../model/trouble.ts';
+import { type DrainedInstance, namedEnvironmentOf, namesEnvironment, servingOf, usualOf } from '../../model/verdict.ts';
 import { type Column, paint, printable, renderDuration, renderTable } from './output.ts';
 import { colourOfState, factLine, notesIn, problemsIn, problemText } from './verdicts.ts';
 
@@ -19,33 +12,13 @@ const maxProblems = 10;
 
 const maxDependents = 3;
 
-/** The first sentence of `status` names at most this many services. */
-const maxInHeadline = 3;
-
 /** Returns a sentence that names the services in trouble, the worst first, or `null` without any. */
 export function troubleText(whole: Overview, environment?: string): string | null {
-  const {
-    problems,
-    problems_total,
-    vanished_services = [],
-    vanished_services_total = 0,
-  } = problemsIn(whole, environment);
-  const clauses = [
-    // The report on the cluster says more about its members.
-    ...problems
-      .filter(({ service }) => service !== membersService)
-      .map(({ service, verdict }) => `${service} ${verdict ? `is ${verdictText(verdict)}` : 'needs attention'}`),
-    ...notesIn(vanished_services, environment).map(
-      (note) => `${note.service} is no longer running${note.environment ? ` in ${note.environment}` : ''}`,
-    ),
-  ];
-  if (clauses.length === 0) return null;
-  const shown = clauses.slice(0, maxInHeadline);
-  const unlisted = problems_total - problems.length + vanished_services_total - vanished_services.length;
-  const more = clauses.length - shown.length + unlisted;
-  if (more > 0) shown.push(`${more} more ${more === 1 ? 'service is' : 'services are'} in trouble`);
-  const last = shown.length > 1 ? `, and ${shown.pop()}` : '';
-  return `${shown.join(', ')}${last}.`;
+  const { vanished_services: all = [], vanished_services_total: total = 0 } = whole;
+  const vanished_services = notesIn(all, environment);
+  const vanished_services_total = total - all.length + vanished_services.length;
+  const clauses = troubleClauses({ ...problemsIn(whole, environment), vanished_services, vanished_services_total });
+  return clauses.map(({ service = '', text }) => service + text).join('') || null;
 }
 
 export function renderOverview(whole: Overview, colour: boolean, environment?: string): string {

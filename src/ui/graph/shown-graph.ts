@@ -5,7 +5,7 @@ import type { Problem } from '../../model/overview.ts';
 import type { WatchedRecord } from '../../model/records.ts';
 import { type FailingCalls, failingCallsOf } from '../../model/verdict.ts';
 import type { IconName } from '../parts/icon-shapes.ts';
-import { isOutage, servingCount, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
+import { failingCount, isOutage, shareText, shownVerdict, verdictOfService } from '../parts/shown-verdict.ts';
 import type { Drawing } from './drawing.ts';
 
 export interface ShownService {
@@ -81,8 +81,11 @@ export function servicesOf(
       const problem = problemOf.get(name);
       const verdict = verdictOfService(service, problem);
       const { icon, text } = shownVerdict(verdict);
+      // The count of serving instances would hide that they fail their callers.
       const counts =
-        instances > 0 && `${servingCount(service)} of ${instances + (problem?.instances_expired ?? 0)} serving`;
+        instances > 0 &&
+        failingCount(service) === 0 &&
+        shareText(service, instances + (problem?.instances_expired ?? 0));
       const state = verdict.state === 'up' && counts ? counts : [text, counts].filter(Boolean).join(', ');
       const isDown = problem !== undefined && isOutage(problem);
       return [

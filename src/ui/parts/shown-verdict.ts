@@ -5,19 +5,24 @@
 
 import type { ServiceHealth } from '../../model/dependencies.ts';
 import type { Problem, ProblemKind } from '../../model/overview.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import { isServing } from '../../model/traffic.ts';
 import {
+  countWorking,
   type EnvironmentVerdict,
+  failingCallsOf,
+  namedEnvironmentOf,
   serves,
   servingOf,
   type Verdict,
   type VerdictState,
-  verdictFor,
   verdictIn,
   verdictStates,
   verdictsOf,
   verdictText,
 } from '../../model/verdict.ts';
 import type { IconName } from './icon-shapes.ts';
+import { count } from './words.ts';
 
 export interface ShownVerdict {
   /** The words that follow "billing is". */
@@ -47,7 +52,23 @@ const looks: Readonly<Record<VerdictState, Omit<ShownVerdict, 'text'>>> = {
 export function shownVerdict(verdict: Verdict): ShownVerdict {
   // A member of a later release can report a state that this page does not know.
   const look = looks[verdict.state] ?? looks[verdict.needs_attention ? 'degraded' : 'up'];
-  return { ...look, text: verdictText(verdict) };
+  return { ...(failsAllCalls(verdict) ? looks.down : look), text: verdictText(verdict) };
+}
+
+/** Returns whether instances serve, but each of them has an alarm from callers. For people, such a service is down. */
+function failsAllCalls(verdict: EnvironmentVerdict): boolean {
+  return verdict.serving > 0 && countWorking(verdict) === 0;
+}
+
+/** Returns how an instance looks if it has an alarm from callers. It is red if no other instance works. */
+export function shownCalls(instance: InstanceRecord, whole: Verdict | undefined): ShownVerdict | undefined {
+  if (!whole || !isServing(instance)) return undefined;
+  const text = verdictStates.failing_calls.word;
+  const own = verdictsOf(whole).find((each) => namedEnvironmentOf(each) === instance.metadata.environment);
+  // The verdict lists only the first ids.
+  if (own && failsAllCalls(own)) return { ...looks.down, text };
+  const isListed = failingCallsOf(whole).some(({ instances }) => instances.includes(instance.id));
+  return isListed ? { ...looks.failing_calls, text } : undefined;
 }
 
 /** The copies from a peer region have no verdict, and members of earlier releases send none. Their own words count then. */
@@ -65,14 +86,19 @@ const statesOfEarlierWords: Readonly<Record<ProblemKind | ServiceHealth, Verdict
 };
 
 type Judged = { readonly status: ServiceHealth; readonly verdict?: Verdict | undefined };
-type JudgedProblem = Pick<Problem, 'kind' | 'instances' | 'verdict'>;
+type JudgedProblem = Pick<Problem, 'kind' | 'instances' | 'verdict'> &
+  Partial<Pick<Problem, 'instances_up' | 'instances_expired'>>;
 
 export function verdictWith(state: VerdictState): Verdict {
   return { state, needs_attention: verdictStates[state].needsAttention, serving: 0, failed: 0 };
 }
 
-export function verdictOfProblem({ verdict, kind, instances }: JudgedProblem): Verdict {
-  return verdict ?? verdictWith(kind === 'expired' && instances === 0 ? 'down' : statesOfEarlierWords[kind]);
+export function verdictOfProblem(problem: JudgedProblem): Verdict {
+  const { verdict, kind, instances, instances_up: serving = 0, instances_expired = 0 } = problem;
+  if (verdict) return verdict;
+  const state = kind === 'expired' && instances === 0 ? 'down' : statesOfEarlierWords[kind];
+  const usual = instances + instances_expired;
+  return { ...verdictWith(state), serving, ...(usual > serving && { served_before: usual }) };
 }
 
 /** Returns the verdict of a service in the catalog or in the graph. */
@@ -90,14 +116,25 @@ export function servingCount(
   return verdict ? servingOf(verdictIn(verdict, environment)) : instances_up;
 }
 
-/** Returns whether callers fail. They still call `unknown` instances, for example after a restart of the cluster. */
-export function breaksCallers(verdict: EnvironmentVerdict): boolean {
-  return verdict.needs_attention && !serves(verdict) && verdict.state !== 'unknown';
+/** Returns how many of the serving instances have an alarm from callers. */
+export function failingCount({ verdict }: Pick<Problem, 'verdict'>, environment?: string): number {
+  const all = verdict ? verdictsOf(verdictIn(verdict, environment)) : [];
+  return all.reduce((sum, each) => sum + each.serving - countWorking(each), 0);
 }
 
-/** Returns whether a dependency fails for this dependent, which may run in another environment. */
-export function breaksDependent(dependency: Verdict, dependent: Verdict): boolean {
-  return breaksCallers(verdictFor(dependent, dependency));
+export function workingCount(service: Pick<Problem, 'verdict' | 'instances_up'>, environment?: string): number {
+  return servingCount(service, environment) - failingCount(service, environment);
+}
+
+/** Returns a label such as "2 of 3 serving", or "0 of 3 working" while instances fail their callers. */
+export function shareText(service: Pick<Problem, 'verdict' | 'instances_up'>, all?: number): string {
+  const total = all === undefined ? '' : ` of ${count(all)}`;
+  return `${count(workingCount(service))}${total} ${failingCount(service) > 0 ? 'working' : 'serving'}`;
+}
+
+/** Returns whether callers fail. They still call `unknown` instances, for example after a restart of the cluster. */
+export function breaksCallers(verdict: EnvironmentVerdict): boolean {
+  return failsAllCalls(verdict) || (verdict.needs_attention && !serves(verdict) && verdict.state !== 'unknown');
 }
 
 /** Returns whether a headline names a problem. A dependency without any instance may be a system outside the registry. */
@@ -109,7 +146,7 @@ export function isOutage(problem: JudgedProblem): boolean {
 /** Returns whether a service is down only in production, while another environment serves. */
 export function isDownInProduction(problem: JudgedProblem): boolean {
   const verdict = verdictOfProblem(problem);
-  return verdict.environment === 'production' && breaksCallers(verdict) && verdictsOf(verdict).some(serves);
+  return verdict.environment === 'production' && breaksCallers(verdict) && (verdict.others ?? []).some(serves);
 }
 
 /** Returns the services that a headline names, with their verdict: the worst outage, and the outages with its words. */

@@ -7,9 +7,8 @@ import { useView } from '../../live/use-view.ts';
 import { CheckText } from '../../parts/checks.tsx';
 import { Icon, type IconName } from '../../parts/icon.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
-import { servingCount, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
+import { shareText, shownCalls, shownVerdict, verdictOfService } from '../../parts/shown-verdict.ts';
 import { Since } from '../../parts/time.tsx';
-import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 import { serviceNamesOf } from './node-effects.ts';
 import type { ShownNode } from './node-words.ts';
@@ -68,18 +67,21 @@ function ServiceRow({ node, instance, summary }: ServiceRowProps) {
   // Each instance repeats the checks of its node, which have a section of their own.
   const own = checks.filter((check) => !node.record.checks?.some((each) => each.id === check.id));
   const verdict = summary && shownVerdict(verdictOfService(summary));
+  const calls = shownCalls(instance, summary?.verdict);
   const obstacles = [draining && 'draining', status !== 'up' && status].filter(Boolean);
   return (
     <tr>
       <td>
-        <Icon name={draining && status === 'up' ? 'draining' : status} isNamed={false} />
+        <Icon name={calls?.icon ?? (draining && status === 'up' ? 'draining' : status)} isNamed={false} />
         <a href={linkTo('services', name, { instance: id })}>
           <b>{name}</b>
         </a>
         <p class="wide mono soft">{addressOf(interfaces)}</p>
       </td>
       <td>
-        <p class={status === 'unhealthy' ? 'warn' : ''}>{isServing(instance) ? 'serving' : obstacles.join(', ')}</p>
+        <p class={status === 'unhealthy' ? 'warn' : calls?.colour}>
+          {isServing(instance) ? (calls?.text ?? 'serving') : obstacles.join(', ')}
+        </p>
         {/* A silent agent reports no results, so its last ones say nothing about the present. */}
         {(node.isSilent ? [] : own).map((check) => (
           <p key={check.id} class={check.status === 'passing' ? 'soft' : ''}>
@@ -89,7 +91,7 @@ function ServiceRow({ node, instance, summary }: ServiceRowProps) {
       </td>
       <td class="number">
         <p class={verdict?.colour}>{verdict?.text}</p>
-        {summary && <p class="soft">{count(servingCount(summary))} serving</p>}
+        {summary && <p class="soft">{shareText(summary)}</p>}
       </td>
     </tr>
   );

@@ -1,28 +1,32 @@
 import type { Overview } from '../../../model/overview.ts';
 import { DrainedText } from '../../parts/drained-text.tsx';
+import { reportText } from '../../parts/report-text.tsx';
 import { withLocalTimes } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
 
-/** Lists what is drained or not ready. That needs no attention by itself, but a forgotten drain must be seen. */
+/** Lists what raises no alarm but must be seen, such as a forgotten drain or a large loss. */
 export function Notes({ overview }: { readonly overview: Overview }) {
   const { drained_nodes = [], drained_instances = [], service_notes = [] } = overview;
   const { drained_nodes_total = 0, drained_instances_total = 0, service_notes_total = 0 } = overview;
   const shown = drained_nodes.length + drained_instances.length + service_notes.length;
   const hidden = drained_nodes_total + drained_instances_total + service_notes_total - shown;
-  if (shown === 0) return null;
+  // The facts of a service already have its drains.
+  const told = new Set(overview.problems.flatMap(({ service, facts }) => (facts ? service : [])));
+  const drains = drained_instances.filter(({ service }) => !told.has(service));
+  if (drained_nodes.length + drains.length + service_notes.length + hidden === 0) return null;
   return (
     <section>
       <div class="heading">
-        <h2>Out of traffic</h2>
+        <h2>Notes</h2>
       </div>
-      <ul class="notes links" aria-label="Out of traffic">
+      <ul class="notes links" aria-label="Notes">
         {drained_nodes.map(({ node, text }) => (
           <li key={node}>
             <a href={linkTo('nodes', node)}>Node {node}</a>: <bdi>{withLocalTimes(text)}</bdi>
           </li>
         ))}
-        {drained_instances.map((each) => (
+        {drains.map((each) => (
           <li key={`${each.service}/${each.id}`}>
             <DrainedText drained={each} />
           </li>
@@ -30,7 +34,7 @@ export function Notes({ overview }: { readonly overview: Overview }) {
         {service_notes.map(({ service, environment, text }) => (
           <li key={`${service} ${environment}`}>
             <a href={linkTo('services', service)}>{service}</a>
-            <bdi>{text.startsWith(service) ? text.slice(service.length) : `: ${text}`}</bdi>
+            <bdi>{reportText(text.startsWith(service) ? text.slice(service.length) : `: ${text}`)}</bdi>
           </li>
         ))}
         {hidden > 0 && <li class="soft">and {count(hidden)} more</li>}

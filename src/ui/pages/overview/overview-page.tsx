@@ -3,6 +3,7 @@ import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { roleOf } from '../../../model/member-role.ts';
 import type { Overview as OverviewValue } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
+import { troubleClauses } from '../../../model/trouble.ts';
 import { hasLeader, isLost } from '../../live/freshness.ts';
 import { replacedClusters, useView } from '../../live/use-view.ts';
 import { ClusterAttention, hasAdvice, hasProblem } from '../../parts/cluster/cluster-attention.tsx';
@@ -15,7 +16,7 @@ import { LostSince } from '../../parts/frame/lost-bar.tsx';
 import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { NodeAttention } from '../../parts/node-attention.tsx';
-import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
+import { NeedAttention } from '../../parts/outages.tsx';
 import { classOfName, NamesOf } from '../../parts/short-name.tsx';
 import { count, counted } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
@@ -24,7 +25,7 @@ import { Empty } from './overview-empty.tsx';
 import { Notes } from './overview-notes.tsx';
 import { Problems } from './overview-problems.tsx';
 import { maxServicesInStrip, Strip } from './overview-strip.tsx';
-import { Vanished } from './overview-vanished.tsx';
+import { Trouble } from './overview-trouble.tsx';
 import './overview.css';
 
 /** The page lists this many recent changes, which is about what fits on one screen. */
@@ -109,6 +110,7 @@ function Headline({ status, overview }: HeadlineProps) {
       </div>
     );
   }
+  const hasTrouble = troubleOf(overview).length > 0;
   const canWrite = status.leader !== null && writeBlockers(status).length === 0;
   return (
     <div ref={box}>
@@ -121,18 +123,17 @@ function Headline({ status, overview }: HeadlineProps) {
             <a href={linkTo('services')}>{counted(instances, 'instance')}</a> of {countedServices(overview)}
           </>
         )}
-        . {problems > 0 && (!canWrite || showsOutages(overview)) && <NeedAttention services={problems} />}
-        {problems > 0 && overview.node_problems && [' ', <NodeAttention key="nodes" overview={overview} />]}
-        {overview.vanished_services &&
-          (problems > 0 || overview.node_problems) && [' ', <Vanished key="vanished" overview={overview} />]}
+        . {problems > 0 && (!canWrite || hasTrouble) && <NeedAttention services={problems} />}
+        {(problems > 0 || hasTrouble) &&
+          overview.node_problems && [' ', <NodeAttention key="nodes" overview={overview} />]}
       </PageTitle>
     </div>
   );
 }
 
-/** Outages are hidden without a leader, because the state of the services is outdated then. */
-function showsOutages({ problems }: OverviewValue): boolean {
-  return hasLeader.value && hasOutages(problems);
+/** The headline names no service without a leader, because the state of the services is outdated then. */
+function troubleOf(overview: OverviewValue) {
+  return hasLeader.value ? troubleClauses(overview) : [];
 }
 
 /** States the worst thing that is known about the registry and its services. */
@@ -140,10 +141,10 @@ function Statement({ status, overview }: HeadlineProps) {
   const { instances, instances_unknown: unknown, problems_total: problems } = overview;
   if (status.leader === null) return <NoLeader status={status} />;
   if (writeBlockers(status).length > 0) return <WritesFail />;
-  if (showsOutages(overview)) return <Outages problems={overview.problems} />;
+  const clauses = troubleOf(overview);
+  if (clauses.length > 0) return <Trouble clauses={clauses} />;
   if (problems > 0) return <NeedAttention services={problems} />;
   if (overview.node_problems) return <NodeAttention overview={overview} />;
-  if (overview.vanished_services) return <Vanished overview={overview} />;
   if (unknown > 0) return 'Some instances have not reported yet.';
   if (hasAdvice(status)) return <ClusterAttention />;
   // After a new cluster began, or with a short history, the registry can have missed failures.

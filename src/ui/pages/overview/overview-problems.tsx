@@ -16,27 +16,22 @@ import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
 import { replacedClusters } from '../../live/use-view.ts';
 import { hasProblem } from '../../parts/cluster/cluster-attention.tsx';
 import { isElecting } from '../../parts/cluster/election.ts';
-import { ExpectAdvice } from '../../parts/expect-advice.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
-import {
-  isDownInProduction,
-  isOutage,
-  servingCount,
-  shownVerdict,
-  verdictOfProblem,
-} from '../../parts/shown-verdict.ts';
+import { isDownInProduction, isOutage, shownVerdict, verdictOfProblem } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, clockTime, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
+import { type ServingStep, workingSteps } from '../../parts/working-steps.ts';
 import { linkTo } from '../../route.ts';
-import { breaksDependents, countSentencesOf, remarksOf, summaryOf } from '../problem-summary.ts';
+import { breaksDependents, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
-import { Reason } from './overview-reason.tsx';
+import { ProblemFacts } from './overview-facts.tsx';
 import { SilenceText } from './overview-silence.tsx';
 import { Unreported } from './overview-unreported.tsx';
 import { VanishedText } from './overview-vanished.tsx';
 import { isToldBySilence, servingSentence } from './overview-words.ts';
+import type { Rows } from './row-facts.ts';
 
 const maxShown = 12;
 const historyMs = 30 * 60_000;
@@ -68,7 +63,11 @@ export function Problems({ status, overview }: ProblemsProps) {
   ];
   const listed = problems.filter((problem) => !isToldBySilence(problem, overview));
   const more = total - problems.length + listed.length - maxShown;
-  const services = listed.map((problem) => <ProblemText key={problem.service} problem={problem} />);
+  const named: Rows = {
+    services: new Set(listed.slice(0, maxShown).map(({ service }) => service)),
+    nodes: new Set(nodes.map(({ node }) => node)),
+  };
+  const services = listed.map((problem) => <ProblemText key={problem.service} problem={problem} rows={named} />);
   const [rows, events, removed] = useHeldOrder([...causes, ...services], ({ key }) => String(key));
   // Rows of resolved problems keep their places, but must not hide new problems, so one more row is shown for each.
   // Resolved problems that were not visible stay hidden.
@@ -242,7 +241,7 @@ function Forgotten({ before }: { readonly before: string }) {
   );
 }
 
-function ProblemText({ problem }: { readonly problem: Problem }) {
+function ProblemText({ problem, rows }: { readonly problem: Problem; readonly rows: Rows }) {
   const { service, since } = problem;
   const verdict = verdictOfProblem(problem);
   const { icon, text } = shownVerdict(verdict);
@@ -257,13 +256,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           </a>{' '}
           <span class={isOutage(problem) ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
-        <Environments problem={problem} />
-        {[...countSentencesOf(verdict, verdict.failure), ...remarksOf(verdict)].map((remark) => (
-          <p key={remark} class="reason">
-            {remark}
-          </p>
-        ))}
-        {service !== 'manifest' && <Reason problem={problem} />}
+        {service !== 'manifest' && <ProblemFacts problem={problem} rows={rows} />}
         <p class="soft links">
           {service === 'manifest' ? (
             // Members stay in the cluster even when their instances are removed, so this text links to the cluster
@@ -278,7 +271,6 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
             </>
           )}
         </p>
-        <ExpectAdvice service={service} verdict={verdict} />
       </div>
       <div class="history">
         <UpHistory problem={problem} />
@@ -299,17 +291,6 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
       {isOpen && <ActionCommands problem={problem} />}
     </>
   );
-}
-
-/** Shows the counts for each environment, because the total does not say whether production is affected. */
-function Environments({ problem: { environments, verdict } }: { readonly problem: Problem }) {
-  if (environments.every(({ environment }) => environment === 'production')) return null;
-  const parts = environments.map(({ environment, instances, instances_up, instances_expired: expired }) => {
-    const serving = servingCount({ verdict, instances_up }, environment);
-    const all = instances + expired;
-    return `${all === 0 ? 'none registered' : `${count(serving)} of ${count(all)} serving`} in ${environment}`;
-  });
-  return <p class="soft by-environment">{parts.join(', ').replace(/^none/, 'None')}.</p>;
 }
 
 /** Lists the services that depend on the failing service. */
@@ -363,20 +344,25 @@ function Outlook({ problem }: { readonly problem: Problem }) {
 
 /** Plots how many instances served in the last 30 minutes. Only the part since the problem began is coloured. */
 function UpHistory({ problem }: { readonly problem: Problem }) {
-  const { up_history: history, since } = problem;
+  const { up_history, since, verdict } = problem;
+  const history = workingSteps(
+    up_history.map(({ at, up }) => ({ atMs: Date.parse(at), serving: up })),
+    verdict,
+  );
   const { instances } = (isDownInProduction(problem) && problem.environments[0]) || problem;
   const width = 112;
   const height = 16;
-  const highest = Math.max(1, instances, ...history.map(({ up }) => up));
+  const highest = Math.max(1, instances, ...history.map(({ serving }) => serving));
   const begin = nowMs.value + clockOffsetMs.value - historyMs;
-  const x = (at: string) => Math.round(Math.max(0, ((Date.parse(at) - begin) / historyMs) * width));
+  const x = (atMs: number) => Math.round(Math.max(0, ((atMs - begin) / historyMs) * width));
   const y = (up: number) => Math.round((1 - up / highest) * height) + 1;
   const [first, ...changes] = history;
   if (!first) return <br />;
-  const lineOf = (part: typeof changes) => part.map(({ at, up }) => `H${x(at)}V${y(up)}`).join('');
-  const beganAt = since ?? first.at;
-  const earlier = changes.filter(({ at }) => at < beganAt);
-  const beginX = x(beganAt);
+  const lineOf = (part: readonly ServingStep[]) =>
+    part.map(({ atMs, serving }) => `H${x(atMs)}V${y(serving)}`).join('');
+  const beganMs = since ? Date.parse(since) : first.atMs;
+  const earlier = changes.filter(({ atMs }) => atMs < beganMs);
+  const beginX = x(beganMs);
   return (
     <svg
       class={`history ${breaksDependents(problem) ? 'bad' : 'warn'}`}
@@ -384,8 +370,8 @@ function UpHistory({ problem }: { readonly problem: Problem }) {
       height={height + 2}
       aria-hidden="true"
     >
-      <path class="earlier" d={`M${Math.min(x(first.at), beginX)} ${y(first.up)}${lineOf(earlier)}H${beginX}`} />
-      <path d={`M${beginX} ${y((earlier.at(-1) ?? first).up)}${lineOf(changes.slice(earlier.length))}H${width}`} />
+      <path class="earlier" d={`M${Math.min(x(first.atMs), beginX)} ${y(first.serving)}${lineOf(earlier)}H${beginX}`} />
+      <path d={`M${beginX} ${y((earlier.at(-1) ?? first).serving)}${lineOf(changes.slice(earlier.length))}H${width}`} />
     </svg>
   );
 }

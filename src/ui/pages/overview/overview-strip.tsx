@@ -2,11 +2,13 @@ import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import {
+  failingCount,
   isDownInProduction,
   isOutage,
-  servingCount,
+  shareText,
   shownVerdict,
   verdictOfProblem,
+  workingCount,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { linkTo } from '../../route.ts';
@@ -106,22 +108,22 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
   const down = new Set(overview.problems.filter(isDownInProduction).map(({ service }) => service));
   const problemOf = new Map(overview.problems.map((problem) => [problem.service, problem]));
   const shown = services.map((service) => {
-    const { name, instances_unhealthy, instances } = service;
-    const up = servingCount(service);
+    const { name, instances } = service;
+    const [up, unhealthy] = [workingCount(service), service.instances_unhealthy + failingCount(service)];
     const missing = removedFrom.get(name) ?? 0;
     const problem = problemOf.get(name);
-    const title = problem ? titleOf(problem) : `${name}: ${up} of ${instances} serving`;
+    const title = problem ? titleOf(problem) : `${name}: ${shareText(service, instances)}`;
     const isDown = problem !== undefined && isOutage(problem);
     if (isEachInstance) {
       // A service that production needs but that has no instance there gets one gap, although nothing has expired.
-      const gaps = Math.min(maxGaps, missing || Number(down.has(name) && instances_unhealthy === 0));
+      const gaps = Math.min(maxGaps, missing || Number(down.has(name) && unhealthy === 0));
       return {
         name,
         title,
         isDown,
         up,
-        unhealthy: instances_unhealthy,
-        unknown: Math.max(0, instances - up - instances_unhealthy),
+        unhealthy,
+        unknown: Math.max(0, instances - up - unhealthy),
         missing: gaps,
       };
     }
@@ -137,7 +139,7 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
 
 function titleOf(problem: Problem): string {
   const { service, instances, instances_expired: expired } = problem;
-  const counts = instances > 0 ? `, ${servingCount(problem)} of ${instances + expired} serving` : '';
+  const counts = instances > 0 ? `, ${shareText(problem, instances + expired)}` : '';
   return `${service}: ${shownVerdict(verdictOfProblem(problem)).text}${counts}`;
 }
 

@@ -1,11 +1,12 @@
 import { useState } from 'preact/hooks';
+import type { ServiceFact } from '../../../model/causes/service-facts.ts';
 import { assumedEnvironment } from '../../../model/records.ts';
-import { type EnvironmentVerdict, expectAdvice, type Verdict, verdictsOf } from '../../../model/verdict.ts';
+import { type EnvironmentVerdict, type Verdict, verdictsOf } from '../../../model/verdict.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Confirmation } from '../../parts/actions/confirmation.tsx';
 import { failureText } from '../../parts/actions/failure-text.ts';
 import { obstacleFor, useIdentity } from '../../parts/actions/rights.ts';
-import { withCommand } from '../../parts/expect-advice.tsx';
+import { reportText } from '../../parts/report-text.tsx';
 import { counted } from '../../parts/words.ts';
 
 interface ExpectationProps {
@@ -13,8 +14,8 @@ interface ExpectationProps {
   readonly verdict: Verdict;
 }
 
-/** Names the command that settles an alarm or a vanished service, and offers a button to those who may run it. */
-export function Expectation({ name, verdict }: ExpectationProps) {
+/** Shows the facts that advise `expect`, and offers a button to those who may run it. */
+export function Expectation({ name, verdict, facts }: ExpectationProps & { readonly facts: readonly ServiceFact[] }) {
   const identity = useIdentity();
   const [chosen, choose] = useState<EnvironmentVerdict | null>(null);
   const mayWrite = ({ environment = assumedEnvironment }: EnvironmentVerdict): boolean =>
@@ -22,11 +23,13 @@ export function Expectation({ name, verdict }: ExpectationProps) {
   return (
     <>
       {verdictsOf(verdict).map((each) => {
-        const advice = expectAdvice(name, each);
+        const advice = facts.find(
+          ({ kind, environment }) => kind === 'advice' && environment === each.environment,
+        )?.text;
         return (
           advice && (
             <p key={each.environment} class="expectation">
-              <span class="soft">{withCommand(advice)}</span>
+              <span class="soft">{reportText(advice)}</span>
               {mayWrite(each) && (
                 <button type="button" class="button" aria-haspopup="dialog" onClick={() => choose(each)}>
                   Set expected number{verdict.others && ` in ${each.environment ?? assumedEnvironment}`}

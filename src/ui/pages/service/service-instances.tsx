@@ -8,6 +8,7 @@ import { nodeNameOf } from '../../../model/nodes/nodes.ts';
 import type { InstanceRecord, Ttl } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { fields, shownFields } from '../../../model/stored/fields.ts';
+import type { Verdict } from '../../../model/verdict.ts';
 import { toolsIn } from '../../../search/listed-tools.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
@@ -20,6 +21,7 @@ import { addressOf } from '../../parts/lists/change-row.tsx';
 import { presumptionTexts } from '../../parts/lists/change-words.ts';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
+import { type ShownVerdict, shownCalls } from '../../parts/shown-verdict.ts';
 import { clockOffsetMs, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo, replaceRoute } from '../../route.ts';
@@ -63,13 +65,14 @@ interface InstancesProps {
   readonly nextRemovalAt: string | null;
   /** The ids of the instances that fail repeatedly, even if they are up now. */
   readonly failing: readonly string[];
+  readonly verdict: Verdict | undefined;
   /** The id of the instance whose details are expanded. */
   readonly open: string | undefined;
   readonly onAction: (action: Action) => void;
 }
 
 export function Instances(props: InstancesProps) {
-  const { service, instances, versionCounts, nextRemovalAt, failing, open, onAction } = props;
+  const { service, instances, versionCounts, nextRemovalAt, failing, verdict, open, onAction } = props;
   const [limit, setLimit] = useState(shownFirst);
   const table = useRef<HTMLTableElement>(null);
   useStacking(table);
@@ -79,7 +82,8 @@ export function Instances(props: InstancesProps) {
   }, [limit]);
   // A link can expand an instance far down the list, so scroll its details into view.
   useLayoutEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
-  const orderOf = (instance: InstanceRecord) => rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
+  const orderOf = (instance: InstanceRecord) =>
+    shownCalls(instance, verdict) ? 0 : rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
   const byId = useNaturalOrder(instances, instanceLabel);
   const sorted = byId.toSorted((one, other) => orderOf(one) - orderOf(other) || countOf(one) - countOf(other));
@@ -148,6 +152,7 @@ export function Instances(props: InstancesProps) {
                 instance={instance}
                 nextRemovalAt={nextRemovalAt}
                 isFailing={failing.includes(instance.id)}
+                calls={shownCalls(instance, verdict)}
                 hasEnvironment={hasEnvironments}
                 hasWeight={hasWeights}
                 hasRole={hasRoles}
@@ -191,6 +196,8 @@ interface RowProps extends LeaseProps {
   readonly service: string;
   readonly instance: InstanceRecord;
   readonly isFailing: boolean;
+  /** The field is set if the instance has an alarm from callers. */
+  readonly calls: ShownVerdict | undefined;
   readonly hasEnvironment: boolean;
   readonly hasWeight: boolean;
   readonly hasRole: boolean;
@@ -203,6 +210,7 @@ interface RowProps extends LeaseProps {
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: This function is older than the limit.
 function Row(props: RowProps) {
   const { service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, hasRole, isOpen, isRemoved } = props;
+  const { calls } = props;
   const { id, status, presumed, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const node = nodeNameOf(instance);
@@ -216,7 +224,7 @@ function Row(props: RowProps) {
   return (
     <tr class={isRemoved ? 'removed' : ''}>
       <td class="instance">
-        {!(draining && status === 'up') && <Icon name={status} />}
+        {!(draining && status === 'up') && <Icon name={calls?.icon ?? status} label={calls?.text} />}
         {draining && <Icon name="draining" />}
         <button
           type="button"
@@ -240,10 +248,12 @@ function Row(props: RowProps) {
         <Since time={registered_at} suffix=" ago" />
       </td>
       <td class="wide remaining">
-        {removal || (endsWithLease(instance) ? <Lease {...lease} /> : <Upkeep instance={instance} />)}
+        {removal || (endsWithLease(instance) ? !calls && <Lease {...lease} /> : <Upkeep instance={instance} />)}
       </td>
       <td class="number health">
-        {isFailing && status === 'up' ? (
+        {calls ? (
+          <span class={calls.colour}>{calls.text}</span>
+        ) : isFailing && status === 'up' ? (
           <span class="warn">keeps failing</span>
         ) : presumed ? (
           <span class={presumed === 'up' ? 'soft' : 'warn'} title={presumptionTitle}>

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import type { Explanation } from '../../../model/causes/explanation.ts';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../model/dependencies.ts';
 import { minUpProblem } from '../../../model/drains/minimum-texts.ts';
@@ -7,7 +8,6 @@ import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import { instanceLabel, statedVersion } from '../../../model/nodes/instance-names.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
-import { type Verdict, verdictsOf } from '../../../model/verdict.ts';
 import { xdsObstacleOf } from '../../../model/xds/endpoint.ts';
 import { descriptionIn } from '../../../search/description.ts';
 import { toolCountIn } from '../../../search/listed-tools.ts';
@@ -27,10 +27,10 @@ import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { shownVerdict, verdictOfProblem, verdictOfService, verdictWith } from '../../parts/shown-verdict.ts';
 import { byDistance, useSources } from '../../parts/sources.ts';
 import { Since } from '../../parts/time.tsx';
-import { count, counted } from '../../parts/words.ts';
+import { capitalised, count, counted } from '../../parts/words.ts';
 import { linkTo, type Route } from '../../route.ts';
 import type { Page } from '../page.ts';
-import { countSentencesOf, remarksOf } from '../problem-summary.ts';
+import { countOf } from '../problem-summary.ts';
 import type { Action } from './actions/actions.ts';
 import { LoadedDialog } from './actions/loaded-dialog.tsx';
 import { useConsulEntries } from './consul-entries.ts';
@@ -85,9 +85,10 @@ function Service({ name, query }: ServiceProps) {
   const consul = useConsulEntries(name, instances);
   const { isPointed, onPointerMove, onPointerLeave } = usePointer();
   const [action, setAction] = useState<Action | null>(null);
-  // The advice must not appear or vanish under the pointer, because that would move the instances.
-  const advised = useRef<Verdict | undefined>(undefined);
-  if (!isPointed) advised.current = catalog?.services[0]?.verdict;
+  const { value: explanation } = useView('why', [{ service: name }]);
+  // The facts must not change under the pointer, because that would move the instances.
+  const held = useRef(explanation);
+  if (!isPointed) held.current = explanation;
   if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
   const [summary] = catalog.services;
@@ -103,9 +104,7 @@ function Service({ name, query }: ServiceProps) {
     </ChangeList>
   );
   const problem = overview.problems.find(({ service }) => service === name);
-  // The feed repeats the query after each change in the registry, so skip it for a service that has only registered.
-  const mayHaveFailed = problem || history.value?.changes.some(({ type }) => type !== 'registered');
-  const why = mayHaveFailed && <Why name={name} problem={problem} isHeld={isPointed} />;
+  const why = held.current && <Findings explanation={held.current} hasProblem={problem !== undefined} />;
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
   const dialog = action?.instance.name === name && (
     <LoadedDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
@@ -113,7 +112,7 @@ function Service({ name, query }: ServiceProps) {
   if (!summary) {
     return (
       <>
-        <Unregistered name={name} problem={problem} history={history.value} />
+        <Unregistered name={name} problem={problem} explanation={explanation} history={history.value} />
         {gone}
         {why}
         {dialog}
@@ -132,10 +131,9 @@ function Service({ name, query }: ServiceProps) {
   }
   return (
     <>
-      <Headline summary={summary} problem={problem} problems={overview.problems} graph={graph} />
+      <Headline summary={summary} problem={problem} graph={graph} />
       <Facts instances={instances} />
       <InvalidMinimum instances={instances} />
-      {advised.current && canBeSettled(advised.current) && <Expectation name={name} verdict={advised.current} />}
       {instances.some(({ candidate }) => candidate) && <Leaders name={name} isHeld={isPointed} />}
       {gone}
       {why}
@@ -148,6 +146,7 @@ function Service({ name, query }: ServiceProps) {
             versionCounts={summary.version_counts}
             nextRemovalAt={problem?.removal_at ?? null}
             failing={problem?.kind === 'flapping' ? problem.affected : []}
+            verdict={summary.verdict}
             open={instance}
             onAction={setAction}
           />
@@ -157,7 +156,8 @@ function Service({ name, query }: ServiceProps) {
         </div>
         <div>
           <ServingChart name={name} instances={instances} verdict={summary.verdict} />
-          {summary.verdict && (summary.instances_draining > 0 || summary.verdict.drained) && (
+          {/* The current facts have the drains, but a member of an earlier release sends none. */}
+          {summary.verdict && summary.instances_draining > 0 && explanation && !explanation.current_facts && (
             <Drains verdict={summary.verdict} />
           )}
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
@@ -181,8 +181,18 @@ function Service({ name, query }: ServiceProps) {
   );
 }
 
-function canBeSettled(verdict: Verdict): boolean {
-  return verdictsOf(verdict).some((each) => each.ends_with_expect || each.vanished);
+function Findings({ explanation, hasProblem }: { readonly explanation: Explanation; readonly hasProblem: boolean }) {
+  const { service, verdict, current_facts: facts, began_at, ended_at, cause } = explanation;
+  return (
+    <>
+      {(hasProblem || facts || began_at || ended_at || cause) && (
+        <Why explanation={explanation} hasProblem={hasProblem} />
+      )}
+      {verdict && facts?.some(({ kind }) => kind === 'advice') && (
+        <Expectation name={service} verdict={verdict} facts={facts} />
+      )}
+    </>
+  );
 }
 
 function noChanges({ changes, searched_back_to }: HistoryPage) {
@@ -238,12 +248,12 @@ function Facts({ instances }: { readonly instances: readonly Described[] }) {
 interface UnregisteredProps {
   readonly name: string;
   readonly problem: Problem | undefined;
+  readonly explanation: Explanation | null;
   readonly history: HistoryPage | null;
 }
 
-function Unregistered({ name, problem, history }: UnregisteredProps) {
+function Unregistered({ name, problem, explanation, history }: UnregisteredProps) {
   const { value: graph } = useView('dependencies', []);
-  const { value: explanation } = useView('why', problem ? null : [{ service: name }]);
   const missing = graph?.missing.find((service) => service.name === name);
   // Only the explanation has a verdict on a service that has no problem, and that no other service needs.
   const verdict = problem
@@ -266,8 +276,7 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
           </>
         }
       >
-        It is not registered{here}.
-        {[...countSentencesOf(verdict), ...remarksOf(verdict)].map((sentence) => ` ${sentence}`)}
+        It is not registered{here}.{verdict.served_before && ` ${capitalised(countOf(verdict))}.`}
         {dependents > 0 && ` Needed by ${counted(dependents, 'service')}.`}
       </PageTitle>
       {/* The facts omit the region of the last instance, because the other instances may have been in other
@@ -290,7 +299,6 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
           )}
         </p>
       )}
-      {canBeSettled(verdict) && <Expectation name={name} verdict={verdict} />}
     </>
   );
 }

@@ -6,7 +6,8 @@ import { isLost, shownAtMs } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { clockOffsetMs, clockTime, exactDuration } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
-import { servingSteps, stepsFrom } from './serving-steps.ts';
+import { stepsFrom, workingSteps } from '../../parts/working-steps.ts';
+import { servingSteps } from './serving-steps.ts';
 import './serving-chart.css';
 
 /** The page reads the changes again after each change in the registry, so it reads only this many. */
@@ -22,31 +23,36 @@ interface ServingChartProps {
   readonly verdict: Verdict | undefined;
 }
 
-/** Plots how many instances of a service have served. */
+/** Plots how many instances of a service have served. Those with an alarm from callers do not count. */
 export function ServingChart({ name, instances, verdict }: ServingChartProps) {
   const { value: history } = useView('history', [{ services: [name], limit: maxChanges }]);
   const known = useMemo(() => (history ? servingSteps(instances, history) : []), [instances, history]);
   const clockMs = (isLost.value ? shownAtMs.value : nowMs.value) + clockOffsetMs.value;
   const endMs = Math.max(clockMs, known.at(-1)?.atMs ?? 0);
   const seconds = shorterSeconds.find((each) => endMs - each * 1_000 <= (known[0]?.atMs ?? 0)) ?? longestSeconds;
-  const steps = stepsFrom(endMs - seconds * 1_000, known);
+  const steps = stepsFrom(endMs - seconds * 1_000, workingSteps(known, verdict));
+  const latest = steps.at(-1);
+  const word = latest?.hasFailingCalls ? 'Working' : 'Serving';
   // Each environment has its own minimum, so no line fits the sum of several environments.
   const minimum = verdict?.others ? 0 : (verdict?.min_up ?? 0);
   const peak = Math.max(0, ...steps.map(({ serving }) => serving));
   const top = Math.max(1, minimum, peak);
-  const summary = history && `${count(steps.at(-1)?.serving ?? 0)} now, ${count(peak)} at the peak`;
+  const summary = history && `${count(latest?.serving ?? 0)} now, ${count(peak)} at the peak`;
   const percentAgo = (atMs: number): string => `${(endMs - atMs) / seconds / 10}%`;
   return (
     <section class="serving-chart">
       <div class="heading">
-        <h2>Serving{verdict?.others && ' in all environments'}</h2>
+        <h2>
+          {word}
+          {verdict?.others && ' in all environments'}
+        </h2>
         <span class="soft">{summary}</span>
       </div>
-      <div class="serving-plot soft" role="img" aria-label={`Serving instances in the last ${exactDuration(seconds)}`}>
-        {steps.map(({ atMs, serving }, i) => (
+      <div class="serving-plot soft" role="img" aria-label={`${word} instances in the last ${exactDuration(seconds)}`}>
+        {steps.map(({ atMs, serving, hasFailingCalls }, i) => (
           <i
             key={i}
-            class={serving === 0 ? 'bad' : serving < minimum ? 'warn' : 'live'}
+            class={serving === 0 ? 'bad' : serving < minimum || hasFailingCalls ? 'warn' : 'live'}
             title={`${count(serving)} from ${clockTime(new Date(atMs).toISOString())}`}
             style={{
               left: `calc(100% - 2px - ${percentAgo(atMs)})`,

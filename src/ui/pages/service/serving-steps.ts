@@ -1,12 +1,7 @@
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import { isServing } from '../../../model/traffic.ts';
-
-/** From this time until the next step, so many instances served. */
-export interface ServingStep {
-  readonly atMs: number;
-  readonly serving: number;
-}
+import type { ServingStep } from '../../parts/working-steps.ts';
 
 /**
  * Replays the changes of a service, and returns how many of its instances served, oldest first. The steps begin no
@@ -37,10 +32,4 @@ function servedBefore({ record, before }: PastChange): boolean {
   // `before` omits a changed field that had no value, such as `draining`.
   const unchanged = Object.entries(record).filter(([field]) => !record.changed?.includes(field));
   return isServing({ ...Object.fromEntries(unchanged), ...before } as InstanceRecord);
-}
-
-/** Returns the steps from a time on. The step that spans this time begins there. */
-export function stepsFrom(beginMs: number, steps: readonly ServingStep[]): readonly ServingStep[] {
-  const spanning = steps.findLast(({ atMs }) => atMs <= beginMs);
-  return [...(spanning ? [{ ...spanning, atMs: beginMs }] : []), ...steps.filter(({ atMs }) => atMs > beginMs)];
 }

@@ -1,10 +1,10 @@
-import { useRef } from 'preact/hooks';
-import type { Problem } from '../../../model/overview.ts';
-import { useView } from '../../live/use-view.ts';
-import { isOutage } from '../../parts/shown-verdict.ts';
+import type { Explanation } from '../../../model/causes/explanation.ts';
+import { reportText } from '../../parts/report-text.tsx';
+import { shownVerdict } from '../../parts/shown-verdict.ts';
 import { clockTime, exactTime, secondsSince, withLocalTimes } from '../../parts/time.tsx';
 import { count } from '../../parts/words.ts';
 import { linkTo } from '../../route.ts';
+import { linesOf } from './why-lines.ts';
 import './sections.css';
 
 /** The page explains an outage for this long after its end, so that the morning shift sees what happened at night. */
@@ -13,41 +13,35 @@ const recentSeconds = 24 * 3_600;
 const shownAffected = 12;
 
 interface WhyProps {
-  readonly name: string;
-  readonly problem: Problem | undefined;
-  /** If true, the explanation does not change, because that would move the rows below it away from the pointer. */
-  readonly isHeld: boolean;
+  readonly explanation: Explanation;
+  readonly hasProblem: boolean;
 }
 
-/** Shows the registry's explanation of a current or recent outage, which is the same as that of `chora-manifest why`. */
-export function Why({ name, problem, isHeld }: WhyProps) {
-  const { value: latest } = useView('why', [{ service: name }]);
-  const shown = useRef(latest);
-  if (!isHeld) shown.current = latest;
-  const value = shown.current;
-  if (value?.service !== name) return null;
-  const { summary, began_at, ended_at, facts, affected } = value;
+/** Shows the current facts about a service and its recent outage, as `chora-manifest why` does. */
+export function Why({ explanation, hasProblem }: WhyProps) {
+  const { began_at, ended_at, cause, verdict, current_facts, facts, affected } = explanation;
+  const lines = linesOf(explanation);
   // An outage has no start if it began before the history.
-  const isDown = began_at || value.cause || (problem && (isOutage(problem) || problem.kind === 'below_minimum'));
-  const isShown = ended_at ? secondsSince(ended_at) < recentSeconds : isDown;
-  if (!isShown) return null;
+  const lasts = hasProblem || Boolean(!ended_at && (began_at || cause));
+  const isRecent = ended_at !== undefined && secondsSince(ended_at) < recentSeconds;
+  if (lines.length === 0 || !(lasts || isRecent || current_facts)) return null;
+  const isBad = verdict && shownVerdict(verdict).colour === 'bad';
   return (
-    <section class={`why links ${ended_at ? '' : 'lasting'}`}>
-      <h2>{ended_at ? 'Last outage' : 'Why'}</h2>
-      <p>{withLocalTimes(summary)}</p>
-      <ol>
-        {facts.map(({ at, actor, text }, i) => (
-          <li key={i}>
-            <time class="soft" dateTime={at} title={exactTime(at)}>
-              {clockTime(at)}
-            </time>
-            <span>
-              <bdi>{withLocalTimes(text)}</bdi>
-              {actor && !text.includes(actor) && <span class="soft"> By {actor}.</span>}
-            </span>
-          </li>
-        ))}
-      </ol>
+    <section class={`why links ${lasts ? 'lasting' : ''} ${isBad ? 'severe' : ''}`}>
+      <h2>
+        {lasts ? 'Why' : isRecent ? 'Last outage' : 'Notes'}
+        {lasts && began_at && !ended_at && (
+          <time class="soft" dateTime={began_at} title={exactTime(began_at)}>
+            {` · since ${clockTime(began_at)}`}
+          </time>
+        )}
+      </h2>
+      {lines.map((line, i) => (
+        <p key={i}>
+          <bdi>{reportText(line)}</bdi>
+        </p>
+      ))}
+      {facts.length > 0 && <Events facts={facts} />}
       {affected.length > 0 && (
         <p>
           {'Affected: '}
@@ -61,5 +55,27 @@ export function Why({ name, problem, isHeld }: WhyProps) {
         </p>
       )}
     </section>
+  );
+}
+
+/** The events repeat the facts above them with their times, so they are folded away. */
+function Events({ facts }: Pick<Explanation, 'facts'>) {
+  return (
+    <details>
+      <summary class="soft">Recorded events</summary>
+      <ol>
+        {facts.map(({ at, actor, text }, i) => (
+          <li key={i}>
+            <time class="soft" dateTime={at} title={exactTime(at)}>
+              {clockTime(at)}
+            </time>
+            <span>
+              <bdi>{withLocalTimes(text)}</bdi>
+              {actor && !text.includes(actor) && <span class="soft"> By {actor}.</span>}
+            </span>
+          </li>
+        ))}
+      </ol>
+    </details>
   );
 }

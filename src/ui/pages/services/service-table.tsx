@@ -10,12 +10,13 @@ import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { compareNaturally, useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { useVisibleRows } from '../../parts/lists/visible-rows.ts';
 import {
+  failingCount,
   isOutage,
   type ShownVerdict,
-  servingCount,
   shownVerdict,
   verdictOfProblem,
   verdictOfService,
+  workingCount,
 } from '../../parts/shown-verdict.ts';
 import { Strokes } from '../../parts/strokes.tsx';
 import { Since } from '../../parts/time.tsx';
@@ -41,7 +42,7 @@ interface Column {
   readonly isDescendingFirst?: true;
   readonly show: (
     service: ServiceSummary,
-    row: { maxStrokes: number; removed: number; serving: number } & ShownVerdict,
+    row: { maxStrokes: number; removed: number; serving: number; failing: number } & ShownVerdict,
   ) => ComponentChildren;
 }
 
@@ -65,11 +66,12 @@ const columns: Readonly<Record<string, Column>> = {
   },
   up: {
     title: 'Serving',
+    explanation: 'Instances that get traffic, apart from those that fail their callers.',
     class: 'number',
     // Services that partly serve sort by their share, which is below 1. Services with instances that serve but have not
     // reported since a restart follow. Fully healthy services come last, by their number of instances.
     key: (service, removed) => {
-      const [serving, all] = [servingCount(service), service.instances + removed];
+      const [serving, all] = [workingCount(service), service.instances + removed];
       if (serving !== all) return serving / all;
       return service.instances_unknown > 0 ? 1 : 1 + all;
     },
@@ -90,20 +92,18 @@ const columns: Readonly<Record<string, Column>> = {
     title: 'Instances',
     key: ({ instances }) => instances,
     isDescendingFirst: true,
-    show: (service, { maxStrokes, removed, serving, icon, text, colour }) => {
+    show: (service, { maxStrokes, removed, serving, failing, icon, text, colour }) => {
       if (!drawnVerdicts.includes(text))
         return (
           <span class={colour} title={text}>
             {text}
           </span>
         );
-      const { instances, instances_unhealthy, instances_draining } = service;
-      const unhealthy = Math.min(maxStrokes, instances_unhealthy);
+      const { instances, instances_draining } = service;
+      const failed = service.instances_unhealthy + failing;
+      const unhealthy = Math.min(maxStrokes, failed);
       const missing = Math.min(maxStrokes - unhealthy, removed);
-      const unknown = Math.min(
-        maxStrokes - unhealthy - missing,
-        Math.max(0, instances - serving - instances_unhealthy),
-      );
+      const unknown = Math.min(maxStrokes - unhealthy - missing, Math.max(0, instances - serving - failed));
       const up = Math.min(maxStrokes - unhealthy - missing - unknown, serving);
       return (
         <span class="drawn">
@@ -348,19 +348,20 @@ interface ServiceCellsProps {
 function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
   const { icon, text, colour } = shownVerdict(verdictIn(verdictOfService(service, problem), environment));
-  const serving = servingCount(service, environment);
+  const serving = workingCount(service, environment);
+  const failing = failingCount(service, environment);
   const strokes = strokesOf(service, removed, maxStrokes);
   return useMemo(
     () => (
       <>
         {Object.entries(columns).map(([name, { class: className, show }]) => (
           <td key={name} class={className}>
-            {show(service, { maxStrokes: strokes, removed, serving, icon, text, colour })}
+            {show(service, { maxStrokes: strokes, removed, serving, failing, icon, text, colour })}
           </td>
         ))}
       </>
     ),
-    [service, strokes, removed, serving, icon, text, colour],
+    [service, strokes, removed, serving, failing, icon, text, colour],
   );
 }
 

@@ -7,9 +7,9 @@ import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { useHeldOrder } from '../lists/held-order.ts';
-import { servingCount, shownVerdict, verdictOfProblem, verdictOfService } from '../shown-verdict.ts';
+import { shareText, shownVerdict, verdictOfProblem, verdictOfService, workingCount } from '../shown-verdict.ts';
 import { Since } from '../time.tsx';
-import { count, counted } from '../words.ts';
+import { counted } from '../words.ts';
 import { certainHit } from './fit.ts';
 import { type Hit, maxHits, useHits } from './hits.ts';
 import './search.css';
@@ -235,7 +235,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
   const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
   // Name the service of an instance unless its id contains the name, because several services can use the same id.
   const lacksService = kind === 'instance' && !title.includes(hit.service ?? '');
-  const isPartlyUp = !hit.isForTask && service && servingCount(service) < all;
+  const isPartlyUp = !hit.isForTask && service && workingCount(service) < all;
   return (
     <>
       {icon ? (
@@ -252,7 +252,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
             {match !== title && ', '}
           </>
         )}
-        {isPartlyUp && `${count(servingCount(service))} of ${count(all)} serving`}
+        {isPartlyUp && shareText(service, all)}
         {kind === 'region' && services !== undefined && 'changes of '}
         {services === undefined ? match !== title && match : counted(services, 'service')}
       </span>

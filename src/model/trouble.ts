@@ -1,0 +1,42 @@
+/** The sentence with which `status` and the overview of the web UI name the services in trouble. */
+
+import { membersService } from './members-service.ts';
+import type { Overview, Problem } from './overview.ts';
+import { verdictText } from './verdict.ts';
+
+/** The sentence names at most this many services. */
+const maxNames = 3;
+
+export interface TroubleClause {
+  /** The field is absent in the clause that counts the remaining services. */
+  readonly service?: string;
+  readonly problem?: Problem;
+  /** The text that follows the name of the service, with the punctuation up to the next clause. */
+  readonly text: string;
+}
+
+/** Returns the clauses of the sentence, with the worst service first. The list is empty if no service is in trouble. */
+export function troubleClauses(overview: Overview): readonly TroubleClause[] {
+  const { problems, problems_total, vanished_services = [], vanished_services_total = 0 } = overview;
+  const clauses: TroubleClause[] = [
+    // The report on the cluster says more about its members.
+    ...problems
+      .filter(({ service }) => service !== membersService)
+      .map((problem) => ({
+        service: problem.service,
+        problem,
+        text: problem.verdict ? ` is ${verdictText(problem.verdict)}` : ' needs attention',
+      })),
+    ...vanished_services.map(({ service, environment }) => ({
+      service,
+      text: ` is no longer running${environment ? ` in ${environment}` : ''}`,
+    })),
+  ];
+  if (clauses.length === 0) return [];
+  const shown = clauses.slice(0, maxNames);
+  const unlisted = problems_total - problems.length + vanished_services_total - vanished_services.length;
+  const more = clauses.length - shown.length + unlisted;
+  if (more > 0) shown.push({ text: `${more} more ${more === 1 ? 'service is' : 'services are'} in trouble` });
+  const endings = ['.', ', and '];
+  return shown.map((clause, at) => ({ ...clause, text: clause.text + (endings[shown.length - 1 - at] ?? ', ') }));
+}

@@ -1,0 +1,47 @@
+/** Chooses the facts for the row of a problem, so that the overview states no fact twice. */
+
+import { unservedText } from '../../../model/advice/unserved.ts';
+import type { ServiceFact } from '../../../model/causes/service-facts.ts';
+import type { Problem } from '../../../model/overview.ts';
+import { failureText } from '../../../model/verdict.ts';
+import { remarksOf } from '../problem-summary.ts';
+
+/** The names of the services and the nodes that have rows on the overview. */
+export interface Rows {
+  readonly services: ReadonlySet<string>;
+  readonly nodes: ReadonlySet<string>;
+}
+
+type RowFact = Pick<ServiceFact, 'kind' | 'subject' | 'text'>;
+
+/** Returns the facts that the row states, and one fact for each other row to which it refers instead. */
+export function rowFactsOf(problem: Problem, { services, nodes }: Rows): Record<'own' | 'elsewhere', RowFact[]> {
+  const { facts = factsFromVerdict(problem), verdict, dependents } = problem;
+  const own: RowFact[] = [];
+  const elsewhere = new Map<string, RowFact>();
+  const isSilent = facts.some(({ kind }) => kind === 'silence');
+  for (const fact of facts) {
+    const { kind, subject, text } = fact;
+    // The row ends with links to the dependents.
+    if (kind === 'traffic' && verdict?.state === 'missing' && dependents.some((name) => text.includes(name))) continue;
+    const hasRow =
+      kind === 'silence' || (kind === 'node' ? nodes.has(subject) : kind === 'dependency' && services.has(subject));
+    if (!hasRow) own.push(fact);
+    // The row of a silence names its nodes.
+    else if (!(isSilent && kind === 'node' && verdict?.failure?.kind === 'heartbeats'))
+      elsewhere.set(`${kind} ${subject}`, fact);
+  }
+  return { own, elsewhere: [...elsewhere.values()] };
+}
+
+/** A member of an earlier release sends no facts. */
+function factsFromVerdict({ service, verdict, unserved }: Problem): readonly RowFact[] {
+  const failure = verdict?.failure;
+  const texts = [...(verdict ? remarksOf(verdict) : []), ...(unserved ? [`It has ${unservedText(unserved)}.`] : [])];
+  return [
+    ...(failure
+      ? [{ kind: 'loss', subject: failure.label ?? failure.instance, text: `${failureText(failure)}.` } as const]
+      : []),
+    ...texts.map((text) => ({ kind: 'traffic', subject: service, text }) as const),
+  ];
+}
