@@ -48,7 +48,7 @@ describeInBrowser('an incident on all pages', () => {
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
     await page.getByText('Breaks billing.').getByRole('link', { name: 'billing' }).click();
-    const fact = page.locator('.why', { hasText: /database.* down/ });
+    const fact = page.locator('.why', { hasText: /database is down/ });
     await fact.waitFor();
     await registry.heartbeat({ name: 'database', id: 'database-1' });
     await fact.waitFor({ state: 'detached' });

@@ -411,7 +411,7 @@ describeInBrowser('the overview', () => {
     await using page = await openUi(registry.url);
     await page.getByText('Breaks gateway.').waitFor();
     await page.getByText('Breaks accounts.').waitFor();
-    await page.locator('.problems').getByRole('link', { name: 'vault', exact: true }).click();
+    await page.locator('.problems').getByRole('link', { name: 'vault', exact: true }).first().click();
     await headline(page, 'vault is down. It is not registered.', 'Needed by 1 service.').waitFor();
     await page.locator('.related').getByRole('link', { name: 'accounts' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).last().click();

@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { projectDirectory } from '../harness/python.ts';
-import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';
 
 const unhealthy = { ...longLease, heartbeat_interval: 10, unhealthy_after: 30 };

@@ -110,7 +110,9 @@ describeInBrowser('what the web UI knows about a service', () => {
     );
     const at = new Date().toISOString();
     const summary = `It ended at ${at.replace(/\.\d+/, '')}.`;
-    await change(/\/v1\/why\//, (text) => JSON.stringify({ ...JSON.parse(text), began_at: at, summary }));
+    await change(/\/v1\/why\//, (text) =>
+      JSON.stringify({ ...JSON.parse(text), began_at: at, summary, current_facts: undefined }),
+    );
     await page.reload();
     await page.locator('.service-instances').getByRole('cell', { name: 'presumed up' }).waitFor();
     await page

@@ -10,7 +10,6 @@ import { isServing } from '../../model/traffic.ts';
 import {
   countWorking,
   type EnvironmentVerdict,
-  failingCallsOf,
   namedEnvironmentOf,
   serves,
   servingOf,
@@ -60,15 +59,21 @@ function failsAllCalls(verdict: EnvironmentVerdict): boolean {
   return verdict.serving > 0 && countWorking(verdict) === 0;
 }
 
-/** Returns how an instance looks if it has an alarm from callers. It is red if no other instance works. */
+/** Returns how an instance looks if the verdict lists an alarm from its callers. It is red if no other instance works. */
+export function shownCallsOfId(id: string, whole: Verdict | undefined): ShownVerdict | undefined {
+  const own = whole && verdictsOf(whole).find(({ failing_calls }) => failing_calls?.instances.includes(id));
+  return own && shownAlarm(own);
+}
+
+/** The verdict lists only the first ids, but in a total failure each serving instance has an alarm. */
 export function shownCalls(instance: InstanceRecord, whole: Verdict | undefined): ShownVerdict | undefined {
   if (!whole || !isServing(instance)) return undefined;
-  const text = verdictStates.failing_calls.word;
   const own = verdictsOf(whole).find((each) => namedEnvironmentOf(each) === instance.metadata.environment);
-  // The verdict lists only the first ids.
-  if (own && failsAllCalls(own)) return { ...looks.down, text };
-  const isListed = failingCallsOf(whole).some(({ instances }) => instances.includes(instance.id));
-  return isListed ? { ...looks.failing_calls, text } : undefined;
+  return own && failsAllCalls(own) ? shownAlarm(own) : shownCallsOfId(instance.id, whole);
+}
+
+function shownAlarm(verdict: EnvironmentVerdict): ShownVerdict {
+  return { ...looks[failsAllCalls(verdict) ? 'down' : 'failing_calls'], text: verdictStates.failing_calls.word };
 }
 
 /** The copies from a peer region have no verdict, and members of earlier releases send none. Their own words count then. */

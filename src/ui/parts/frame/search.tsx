@@ -7,7 +7,14 @@ import { useView } from '../../live/use-view.ts';
 import { recall, remember } from '../../storage.ts';
 import { Icon, type IconName } from '../icon.tsx';
 import { useHeldOrder } from '../lists/held-order.ts';
-import { shareText, shownVerdict, verdictOfProblem, verdictOfService, workingCount } from '../shown-verdict.ts';
+import {
+  shareText,
+  shownCallsOfId,
+  shownVerdict,
+  verdictOfProblem,
+  verdictOfService,
+  workingCount,
+} from '../shown-verdict.ts';
 import { Since } from '../time.tsx';
 import { counted } from '../words.ts';
 import { certainHit } from './fit.ts';
@@ -212,7 +219,7 @@ function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
           <HitText
             hit={hit}
             service={hit.kind === 'service' ? services.get(hit.title) : undefined}
-            problem={problems.get(hit.title)}
+            problem={problems.get(hit.service ?? hit.title)}
           />
         </a>
       ))}
@@ -230,7 +237,7 @@ interface HitTextProps {
 function HitText({ hit, service, problem }: HitTextProps) {
   const { kind, title, match, services, past } = hit;
   const verdict = service ? verdictOfService(service, problem) : problem && verdictOfProblem(problem);
-  const shown = kind === 'service' && verdict ? shownVerdict(verdict) : undefined;
+  const shown = kind === 'service' && verdict ? shownVerdict(verdict) : shownCallsOfId(hit.instance ?? '', verdict);
   const icon = iconOf(hit, shown?.icon);
   const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
   // Name the service of an instance unless its id contains the name, because several services can use the same id.
@@ -262,6 +269,5 @@ function HitText({ hit, service, problem }: HitTextProps) {
 
 function iconOf({ kind, status, past }: HitTextProps['hit'], ofVerdict: IconName | undefined): IconName | undefined {
   if (past?.type === 'expired' || past?.type === 'deregistered') return past.type;
-  if (kind !== 'service') return status;
-  return ofVerdict;
+  return kind === 'service' ? ofVerdict : (ofVerdict ?? status);
 }
