@@ -5,6 +5,7 @@ import { errorText } from '../../../base/text/error-text.ts';
 import type { ManifestClient } from '../../../client/index.ts';
 import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
+import { isCrashReason, readReason } from '../../../model/causes/recorded-reasons.ts';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { endpointsOf } from '../../../model/endpoints.ts';
 import { RegistryError } from '../../../model/errors.ts';
@@ -25,6 +26,7 @@ import { within } from '../../terminal/stop-signals.ts';
 import { terminalUse } from '../locks/terminal-use.ts';
 import { accepting, accepts } from './accepting.ts';
 import { ChildCommand, obstacleTo } from './child-command.ts';
+import { reportEarlyCrash } from './early-crash.ts';
 
 /** A registry that does not respond delays the start of the service, and the exit of this process, by at most this time. */
 const registryGraceMs = 3_000;
@@ -279,7 +281,7 @@ async function runRegistered(
       report(hangingNotice);
       if (!readyAt) warnUnlessListening(registration, stopping.signal, report);
     }
-    let ending: Promise<void> | undefined;
+    let ending: Promise<boolean> | undefined;
     const deregister = (exitCode?: number) => {
       ending ??= endRegistration(registering, registration, child.reasonForEnd(exitCode), report);
       // The abort would deregister without the reason, so it waits until a finished registration has been stopped.
@@ -295,10 +297,19 @@ async function runRegistered(
         undefined,
       ),
     );
-    await within(deregister(exitCode), registryGraceMs, undefined);
+    const reason = child.reasonForEnd(exitCode);
+    const tellOfCrash = async (wasRegistered: boolean) => {
+      if (wasRegistered || !isCrashReason(readReason(reason))) return;
+      await reportEarlyCrash(client, registration, readyAt, reason).catch((error: unknown) => {
+        const isTaken = error instanceof RegistryError && error.code === 'lease_mismatch';
+        if (!isTaken) report(`could not report the crash of your service: ${problemOf(error)}`);
+      });
+    };
+    const ended = deregister(exitCode).then(tellOfCrash);
+    await within(ended, registryGraceMs, undefined);
     // Closing the client ends the retries of a pending deregistration, so that its failure is reported.
     client.close();
-    await deregister();
+    await ended;
     throw new CommandEnded(exitCode);
   } finally {
     child.release();
@@ -410,20 +421,25 @@ async function startRegistration(
   return { kept };
 }
 
+/** @returns false if the service has ended before its registration */
 async function endRegistration(
   { kept }: { readonly kept: Promise<KeptRegistration> },
   { permanent, checks = [] }: RegistrationBody,
   reason: string,
   report: (text: string) => void,
-): Promise<void> {
+): Promise<boolean> {
   const result = await kept.then(
     (registration) => registration.stop({ reason }),
     // An error that is not a RegistryError means that the instance was never registered, so nothing has to be removed.
     (error) => (error instanceof RegistryError ? ({ outcome: 'failed', error } as const) : null),
   );
-  if (result?.outcome !== 'failed') return;
-  const isLate = result.error instanceof RegistryError && result.error.code === 'client_closed';
-  const problem = isLate ? 'the registry did not respond' : errorText(result.error);
+  if (result?.outcome !== 'failed') return result !== null;
   const end = permanent ? 'you deregister it' : checks.length > 0 ? 'a check keeps failing' : 'its lease ends';
-  report(`could not deregister; the instance may stay listed until ${end}: ${problem}`);
+  report(`could not deregister; the instance may stay listed until ${end}: ${problemOf(result.error)}`);
+  return true;
+}
+
+function problemOf(error: unknown): string {
+  const isLate = error instanceof RegistryError && error.code === 'client_closed';
+  return isLate ? 'the registry did not respond' : errorText(error);
 }

@@ -249,12 +249,22 @@ describe('register --keep-alive', () => {
       expect(result).toMatchObject({ code: 2, err: expect.stringContaining('semantic version') });
     });
 
-    it('registers nothing if the command ends before', async () => {
+    it('reports a crash before, even if the members may not probe the address', async () => {
+      const [port] = await freePorts(1);
+      const body = { error: 'validation_error', message: 'Not allowed.', field: 'checks.0.target' };
+      const registry = await member((request) => (Object(request.body).checks ? { status: 400, body } : undefined));
+      const line = [...flags, '--url', registry.url, '--ready-at', `localhost:${port}`, '--'];
+      expect((await run([...line, 'false'])).code).toBe(1);
+      expect(writes(registry)).toEqual([register, register, deregister]);
+      expect(registry.requests.at(-1)?.url.searchParams.get('reason')).toBe('exit code 1');
+    });
+
+    it('registers nothing if the command ends cleanly before', async () => {
       const [port] = await freePorts(1);
       const registry = await member();
       const line = [...flags, '--url', registry.url, '--ready-at', `localhost:${port}`, '--'];
-      expect(await run([...line, ...command('process.exit(9)')])).toEqual({
-        code: 9,
+      expect(await run([...line, 'true'])).toEqual({
+        code: 0,
         out: '',
         err: expect.stringMatching(/^.*cannot notice.*\n$/),
       });
@@ -403,7 +413,7 @@ describe('register --keep-alive', () => {
 
   it.each([
     ['', 'setInterval(() => {}, 1000)', 143, [register, deregister]],
-    [', unless it ends at once', 'process.exit(1)', 1, []],
+    [', unless it ends at once', 'process.exit(0)', 0, []],
   ])('takes over the id of a running instance after the command has run for 3 s%s', async (_, line, code, expected) => {
     const registry = await member(({ url }) =>
       url.pathname === '/v1/services/a/instances' ? { body: [recordOf('a', 'a-1')] } : undefined,
