@@ -10,7 +10,7 @@ import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { FollowedProcess, type Found, type Look } from './followed-process.ts';
 import { type Claim, type InstanceState, type StateInTurn, tookOutOfUse } from './instance-state.ts';
 import { Proof } from './proof.ts';
-import { Purpose, type Sighting } from './purpose.ts';
+import { Purpose } from './purpose.ts';
 import { proofMsOf } from './recovery.ts';
 import { Run } from './run.ts';
 import { refuseSecondId } from './second-id.ts';
@@ -23,6 +23,7 @@ import {
   isTemporary,
   type Renewal,
   type RestartTarget,
+  type Sighting,
   type TargetContext,
   wouldBeRefused,
 } from './target.ts';

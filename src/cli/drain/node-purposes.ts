@@ -1,7 +1,7 @@
 import { agentCheckId, isNodeInstance } from '../../model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../model/records.ts';
-import { Purpose, type Sighting } from './purpose.ts';
-import type { TargetContext } from './target.ts';
+import { Purpose } from './purpose.ts';
+import type { Sighting, TargetContext } from './target.ts';
 
 /** The restart of a node can be the repair of one instance, and planned work for another. Each of them can hold it back. */
 export class NodePurposes {

@@ -3,36 +3,18 @@
  * knows whether it was started for that failure, and whether the process still answers, so the run holds itself back.
  */
 
-import { countOf, isGuarded, type Shortfall } from '../../model/drains/guard.ts';
-import { shortfallText } from '../../model/drains/refusal.ts';
+import { isGuarded } from '../../model/drains/guard.ts';
 import { shortFailureMs } from '../../model/drains/runs.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { PastChange } from '../../model/history.ts';
 import { instanceLabel } from '../../model/nodes/instance-names.ts';
 import { isSilentAfter } from '../../model/own-cut.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import { alarmText, CallerGuard, countWithout, hasRoom } from './caller-guard.ts';
+import { HeldBack } from './held-back.ts';
 import { addressIf } from './ports.ts';
 import { proofMsOf } from './recovery.ts';
+import { ServiceReport } from './service-report.ts';
 import { isAtSiteOf, isInCrashLoop, removalsOf } from './succession.ts';
-import type { TargetContext } from './target.ts';
-
-/** A refusal by the run itself. Its message says more than its details, so a waiting run prints the message. */
-export class HeldBack extends RegistryError {
-  constructor(count: Shortfall, why: string) {
-    super('too_few_instances', `${shortfallText(count)} ${why}`, { details: { ...count, impossible: false } });
-  }
-}
-
-/** What a run has read about one instance that it will stop. */
-export interface Sighting {
-  /** The latest known record. It is not among `instances` if it has been removed. */
-  readonly record: InstanceRecord;
-  readonly removal?: PastChange | undefined;
-  /** The listed instances of its service. */
-  readonly instances: readonly InstanceRecord[];
-  /** All ids of that service that the run will stop. */
-  readonly ids: readonly string[];
-}
+import type { Sighting, TargetContext } from './target.ts';
 
 type State =
   | { readonly kind: 'undecided' }
@@ -46,10 +28,16 @@ function seemsToWork({ record, instances }: Sighting): boolean {
 /** Whether the restart of one instance is planned work or a repair. Planned work never becomes a repair. */
 export class Purpose {
   readonly #context: TargetContext;
+  readonly #callers: CallerGuard;
   #state: State = { kind: 'undecided' };
+  /** Whether the instance had an alarm from callers at the first attempt to take the turn. */
+  #beganWithAlarm: boolean | undefined;
+  /** What the latest attempt has found. The drain hides this, because a drained instance has no alarm. */
+  #found = { isInUse: false, repairsCalls: false };
 
   constructor(context: TargetContext) {
     this.#context = context;
+    this.#callers = new CallerGuard(context);
   }
 
   /** Call this before each attempt to take the turn. The first call decides. */
@@ -70,34 +58,60 @@ export class Purpose {
       : { kind: 'repair', ...(isUp && { up: { leaseId: record.lease_id, sinceMs } }) };
   }
 
-  /** @throws HeldBack if the run must not ask for its turn, because the registry would take it for a repair */
-  guardTurn(seen: Sighting): Promise<void> {
-    return this.#guard(seen, this.#state.kind === 'planned');
+  /** @throws HeldBack if the run must not ask for its turn, although the registry might give it */
+  async guardTurn(seen: Sighting): Promise<void> {
+    const report = await this.#reportOn(seen);
+    if (!report) return;
+    const { record } = seen;
+    const hasAlarm = report.failing.includes(record.id);
+    this.#beganWithAlarm ??= hasAlarm;
+    this.#found = { isInUse: seemsToWork(seen) && !record.draining, repairsCalls: hasAlarm && this.#beganWithAlarm };
+    await this.#guard(seen, report, this.#state.kind === 'planned');
+    if (!record.draining && (!this.#found.isInUse || this.#found.repairsCalls)) await this.#guardRepair(seen, report);
   }
 
   /**
    * An instance that was out of use from the beginning keeps the turn that it has got, even if it fails once more.
    * @throws HeldBack if the command must not run after all
    */
-  guardCommand(seen: Sighting): Promise<void> {
-    return this.#guard(seen, this.#state.kind === 'planned' && this.#state.wasInUse);
+  async guardCommand(seen: Sighting): Promise<void> {
+    const report = await this.#reportOn(seen);
+    if (report) await this.#guard(seen, report, this.#state.kind === 'planned' && this.#state.wasInUse);
   }
 
-  async #guard(seen: Sighting, isPlanned: boolean): Promise<void> {
+  /** Returns `undefined` if no minimum applies to the run. */
+  async #reportOn(seen: Sighting): Promise<ServiceReport | undefined> {
     const { force, min_up } = this.#context.request;
-    if (force || seemsToWork(seen)) return;
-    const { record, instances, ids } = seen;
-    const count = countOf(record, [record, ...instances.filter(({ id }) => id !== record.id)], ids, min_up);
-    if (count.counting_total >= count.min_up) return;
-    const label = instanceLabel(record);
+    if (force || countWithout(seen, [], min_up).min_up === 0) return undefined;
+    return ServiceReport.about(seen.record, this.#context);
+  }
+
+  async #guard(seen: Sighting, report: ServiceReport, isPlanned: boolean): Promise<void> {
+    // If the listed instances leave no room, the registry refuses the drain itself.
+    if (this.#found.isInUse && hasRoom(countWithout(seen, [], this.#context.request.min_up)))
+      await this.#callers.guard(seen, report, this.#found.repairsCalls);
+    const count = this.#callers.count(seen, report);
+    if (seemsToWork(seen) || hasRoom(count)) return;
+    const subject = `${alarmText(seen, report)} ${instanceLabel(seen.record)}`.trimStart();
     const address = await this.#answersInSilence(seen);
     if (address)
-      throw new HeldBack(count, `${label} is silent, but still answers at ${address}, so it may have callers.`);
+      throw new HeldBack(count, `${subject} is silent, but still answers at ${address}, so it may have callers.`);
     if (isPlanned)
       throw new HeldBack(
         count,
-        `${label} has failed while this restart was waiting, and may recover. To repair it instead, start the command again.`,
+        `${subject} has failed while this restart was waiting, and may recover. To repair it instead, start the command again.`,
       );
+  }
+
+  /** A job that repeats its line would otherwise bring a bad release to all instances that fail with a dependency. */
+  async #guardRepair(seen: Sighting, report: ServiceReport): Promise<void> {
+    const count = this.#callers.count(seen, report);
+    const other = hasRoom(count) ? undefined : await report.leftDrained();
+    if (other === undefined) return;
+    throw new HeldBack(
+      count,
+      `The restart of ${other} has not succeeded, so only that instance can be repaired without --force.`,
+    );
   }
 
   /** The registry shows an instance as `up` for a while after its death, and between the crashes of a loop. */

@@ -8,6 +8,7 @@ import { sleep } from '../../client/calls/facilities.ts';
 import { shortfallIn } from '../../model/drains/refusal.ts';
 import { CommandEnded, CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { renderDuration } from '../terminal/output.ts';
+import { TooEarly } from './held-back.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';
 import { isOfOtherRun } from './run.ts';
 import { type Finished, hasCode, isTemporary, type RestartTarget } from './target.ts';
@@ -99,7 +100,7 @@ async function leaveUse(steps: Restart): Promise<void> {
     return target.drain();
   };
   for (let isFirst = true; ; isFirst = false) {
-    const state = await takeTurn(drain, remaining(), steps);
+    const state = await takeTurn(() => afterCallers(drain, steps), remaining(), steps);
     stopped?.throwIfAborted();
     if (isFirst) for (const warning of warningsOf(steps)) report(`warning: ${warning}`);
     if (state === 'unregistered') return report(`${target.label} is not registered, so it needs no drain`);
@@ -110,6 +111,19 @@ async function leaveUse(steps: Restart): Promise<void> {
     if (facilities.monotonicMs() >= endMs)
       throw new CommandError(`${target.label} ${loss}, so the command was not run`, exitCodes.timedOut);
     report(`${target.label} ${loss}, so it needs a new turn`);
+  }
+}
+
+/** Gives callers their time to report on the previous restart, so that a script that restarts one by one needs no `--wait`. */
+async function afterCallers<Result>(attempt: () => Promise<Result>, steps: Restart): Promise<Result> {
+  try {
+    return await attempt();
+  } catch (error) {
+    if (!(error instanceof TooEarly)) throw error;
+    steps.report(`waiting: ${error.message}`);
+    await sleep(steps.facilities, (shortfallIn(error)?.retry_in ?? 0) * 1_000, steps.stopped);
+    steps.stopped?.throwIfAborted();
+    return attempt();
   }
 }
 

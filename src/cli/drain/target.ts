@@ -2,12 +2,13 @@ import type { Facilities } from '../../client/calls/facilities.ts';
 import type { ManifestClient } from '../../client/manifest-client.ts';
 import { shortfallOf } from '../../model/drains/guard.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { PastChange } from '../../model/history.ts';
 import type { DrainGuard, InstanceRecord } from '../../model/records.ts';
 import type { PortQuestion } from './ports.ts';
 
 export type DrainClient = Pick<
   ManifestClient,
-  'getInstances' | 'list' | 'history' | 'setMaintenance' | 'setNodeMaintenance'
+  'getInstances' | 'list' | 'catalog' | 'history' | 'setMaintenance' | 'setNodeMaintenance'
 >;
 
 export interface DrainRequest extends DrainGuard {
@@ -27,6 +28,17 @@ export interface TargetContext {
   /** Returns the command line that ends the drain of the instance or node that these arguments name. */
   undoLine(words: readonly string[]): string;
   readonly stopped?: AbortSignal | undefined;
+}
+
+/** What a run has read about one instance that it will stop. */
+export interface Sighting {
+  /** The latest known record. It is not among `instances` if it has been removed. */
+  readonly record: InstanceRecord;
+  readonly removal?: PastChange | undefined;
+  /** The listed instances of its service. */
+  readonly instances: readonly InstanceRecord[];
+  /** All ids of that service that the run will stop. */
+  readonly ids: readonly string[];
 }
 
 export interface Finished {

@@ -6,8 +6,8 @@ import type { ServiceView } from '../../client/discovery/service-view.ts';
 import type { Shortfall } from '../../model/drains/guard.ts';
 import { shortfallIn, shortfallText } from '../../model/drains/refusal.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { HeldBack } from './held-back.ts';
 import { type DrainContext, WaitingCause } from './progress.ts';
-import { HeldBack } from './purpose.ts';
 import { hasCode, isTemporary } from './target.ts';
 
 /** The least pause between two attempts. Each attempt is a log entry, and a large service changes all the time. */

@@ -8,6 +8,7 @@ import { RegistryError } from '../../../src/model/errors.ts';
 import type { HistoryPage, PastChange } from '../../../src/model/history.ts';
 import { nodeNameOf } from '../../../src/model/nodes/nodes.ts';
 import type { InstanceRecord } from '../../../src/model/records.ts';
+import type { ServiceSummary } from '../../../src/model/service.ts';
 import { ManualTime } from '../../agent/services/manual-time.ts';
 
 interface Start {
@@ -37,10 +38,12 @@ export class ScriptedRegistry {
   refusingHosts: readonly string[] = [];
   /** The hosts at whose ports a process reacts. */
   answeringHosts: readonly string[] = [];
+  /** What the catalog says about every service. With an error, only the catalog fails. */
+  summary: Partial<ServiceSummary> | RegistryError = {};
   readonly #records = new Map<string, InstanceRecord>();
   readonly #changes: (Pick<PastChange, 'type' | 'at' | 'reason'> & {
     revision?: number;
-    record: InstanceRecord | undefined;
+    record: (InstanceRecord & { changed?: string[] }) | undefined;
   })[] = [];
   readonly #waiting = new Set<() => void>();
   /** The ids whose drain a restart holds, each with whether it had another drain before. */
@@ -148,14 +151,24 @@ export class ScriptedRegistry {
         revision: ++this.#counter,
       });
       if (update.draining) this.#restarting.set(id, draining);
-      else this.#restarting.delete(id);
+      else this.#endRestart(id);
     }
     if (!this.losesResponse) return;
     this.losesResponse = false;
     throw new RegistryError('outcome_unknown', 'The response was lost.');
   }
 
+  #endRestart(id: string): void {
+    this.#restarting.delete(id);
+    const record = { ...(this.#records.get(id) as InstanceRecord), changed: ['draining'] };
+    this.#changes.unshift({ type: 'updated', at: this.now, revision: record.revision, record });
+  }
+
   readonly client: DrainClient = {
+    catalog: async () => {
+      if (this.summary instanceof RegistryError) throw this.summary;
+      return [this.summary as ServiceSummary];
+    },
     getInstances: async (name, { instance_id } = {}) =>
       this.#read((each) => each.name === name && each.id === (instance_id ?? each.id)),
     list: async ({ services, metadata } = {}) =>

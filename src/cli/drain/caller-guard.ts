@@ -1,0 +1,94 @@
+/** Holds a restart back for what callers report. Their alarms are in no log entry, so the guard of the registry ignores them. */
+
+import { currentMs } from '../../model/causes/call-reports.ts';
+import { countOf, type Shortfall } from '../../model/drains/guard.ts';
+import type { PastChange } from '../../model/history.ts';
+import { instanceLabel } from '../../model/nodes/instance-names.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import { HeldBack, TooEarly } from './held-back.ts';
+import type { ServiceReport } from './service-report.ts';
+import type { Sighting, TargetContext } from './target.ts';
+
+/** An alarm needs two successive reports, which arrive within this time after an instance has got traffic. */
+const firstAlarmMs = currentMs;
+
+/** No watch reports the end of an alarm, so a waiting run asks again after this many seconds. */
+const lookSeconds = 5;
+
+/** Counts the instances that would remain, as if those in `ignored` were not listed. */
+export function countWithout(
+  { record, instances, ids }: Sighting,
+  ignored: readonly string[],
+  requested: number | undefined,
+): Shortfall {
+  const all = [record, ...instances.filter(({ id }) => id !== record.id)];
+  const { min_up } = countOf(record, all, ids, requested);
+  const rest = all.filter(({ id }) => !ignored.includes(id));
+  return countOf(record, rest, ids, min_up);
+}
+
+export const hasRoom = ({ counting_total, min_up }: Shortfall): boolean => counting_total >= min_up;
+
+function namesOf([first, ...others]: readonly InstanceRecord[]): string {
+  const name = first ? instanceLabel(first) : 'other instances';
+  return others.length > 0 ? `${name} and ${others.length} more` : name;
+}
+
+/** Returns a sentence on the other instances with an alarm, or an empty text without any. */
+export function alarmText({ instances, ids }: Sighting, { failing, unnamedFailing }: ServiceReport): string {
+  const others = instances.filter(({ id }) => failing.includes(id) && !ids.includes(id));
+  return others.length + unnamedFailing > 0 ? `Callers report that calls to ${namesOf(others)} fail.` : '';
+}
+
+export class CallerGuard {
+  readonly #context: TargetContext;
+  /** When callers have had their time after each return, by its revision. A wrong wall clock cannot lengthen the wait. */
+  readonly #heardAtMs = new Map<number, number>();
+
+  constructor(context: TargetContext) {
+    this.#context = context;
+  }
+
+  /** Counts the instances that would remain, without those that fail their callers. */
+  count(seen: Sighting, report: ServiceReport, alsoIgnored: readonly string[] = []): Shortfall {
+    const count = countWithout(seen, [...report.failing, ...alsoIgnored], this.#context.request.min_up);
+    const counting_total = Math.max(0, count.counting_total - report.unnamedFailing);
+    return { ...count, counting: count.counting.slice(0, counting_total), counting_total, retry_in: lookSeconds };
+  }
+
+  /**
+   * @param isRepair whether the run was started because its own instance fails its callers
+   * @throws HeldBack if the run must not stop an instance that is in use
+   */
+  async guard(seen: Sighting, report: ServiceReport, isRepair: boolean): Promise<void> {
+    if (!report.hasCallers) return;
+    const returns = await report.returns();
+    // A rollback must reach each instance that a bad release has reached.
+    if (isRepair && returns.has(seen.record.id)) return;
+    const restarted = seen.instances.filter(({ id }) => returns.has(id) && !seen.ids.includes(id));
+    const failing = restarted.filter(({ id }) => report.failing.includes(id));
+    const count = this.count(seen, report);
+    if (failing.length > 0)
+      throw new HeldBack(count, `Callers report that calls to ${namesOf(failing)} fail after a restart.`);
+    if (!isRepair && !hasRoom(count)) throw new HeldBack(count, alarmText(seen, report));
+
+    const leftMsOf = ({ id }: InstanceRecord): number => this.#leftMsAfter(returns.get(id));
+    const untried = restarted.filter((each) => !each.draining && leftMsOf(each) > 0);
+    const ids = untried.map(({ id }) => id);
+    if (untried.length === 0 || hasRoom(this.count(seen, report, ids))) return;
+    throw new TooEarly(
+      { ...count, retry_in: Math.ceil(Math.max(...untried.map(leftMsOf)) / 1_000) },
+      `Callers have ${firstAlarmMs / 1_000} s to report whether calls to ${namesOf(untried)} fail after a restart.`,
+    );
+  }
+
+  #leftMsAfter(change: PastChange | undefined): number {
+    if (!change) return 0;
+    const { facilities, wallMs } = this.#context;
+    const nowMs = facilities.monotonicMs();
+    const ageMs = Math.max(0, wallMs() - Date.parse(change.at));
+    const heardAtMs = this.#heardAtMs.get(change.revision) ?? nowMs + firstAlarmMs - ageMs;
+    this.#heardAtMs.set(change.revision, heardAtMs);
+    return heardAtMs - nowMs;
+  }
+}

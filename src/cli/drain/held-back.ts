@@ -1,0 +1,15 @@
+import type { Shortfall } from '../../model/drains/guard.ts';
+import { shortfallText } from '../../model/drains/refusal.ts';
+import { RegistryError } from '../../model/errors.ts';
+
+/** A refusal by the run itself. Its message says more than its details, so a waiting run prints the message. */
+export class HeldBack extends RegistryError {
+  /** @param why follows the count, which is stated only if it is too low */
+  constructor(count: Shortfall, why: string) {
+    const message = count.counting_total < count.min_up ? `${shortfallText(count)} ${why}` : why;
+    super('too_few_instances', message, { details: { ...count, impossible: false } });
+  }
+}
+
+/** Time alone ends this refusal, after at most `retry_in` seconds. So a run waits for it even without `--wait`. */
+export class TooEarly extends HeldBack {}

@@ -1,0 +1,93 @@
+/** Reads what the guard of the registry does not consider: the alarms of callers, and the restarts of other instances. */
+
+import { environmentOf } from '../../model/drains/guard.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { PastChange } from '../../model/history.ts';
+import { assumedEnvironment, type InstanceRecord } from '../../model/records.ts';
+import { countWorking, type EnvironmentVerdict, verdictsOf } from '../../model/verdict.ts';
+import { removalsOf } from './succession.ts';
+import type { TargetContext } from './target.ts';
+
+/** Repairs that begin within this time run side by side. A restart that still holds its drain afterwards has not succeeded. */
+const togetherMs = 30_000;
+
+/** An instance counts as restarted for this long after the end of its drain. */
+const restartedMs = 3_600_000;
+
+/** A run that may not read a report, or whose registry has none, relies on the guard of the registry alone. */
+function unlessUnreadable(error: unknown): never[] {
+  if (error instanceof RegistryError && !error.retryable) return [];
+  throw error;
+}
+
+/** The state of a service in the environment of one instance. */
+export class ServiceReport {
+  /** The ids of the instances with an alarm from callers. */
+  readonly failing: readonly string[];
+  /** The number of further such instances, which the verdict does not name. */
+  readonly unnamedFailing: number;
+  /** Callers report only failures, so the registry otherwise knows them only from their declared dependencies. */
+  readonly hasCallers: boolean;
+  readonly #name: string;
+  readonly #verdicts: readonly EnvironmentVerdict[];
+  readonly #context: TargetContext;
+
+  static async about(record: InstanceRecord, context: TargetContext): Promise<ServiceReport> {
+    const { client, stopped: signal } = context;
+    const [summary] = await client.catalog({ services: [record.name] }, { signal }).catch(unlessUnreadable);
+    const verdicts = (summary?.verdict ? verdictsOf(summary.verdict) : []).filter(
+      ({ environment = assumedEnvironment }) => environment === environmentOf(record),
+    );
+    return new ServiceReport(record.name, verdicts, (summary?.dependents ?? 0) > 0, context);
+  }
+
+  private constructor(
+    name: string,
+    verdicts: readonly EnvironmentVerdict[],
+    hasDependents: boolean,
+    context: TargetContext,
+  ) {
+    this.#name = name;
+    this.#verdicts = verdicts;
+    this.#context = context;
+    this.failing = verdicts.flatMap(({ failing_calls }) => failing_calls?.instances ?? []);
+    const total = verdicts.reduce((sum, each) => sum + each.serving - countWorking(each), 0);
+    this.unnamedFailing = Math.max(0, total - this.failing.length);
+    this.hasCallers = hasDependents || this.failing.length > 0;
+  }
+
+  /** Returns, for each restarted id, the change that last ended its drain. */
+  async returns(): Promise<ReadonlyMap<string, PastChange>> {
+    const { client, wallMs, stopped: signal } = this.#context;
+    const since = new Date(wallMs() - restartedMs).toISOString();
+    const changes = await client
+      .history({ services: [this.#name], types: ['updated'], since, limit: 1_000 }, { signal })
+      .then((page) => page.changes, unlessUnreadable);
+    const returns = changes.filter(({ record }) => !record.draining && record.changed?.includes('draining'));
+    return new Map(returns.toReversed().map((change) => [change.record.id, change]));
+  }
+
+  /** Returns the name of an instance that a restart has left drained, even if that instance is no longer listed. */
+  async leftDrained(): Promise<string | undefined> {
+    const { client, wallMs, stopped } = this.#context;
+    const listed = this.#verdicts
+      .flatMap(({ drained = [] }) => drained)
+      .find(({ restart, since }) => restart && (!since || wallMs() - Date.parse(since) >= togetherMs));
+    if (listed) return listed.label;
+    // An instance that leaves during any other drain leaves a planned vacancy.
+    const groups = this.#verdicts
+      .flatMap(({ vacancies = [] }) => vacancies)
+      .filter(({ kind, fate }) => kind !== 'planned' && ['stopped', 'crashed', 'expired'].includes(fate));
+    if (groups.length === 0) return undefined;
+    const removals = await removalsOf(client, this.#name, stopped).catch(unlessUnreadable);
+    const latest = removals.filter(
+      (each, at) => removals.findIndex(({ record }) => record.id === each.record.id) === at,
+    );
+    // A group names only its newest instance, so the removals before that one stand for the others.
+    const members = groups.flatMap(({ instance, count }) => {
+      const newest = latest.findIndex(({ record }) => record.id === instance);
+      return newest < 0 ? [] : latest.slice(newest, newest + count);
+    });
+    return members.find(({ record }) => record.draining)?.record.id;
+  }
+}
