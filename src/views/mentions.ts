@@ -1,4 +1,4 @@
-/** Collects what the overview mentions although it needs no attention: drains, starts, large or repeated losses, and vanished services. */
+/** Collects what the overview mentions although it needs no attention: drains, minimums, starts, large or repeated losses, and vanished services. */
 
 import { type Sliced, slice } from '../base/slices.ts';
 import { TopN } from '../base/top-n.ts';
@@ -13,18 +13,14 @@ import { type EnvironmentVerdict, servingText, type Verdict, verdictsOf } from '
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { isGone, type Roster } from '../roster/roster.ts';
 import type { Facts } from './facts/index.ts';
+import { describingMinimum } from './minimums.ts';
 import type { Finding } from './verdict/calls.ts';
+import { rosterIn } from './verdict/shortage.ts';
 
 const maxNotes = 10;
 
-type Fields =
-  | 'drained_instances'
-  | 'drained_instances_total'
-  | 'service_notes'
-  | 'service_notes_total'
-  | 'vanished_services'
-  | 'vanished_services_total'
-  | 'instances_lost';
+type Lists = 'drained_instances' | 'minimum_notes' | 'service_notes' | 'vanished_services';
+type Fields = Lists | `${Lists}_total` | 'instances_lost';
 
 /** The roster remembers the failures of 15 minutes. This many of them are worth a line, even if they raise no alarm. */
 const severalFailures = 3;
@@ -34,13 +30,14 @@ interface Noted {
   readonly verdict: EnvironmentVerdict;
 }
 
-const isBefore = (one: Noted, other: Noted): boolean =>
-  `${one.service} ${one.verdict.environment}` < `${other.service} ${other.verdict.environment}`;
+const keyOf = ({ service, verdict }: Noted): string => `${service} ${verdict.environment}`;
+const isBefore = (one: Noted, other: Noted): boolean => keyOf(one) < keyOf(other);
 
 export class Mentions {
   readonly #drained = new TopN<Drained>(maxDrained, isListedBefore);
   readonly #notes = new TopN<Noted>(maxNotes, isBefore);
   readonly #vanished = new TopN<Noted>(maxNotes, isBefore);
+  readonly #minimums = new TopN<{ key: string; note: ServiceNote }>(maxNotes, (one, other) => one.key < other.key);
   #lost = 0;
 
   /** @param findings what callers have reported about the service, and what it has reported itself */
@@ -51,14 +48,23 @@ export class Mentions {
       for (const group of vacancies)
         if (isGone(group) && (isMissed || (needs_attention && group.kind !== 'planned'))) this.#lost += group.count;
       if (needs_attention) continue;
-      const roster = rosters.find((each) => each.environment === environment);
       const hasFailingCalls = findings.some(
         (each) => each.role !== 'answers' && (each.environment ?? assumedEnvironment) === environment,
       );
       if (vanished) this.#vanished.take({ service, verdict });
       // Members have a report of their own.
-      else if (service !== membersService && (hasFailingCalls || isNotable(verdict, roster)))
+      else if (service !== membersService && (hasFailingCalls || isNotable(verdict, rosterIn(rosters, verdict))))
         this.#notes.take({ service, verdict });
+    }
+  }
+
+  /** The services that are below their minimum come first. */
+  *addingMinimums(listed: ListedService, whole: Verdict, rosters: readonly Roster[]): Sliced<void> {
+    for (const verdict of listed.declaresMinimum ? verdictsOf(whole) : []) {
+      const { environment, serving, counting = serving, min_up = 0 } = verdict;
+      const text = yield* describingMinimum(listed, verdict, rosterIn(rosters, verdict));
+      const key = `${counting < min_up ? 0 : 1} ${listed.name} ${environment}`;
+      if (text) this.#minimums.take({ key, note: { service: listed.name, ...(environment && { environment }), text } });
     }
   }
 
@@ -76,7 +82,9 @@ export class Mentions {
     const drained_instances = this.#drained.items.map((each) => drainedInstanceOf(each, nowMs));
     const vanished_services = yield* describingEach(this.#vanished.items, facts);
     const service_notes = yield* describingEach(this.#notes.items, facts);
+    const minimum_notes = this.#minimums.items.map(({ note }) => note);
     return {
+      ...(this.#minimums.total > 0 && { minimum_notes, minimum_notes_total: this.#minimums.total }),
       ...(this.#lost > 0 && { instances_lost: this.#lost }),
       ...(this.#vanished.total > 0 && { vanished_services, vanished_services_total: this.#vanished.total }),
       ...(this.#drained.total > 0 && { drained_instances, drained_instances_total: this.#drained.total }),

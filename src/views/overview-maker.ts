@@ -21,7 +21,6 @@ import { FailedRegions } from './failed-regions.ts';
 import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import type { LostDependents } from './lost-dependents.ts';
 import { Mentions } from './mentions.ts';
-import { MinimumNotes } from './minimums.ts';
 import { findingDrainedNodes, worstNodeProblems } from './nodes.ts';
 import { findingLastUpChange, findingUpHistory, removalOf } from './service-past.ts';
 import { type VerdictContext, Verdicts } from './verdict/index.ts';
@@ -110,7 +109,6 @@ export function* makingOverview(
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
   const regions = new FailedRegions(history);
-  const minimums = new MinimumNotes();
   const mentions = new Mentions();
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
@@ -121,9 +119,9 @@ export function* makingOverview(
     const dependencies = hasFailed ? dependenciesOf(catalog, service, history) : [];
     if (slice.isOver(hasFailed ? longStep : 1)) yield;
     const verdict = yield* verdicts.judging(service);
-    if (verdict.min_up || verdict.others) yield* minimums.adding(catalog.service(service), verdict);
     const listed = catalog.service(service);
     if (listed) yield* mentions.addingDrains(listed);
+    if (listed) yield* mentions.addingMinimums(listed, verdict, surroundings.rosters.of(service));
     mentions.add(service, verdict, surroundings.rosters.of(service), reported.get(service));
     if (!verdict.needs_attention) continue;
     const failures = recentFailuresIn(surroundings.rosters.of(service));
@@ -140,7 +138,6 @@ export function* makingOverview(
   const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const nodes = worstNodeProblems(yield* facts.hosts.listingNodeProblems());
   const drained = yield* findingDrainedNodes(catalog, now.wallMs);
-  const notes = yield* minimums.describing(catalog, history, surroundings);
   const silences = yield* facts.hosts.listingSilences();
   const mentioned = yield* mentions.describing(facts, now.wallMs);
   const { revision, wallMs, leaseMs } = now;
@@ -230,7 +227,6 @@ export function* makingOverview(
     ...mentioned,
     ...nodes,
     ...drained,
-    ...notes,
     problems,
     problems_total: worst.total + others,
     failures_known_since: hasGap ? timestampOf(history.startMs, wallMs) : null,
@@ -421,32 +417,17 @@ function severityOf(candidate: Candidate): number {
   return candidate.sparesProduction ? severity / 10 : severity;
 }
 
+/** An instance whose callers report an alarm counts like one that has failed a check. */
 function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
-  const { verdict } = summary;
-  // An instance whose callers report an alarm counts like one that has failed a check.
-  if (verdict?.failing_calls && verdict.serving > 0 && countWorking(verdict) === 0) return hasCause ? 4 : 5;
-  if (verdict?.failing_calls && countWorking(verdict) * 2 < (verdict.served_before ?? verdict.serving) && canBeCalled)
-    return 2;
-  if (summary.kind === 'failing_calls') return 1;
-  if (isUnheardOf) return 0;
-  if (summary.kind === 'unserved' || summary.kind === 'below_minimum') return 1;
-  if (canBeCalled && hasMostlyFailed(summary)) return 2;
-  if (canBeCalled) return summary.kind === 'flapping' ? 0 : 1;
-  if (summary.dependents_total === 0) return 3;
-  return hasCause ? 4 : 5;
-}
-
-/**
- * Returns whether more than half of the instances have failed. Such a service ranks higher, so that a bad deployment
- * stands out among hundreds of services that each lost a third of their instances with a region.
- */
-function hasMostlyFailed(summary: ProblemSummary): boolean {
-  const { kind, affected_total } = summary;
-  const first = summary.environments[0];
-  const counts = kind !== 'flapping' && first?.environment === 'production' ? first : summary;
-  const all = counts.instances + counts.instances_expired;
-  const failed = kind === 'flapping' ? affected_total : all - counts.instances_up;
-  return failed * 2 > all;
+  const { kind, verdict, dependents_total, affected_total, instances, instances_expired } = summary;
+  const working = verdict ? countWorking(verdict) : 0;
+  if (verdict?.failing_calls && verdict.serving > 0 && working === 0) return hasCause ? 4 : 5;
+  if (isUnheardOf) return kind === 'failing_calls' ? 1 : 0;
+  if (!canBeCalled) return dependents_total === 0 ? 3 : hasCause ? 4 : 5;
+  if (kind === 'flapping') return affected_total * 2 > instances + instances_expired ? 2 : 0;
+  // A bad deployment must stand out among hundreds of services that each lost a third of their instances with a region.
+  const failed = verdict ? verdict.failed + verdict.serving - working : 0;
+  return failed > working ? 2 : 1;
 }
 
 /**

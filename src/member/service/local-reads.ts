@@ -224,7 +224,6 @@ export class LocalReads {
       copies,
       refusals: this.refusals,
       calls: { witnesses: this.witnesses, nowMs: this.#context.facilities.clock.wallMs() },
-      removed: state,
       rosters: state.rosters,
       clusterEvents: state.clusterEvents(),
       history,

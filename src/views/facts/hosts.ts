@@ -3,7 +3,7 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import { lastingSilenceIn } from '../../model/causes/cluster-events.ts';
 import { endpointsOf } from '../../model/endpoints.ts';
-import { type NodeProblem, nodeProblemText } from '../../model/nodes/node-problems.ts';
+import { isPartOfSilence, type NodeProblem, nodeProblemText } from '../../model/nodes/node-problems.ts';
 import { nodeNameOf } from '../../model/nodes/nodes.ts';
 import { wholeOf } from '../../model/outline.ts';
 import type { Silence } from '../../model/overview.ts';
@@ -40,18 +40,19 @@ export class Hosts {
 
   /** Returns the facts about the instances together with those about their machines. */
   *finding(scene: Scene, ofInstances: readonly Found[]): Sliced<Found[]> {
-    const { catalog, service, clusterEvents = [] } = scene;
+    const { catalog, service, listed, clusterEvents = [] } = scene;
     const lost = ofInstances.flatMap(({ kind, losses = [] }) => (kind === 'restart' ? [] : losses));
-    const mass = lost.some((loss) => fellInMassSilence(loss, clusterEvents))
-      ? lastingSilenceIn(clusterEvents)
-      : undefined;
+    const lasting = lastingSilenceIn(clusterEvents);
+    const isInMass = listed?.counts.unknown || lost.some((loss) => fellInMassSilence(loss, clusterEvents));
+    const mass = isInMass ? lasting : undefined;
     const all = mass || lost.some(({ kind }) => kind === 'heartbeats') ? yield* this.listingSilences() : [];
     const silences = all.filter(({ services, text }) => services.includes(service) || text === mass?.text);
     const problems = yield* this.#findingProblems(scene, lost);
     const refusals = yield* describingRefusals(catalog, service);
-    const isStated = (losses: readonly Loss[], { kind }: NodeProblem): boolean =>
-      (kind === 'refused' && refusals.length > 0) ||
-      ((kind === 'heartbeats' || kind === 'check') &&
+    const isStated = (losses: readonly Loss[], problem: NodeProblem): boolean =>
+      isPartOfSilence(problem, silences) ||
+      (problem.kind === 'refused' && refusals.length > 0) ||
+      ((problem.kind === 'heartbeats' || problem.kind === 'check') &&
         ofInstances.some((fact) => fact.kind === 'node' && losses.some((loss) => fact.losses?.includes(loss))));
     return [
       ...ofInstances.map((fact) => (fact.kind === 'node' && silences.length === 0 ? withEffect(fact, problems) : fact)),

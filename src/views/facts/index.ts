@@ -6,7 +6,6 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import { type ServiceFact, serviceFactKinds } from '../../model/causes/service-facts.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { assumedEnvironment } from '../../model/records.ts';
 import {
   type EnvironmentVerdict,
   expectAdvice,
@@ -23,6 +22,7 @@ import { concernsRosters } from '../../roster/rosters.ts';
 import { describingMinimum } from '../minimums.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
 import { scopesOf } from '../verdict/scopes.ts';
+import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
 import { Hosts } from './hosts.ts';
 import { findingInstanceFacts } from './instances.ts';
@@ -65,11 +65,10 @@ export class Facts {
   }
 
   *#listingIn(scene: Scene): Sliced<Found[]> {
-    const { catalog, service, verdict, events, removed } = scene;
+    const { service, listed, verdict, roster } = scene;
     const instances = yield* findingInstanceFacts(scene);
     const own = [...(yield* this.hosts.finding(scene, instances)), ...(yield* findingCallFacts(scene, this.#verdicts))];
-    const tombstones = removed?.drainedTombstones(service) ?? [];
-    const minimum = yield* describingMinimum(catalog, service, verdict, events.toReversed(), tombstones);
+    const minimum = yield* describingMinimum(listed, verdict, roster);
     const facts: Found[] = [
       ...own,
       ...(yield* findingRelease(scene, own)),
@@ -95,7 +94,7 @@ export class Facts {
     const listed = catalog.service(service);
     const [scope] = scopesOf(new Set([namedEnvironmentOf(verdict)]), listed ? yield* tallying(listed) : new Map());
     const covers = scope?.covers ?? (() => true);
-    const roster = rosters.of(service).find((each) => each.environment === (verdict.environment ?? assumedEnvironment));
+    const roster = rosterIn(rosters.of(service), verdict);
     const events: RegistryEvent[] = [];
     for (const event of all) {
       if (slice.isOver()) yield;

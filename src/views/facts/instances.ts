@@ -126,7 +126,12 @@ function* describingForgotten(vacancies: readonly Vacancy[]): Sliced<Found[]> {
   return (yield* grouping(vacancies)).map((group) => {
     const vacancy = vacancies.findLast(({ of }) => of.id === group.instance);
     const failure = vacancy && (vacancy.failure ?? absenceOf(vacancy));
-    const clause = group.count === 1 && failure ? `instance ${failureText(failure)}` : vacancyText(group, 'instance');
+    const clause = [
+      (group.count > 1 || !failure) && vacancyText(group, 'instance'),
+      failure && `instance ${failureText(failure)}`,
+    ]
+      .filter(Boolean)
+      .join('; for example, ');
     const subject = group.label ?? group.instance ?? '';
     return { kind: 'loss', subject, atMs: Date.parse(group.since), text: sentence(clause) };
   });

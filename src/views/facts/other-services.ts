@@ -3,11 +3,11 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { Testimony } from '../../model/causes/call-reports.ts';
 import type { MetadataOutline } from '../../model/outline.ts';
-import { assumedEnvironment } from '../../model/records.ts';
-import { serves, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
+import { serves, type Verdict, verdictFor, verdictIn, verdictsOf, verdictText } from '../../model/verdict.ts';
 import { describingCalls, sentencesOnCalls } from '../verdict/call-texts.ts';
 import { append, callerKeyOf } from '../verdict/calls.ts';
 import type { Verdicts } from '../verdict/index.ts';
+import { rosterIn } from '../verdict/shortage.ts';
 import { dependenciesOf, maxDependencies } from '../why/dependencies.ts';
 import { listOf, timeOf } from '../why/sentences.ts';
 import { shortlyMs } from '../why/timeline.ts';
@@ -65,7 +65,7 @@ export function* findingDependencyFacts(scene: Scene, verdicts: Verdicts): Slice
     const words =
       isOut || (direct.has(name) && verdict.needs_attention)
         ? verdictText({ ...verdict, others: verdictsOf(whole) })
-        : direct.has(name) && recentFailureText(scene, name, verdict.environment);
+        : direct.has(name) && recentFailureText(scene, name, verdict);
     if (words) append(namesByWords, words, name);
   }
   return [...namesByWords].slice(0, maxReasons).map(([words, all]) => ({
@@ -82,8 +82,8 @@ function metadataOf({ events, listed, covers }: Scene): MetadataOutline | undefi
   return latest;
 }
 
-function recentFailureText({ rosters, nowMs }: Scene, name: string, environment = assumedEnvironment): string | null {
-  const relapses = rosters.of(name).find((each) => each.environment === environment)?.relapses ?? [];
+function recentFailureText({ rosters, nowMs }: Scene, name: string, verdict: Verdict): string | null {
+  const relapses = rosterIn(rosters.of(name), verdict)?.relapses ?? [];
   const failedMs = Math.max(0, ...relapses.map(({ failures }) => failures.at(-1)?.atMs ?? 0));
   return failedMs > nowMs - shortlyMs ? `up, after a failure at ${timeOf(failedMs)}` : null;
 }

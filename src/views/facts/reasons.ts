@@ -57,10 +57,12 @@ function factOfReason(sources: Sources, now: readonly Loss[], before: readonly L
     losses: [...now, ...before],
   };
   if (now.length === 0) {
-    const times = before.length > labels.length ? `, with ${before.length} such failures in the last hour` : '';
+    const times = before.length > labels.length ? `, ${before.length} times in the last hour` : '';
     // The clause on missing heartbeats has a time of its own.
     const when =
-      latest.kind === 'heartbeats' ? 'Earlier' : `${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
+      latest.kind === 'heartbeats' && !nodeClauseOf(latest)
+        ? 'Earlier'
+        : `${before.length > 1 ? 'Most recently at' : 'At'} ${timeOf(atMs)}`;
     return { ...fact, kind: 'restart', text: `${when}, ${clause}${times}.` };
   }
   const earlier = labelsOf(before);
@@ -92,7 +94,11 @@ export function clauseOfAll(
     return `${nodeDrainOf(latest, catalog)}, with ${subjectOf(labels).replace('I', 'i')}`;
   if (latest.kind === 'heartbeats' && nodes.length > 1 && nodeClauseOf(latest) && !refusalOf(latest, refusals))
     return `the agents of ${listOf(nodes)} stopped sending heartbeats`;
-  return ownClauseOf(latest, refusals, labels);
+  // The clause on missing heartbeats has one time, which must be true of all instances.
+  const lastHeard = losses.reduce((one, other) =>
+    other.instance.lastHeartbeatMs > one.instance.lastHeartbeatMs ? other : one,
+  );
+  return ownClauseOf(latest.kind === 'heartbeats' ? lastHeard : latest, refusals, labels);
 }
 
 function nodeDrainOf(loss: Loss, catalog: Scene['catalog']): string {

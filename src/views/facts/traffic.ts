@@ -15,7 +15,7 @@ import { lapseMs } from '../../roster/roster.ts';
 import { append } from '../verdict/calls.ts';
 import { tallying } from '../verdict/tally.ts';
 import { isGap } from '../why/causes.ts';
-import { labelOf, listOf, quoted, sentence, subjectOf } from '../why/sentences.ts';
+import { labelOf, listOf, quoted, subjectOf } from '../why/sentences.ts';
 import { maxReasons } from './reasons.ts';
 import type { Found, Scene } from './scene.ts';
 
@@ -38,9 +38,7 @@ export function* findingTrafficFacts(scene: Scene): Sliced<Found[]> {
 
 function unservedSentenceOf({ interfaces, states }: Unserved): string {
   const names = interfaces.map((each) => interfaceNames[each as TrafficInterface] ?? each);
-  return sentence(
-    `${listOf(names)} ${names.length > 1 ? 'return' : 'returns'} no instance in the ${states.length > 1 ? 'states' : 'state'} ${listOf(states)}`,
-  );
+  return `No instance in the ${states.length > 1 ? 'states' : 'state'} ${listOf(states)} is returned by ${listOf(names)}.`;
 }
 
 function* describingRegions(

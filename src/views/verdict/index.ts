@@ -15,7 +15,6 @@ import { reachedAmong } from '../../model/selector/reach.ts';
 import { type EnvironmentVerdict, type Verdict, verdictIn, verdictStates } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import type { ListedService } from '../../registry/catalog/listed-service.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
 import type { ReadonlyCopies } from '../../registry/sources/copies.ts';
 import type { ReadonlyRosters } from '../../roster/rosters.ts';
 import { findingLostDependents, type LostDependents } from '../lost-dependents.ts';
@@ -36,7 +35,6 @@ export interface VerdictContext {
   readonly refusals?: Refusals | undefined;
   readonly calls?: CallEvidence | undefined;
   readonly clusterEvents?: readonly ClusterEvent[] | undefined;
-  readonly removed?: Pick<RegistryState, 'drainedTombstones'> | undefined;
 }
 
 /** Everything that a verdict rests on. */

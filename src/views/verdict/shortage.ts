@@ -1,8 +1,8 @@
 /** Reads from a roster what one verdict needs: which instances lack, which have failed, and which are starting. */
 
 import { type Sliced, slice } from '../../base/slices.ts';
-import type { Environment } from '../../model/records.ts';
-import type { VacancyGroup } from '../../model/verdict.ts';
+import { assumedEnvironment, type Environment } from '../../model/records.ts';
+import type { EnvironmentVerdict, VacancyGroup } from '../../model/verdict.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { namesOf } from '../../roster/failures.ts';
 import { isFlapping, type Series } from '../../roster/relapses.ts';
@@ -80,6 +80,14 @@ export function* findingShortage(
       .filter((series) => isFlapping(series) && covers(series.environment))
       .flatMap((series) => series.failures),
   };
+}
+
+/** Returns the roster of a verdict's environment. */
+export function rosterIn(
+  rosters: readonly Roster[],
+  { environment = assumedEnvironment }: EnvironmentVerdict,
+): Roster | undefined {
+  return rosters.find((each) => each.environment === environment);
 }
 
 function* keeping<Item>(items: readonly Item[], isKept: (item: Item) => boolean): Sliced<Item[]> {

@@ -116,7 +116,6 @@ async function explainPresent(means: Means, inquiry: Inquiry): Promise<Explanati
     refusals,
     calls,
     clusterEvents,
-    removed: state,
     history: history.recent,
     nowMs,
   };

@@ -2,7 +2,7 @@
 
 import type { Sliced } from '../../base/slices.ts';
 import type { Cause, Explanation, Fact } from '../../model/causes/explanation.ts';
-import { assumedEnvironment } from '../../model/records.ts';
+import { serviceFactKinds } from '../../model/causes/service-facts.ts';
 import { hasCount, namesEnvironment, servingText, type Verdict, verdictText } from '../../model/verdict.ts';
 import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
@@ -13,6 +13,7 @@ import { findingPastCalls } from '../verdict/call-texts.ts';
 import type { Records, Verdicts } from '../verdict/index.ts';
 import { productionFirst } from '../verdict/needs.ts';
 import { scopesOf } from '../verdict/scopes.ts';
+import { rosterIn } from '../verdict/shortage.ts';
 import { tallying } from '../verdict/tally.ts';
 import type { Inquiry, Investigation } from './investigation.ts';
 import { counted, quoted, timeOf } from './sentences.ts';
@@ -57,15 +58,15 @@ export function* answeringPresent(
   const sinceMs = sinceMsOf(present);
   const ofCalls = verdict.failing_calls && !lasts ? yield* guessingFromCalls(present) : [];
   const likely = [...new Set([...(account.likely_causes ?? []), ...ofCalls.map(({ cause }) => cause)])];
-  const firstOther = facts.findIndex(
-    ({ kind }) => kind === 'dependency' || kind === 'environment' || kind === 'advice',
-  );
-  const firstElsewhere = facts.findIndex(({ kind }) => kind === 'environment' || kind === 'advice');
+  // The guesses follow the facts about the dependencies, and come before the advice and the other environments.
+  const [ownEnd, othersEnd] = (['dependency', 'environment'] as const).map((first) => {
+    const at = facts.findIndex(({ kind }) => serviceFactKinds.indexOf(kind) >= serviceFactKinds.indexOf(first));
+    return at < 0 ? facts.length : at;
+  });
   const texts = facts.map(({ text }) => text);
-  const [ownEnd, othersEnd] = [firstOther, firstElsewhere].map((at) => (at < 0 ? facts.length : at));
   const sentences = [
     headlineOf(present, sinceMs),
-    period && `It ${period}`,
+    period && `It ${inquiry.environment ? period.replace(` in ${inquiry.environment} `, ' ') : period}`,
     ...texts.slice(0, ownEnd),
     account.summary,
     ...texts.slice(ownEnd, othersEnd),
@@ -90,19 +91,17 @@ export function* answeringPresent(
 
 /** Returns since when the service has had the state of its verdict, if that is known. */
 function sinceMsOf({ verdict, records, inquiry, investigation: { outage }, lasts }: Present): number | undefined {
-  const { state, failing_calls, region, environment = assumedEnvironment } = verdict;
+  const { state, failing_calls, region } = verdict;
   if (state === 'failing_calls') return failing_calls && Date.parse(failing_calls.since);
-  const roster = records.rosters.of(inquiry.service).find((each) => each.environment === environment);
+  const roster = rosterIn(records.rosters.of(inquiry.service), verdict);
   const loops = roster?.relapses.filter(isFlapping).map(({ sinceMs }) => sinceMs) ?? [];
   if (state === 'flapping') return loops.length > 0 ? Math.min(...loops) : undefined;
-  if (
-    !lasts ||
-    !outage ||
-    (outage.environment &&
-      !verdict.environment_assumed &&
-      outage.environment !== (verdict.environment ?? outage.environment))
-  )
-    return undefined;
+  const isElsewhere =
+    !verdict.environment_assumed &&
+    outage?.environment &&
+    verdict.environment &&
+    outage.environment !== verdict.environment;
+  if (!lasts || !outage || isElsewhere) return undefined;
   const isState = outage.isPartial
     ? state === 'degraded'
     : !region && ['down', 'missing', 'unknown', 'draining'].includes(state);
@@ -113,7 +112,7 @@ function headlineOf({ verdict, inquiry, investigation, facts }: Present, sinceMs
   const { service, environment } = inquiry;
   const { failing_calls } = verdict;
   const count = hasCount(verdict) ? servingText(verdict) : '';
-  const named = namesEnvironment(verdict) ? verdict.environment : investigation.outage?.environment && environment;
+  const named = namesEnvironment(verdict) ? verdict.environment : environment;
   const where = named ? ` in ${named}` : '';
   if (verdict.state === 'failing_calls' && sinceMs) {
     const direction = failing_calls?.callers.length ? 'to' : 'from';

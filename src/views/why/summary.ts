@@ -74,7 +74,7 @@ export function* describingOutage(story: Story, isPast: boolean): Sliced<string[
     removal && hasSequel && !isSequelStated && `At ${timeOf(removal.atMs)}, ${removalClauseOf(removal)}.`,
     ...(yield* describingLosses(
       story,
-      others.filter((each) => !isStated(each, story)),
+      others.flatMap((each) => (isStated(each, story) ? [] : { ...each, isStart: false })),
       [],
     )).map(({ text }) => text),
     isPast && loop && `It failed ${loop.failures} times in a row.`,
@@ -124,7 +124,9 @@ function sentencesOnOthers({ together, suspects, chain, region, silence, facts }
   if (!region && facts.some(({ kind, text }) => kind === 'silence' || (kind === 'node' && text.includes('service'))))
     return [];
   const isNamed = (name: string) =>
-    chain.some(({ service }) => service === name) || suspects.some(({ against }) => against?.includes(` of ${name} `));
+    chain.some(({ service }) => service === name) ||
+    facts.some(({ kind, subject }) => kind === 'dependency' && subject === name) ||
+    suspects.some(({ against }) => against?.includes(` of ${name} `));
   const others = [...new Set([...together.map(nameOf), ...((region ?? silence)?.others ?? [])])].filter(
     (name) => !isNamed(name),
   );

@@ -81,14 +81,9 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
     if (failure) affected.set(service, failure);
   }
   const silence = await reader.run(findingSharedSilence(loss, failures));
-  return {
-    affected: [...affected.values()],
-    silence,
-    failures,
-    dependents,
-    together: await reader.run(findingTogether(loss, failures)),
-    region: await reader.run(findingRegion(loss, failures, affected)),
-  };
+  const together = await reader.run(findingTogether(loss, failures));
+  const region = findRegion(loss, together, affected);
+  return { affected: [...affected.values()], silence, failures, dependents, together, region };
 }
 
 /** In a large fleet, something fails in every minute. So the window shrinks until chance fills it once in twenty times. */
@@ -177,24 +172,15 @@ function* findingFirstOfEach(
   return first;
 }
 
-function* findingRegion(
+function findRegion(
   loss: Loss,
-  failures: readonly Loss[],
+  together: readonly Loss[],
   affected: ReadonlyMap<string, Loss>,
-): Sliced<OutageSurroundings['region']> {
-  const regionOf = ({ instance }: Loss) => instance.registration.metadata.region;
-  const name = regionOf(loss);
+): OutageSurroundings['region'] {
+  const name = loss.instance.registration.metadata.region;
   if (name === undefined || (loss.kind !== 'heartbeats' && loss.kind !== 'check')) return undefined;
-  const isTogether = (other: Loss) =>
-    other.kind !== 'crash' &&
-    nameOf(other) !== nameOf(loss) &&
-    Math.abs(latestMsOf(other) - latestMsOf(loss)) <= togetherMs;
-  const there = yield* findingFirstOfEach(failures, (other) => isTogether(other) && regionOf(other) === name);
-  const elsewhere = yield* findingFirstOfEach(
-    failures,
-    (other) => isTogether(other) && (regionOf(other) ?? name) !== name,
-  );
-  const others = [...there.keys()];
-  const isRegional = there.size + 1 >= leastServicesOfRegion && there.size > 2 * elsewhere.size;
+  const placed = together.filter(({ kind, instance }) => kind !== 'crash' && instance.registration.metadata.region);
+  const others = placed.filter(({ instance }) => instance.registration.metadata.region === name).map(nameOf);
+  const isRegional = others.length + 1 >= leastServicesOfRegion && others.length > 2 * (placed.length - others.length);
   return isRegional && others.some((other) => !affected.has(other)) ? { name, others } : undefined;
 }

@@ -38,7 +38,6 @@ export class World extends Incidents {
       catalog,
       copies,
       refusals,
-      removed: state,
       rosters: state.rosters,
       clusterEvents: state.clusterEvents(),
       history: this.history.recent,

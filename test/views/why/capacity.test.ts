@@ -65,7 +65,7 @@ describe('instances that do not serve', () => {
       stage.wait(4);
       stage.start('shop');
     }
-    expect((await stage.why('shop')).summary).toMatch(/^shop has been flapping.*exit code 7.*3 such failures/);
+    expect((await stage.why('shop')).summary).toMatch(/^shop has been flapping.*exit code 7.*3 times/);
   });
 
   it('have no version unless somebody stated one', async () => {
